@@ -203,7 +203,7 @@ impl Client {
             random,
             workload,
             correlation: 0,
-            leaders: Leaders::new(workload.has_pre_vote, is_by_name),
+            leaders: Leaders::new(is_by_name),
             is_modern: draw(seed, Stream::Swarm, &[MODERN]).below(2) == 0,
             sessions: BTreeMap::new(),
             is_stale: true,

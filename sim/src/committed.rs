@@ -50,7 +50,7 @@ impl Committed {
             brokers: plan.shape.brokers,
             random: Random::stream(seed, 1000 + u64::try_from(who).expect("few clients")),
             correlation: 0,
-            leaders: Leaders::new(plan.workload.has_pre_vote, false),
+            leaders: Leaders::new(false),
             is_stale: true,
             positions: BTreeMap::new(),
             to_restart: None,

@@ -23,15 +23,12 @@ pub(crate) struct Leaders {
     epochs: BTreeMap<EpochOf, i32>,
     /// Whether the client takes a recreated topic for the old one, like librdkafka.
     is_by_name: bool,
-    /// Whether brokers use pre-vote. Without it, an isolated replica raises its epoch all the time, and Metadata shows that. If the
-    /// replica then loses its disk, no leader ever gets so far.
-    has_pre_vote: bool,
 }
 
 impl Leaders {
     /// The client knows nothing yet.
-    pub(crate) fn new(has_pre_vote: bool, is_by_name: bool) -> Leaders {
-        Leaders { known: BTreeMap::new(), epochs: BTreeMap::new(), is_by_name, has_pre_vote }
+    pub(crate) fn new(is_by_name: bool) -> Leaders {
+        Leaders { known: BTreeMap::new(), epochs: BTreeMap::new(), is_by_name }
     }
 
     /// A partition, as Metadata described it.
@@ -73,10 +70,6 @@ impl Leaders {
             }
             if partition.leader < 0 || partition.error == error::LEADER_NOT_AVAILABLE {
                 trouble = Some(format!("Metadata knows no leader of {key:?}"));
-                if !self.has_pre_vote {
-                    self.known.entry(key).or_insert(partition);
-                    continue;
-                }
             }
             // An earlier answer of another broker may have been newer.
             if self.epoch_seen(shared, key, partition.epoch) {

@@ -141,7 +141,7 @@ impl Member {
             brokers: whole.shape.brokers,
             random,
             correlation: 0,
-            leaders: Leaders::new(whole.workload.has_pre_vote, false),
+            leaders: Leaders::new(false),
             is_stale: true,
             coordinator: None,
             last_coordinator: None,

@@ -123,7 +123,7 @@ impl Transactional {
             brokers: plan.shape.brokers,
             random,
             correlation: 0,
-            leaders: Leaders::new(plan.workload.has_pre_vote, false),
+            leaders: Leaders::new(false),
             is_stale: true,
             coordinator: None,
             group: None,

@@ -199,7 +199,7 @@ pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &Parti
         error_code: code.code(),
         partition_index: number,
         leader_id: reached.map_or(-1, |id| id.0),
-        leader_epoch: leadership.map_or(-1, |l| l.epoch().0),
+        leader_epoch: view.leaders.epoch(partition.log_id).0,
         replica_nodes: partition.replicas.iter().map(|id| id.0).collect(),
         isr_nodes: in_sync,
         offline_replicas: partition.replicas.iter().filter(|id| !is_live(**id)).map(|id| id.0).collect(),

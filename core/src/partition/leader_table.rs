@@ -39,7 +39,7 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// The epoch clients see.
+    /// The epoch of the term. If there is no leader, clients see [`LeaderTable::epoch`] instead.
     #[must_use]
     pub fn epoch(&self) -> LeaderEpoch {
         self.term.leader_epoch()
@@ -52,6 +52,8 @@ pub struct LeaderTable {
     logs: BTreeMap<LogId, Leadership>,
     /// Logs led by this broker whose entry changed since the last delta.
     unsaid: BTreeSet<LogId>,
+    /// The epoch of the last known leader, of logs that have lost it.
+    lost: BTreeMap<LogId, LeaderEpoch>,
 }
 
 impl LeaderTable {
@@ -61,20 +63,29 @@ impl LeaderTable {
         self.logs.get(&log_id)
     }
 
+    /// The epoch of the last known leader of `log_id`.
+    ///
+    /// Never the term of an election that is not decided. Clients ignore leaders below the highest epoch that they have seen, and if
+    /// the candidate crashes before other replicas learn its term, the old leader goes on.
+    #[must_use]
+    pub fn epoch(&self, log_id: LogId) -> LeaderEpoch {
+        let led = self.get(log_id).filter(|known| known.leader.is_some()).map(Leadership::epoch);
+        led.or_else(|| self.lost.get(&log_id).copied()).unwrap_or(LeaderEpoch::NONE)
+    }
+
     /// Forgets a removed log.
     pub fn remove(&mut self, log_id: LogId) {
         self.logs.remove(&log_id);
         self.unsaid.remove(&log_id);
+        self.lost.remove(&log_id);
     }
 
     /// Takes in what this broker's own replica knows. With [`Tell::Everyone`] the next delta includes the entry; only the leader
     /// does that.
     pub fn observe(&mut self, log_id: LogId, seen: Leadership, tell: Tell) {
-        let known = self.logs.entry(log_id).or_default();
-        if seen.term < known.term || *known == seen {
+        if self.replace(log_id, seen).is_none() {
             return;
         }
-        *known = seen;
         match tell {
             Tell::Everyone => {
                 self.unsaid.insert(log_id);
@@ -83,6 +94,20 @@ impl LeaderTable {
                 self.unsaid.remove(&log_id);
             }
         }
+    }
+
+    /// Returns the previous entry, or `None` if `seen` is no news.
+    fn replace(&mut self, log_id: LogId, seen: Leadership) -> Option<Leadership> {
+        let known = self.logs.entry(log_id).or_default();
+        if seen.term < known.term || *known == seen {
+            return None;
+        }
+        if seen.leader.is_some() {
+            self.lost.remove(&log_id);
+        } else if known.leader.is_some() {
+            self.lost.insert(log_id, known.epoch());
+        }
+        Some(std::mem::replace(known, seen))
     }
 
     /// Whether a delta is due.
@@ -136,14 +161,10 @@ impl LeaderTable {
                 // Clients would keep its epoch for ever.
                 continue;
             }
-            let known = self.logs.entry(log_id).or_default();
-            if seen.term < known.term || *known == seen {
-                continue;
-            }
-            if seen.term != known.term || seen.leader != known.leader {
+            let leader = seen.leader;
+            if self.replace(log_id, seen).is_some_and(|before| (before.term, before.leader) != (term, leader)) {
                 changed.push(log_id);
             }
-            *known = seen;
         }
         changed
     }

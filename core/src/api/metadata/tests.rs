@@ -33,7 +33,10 @@ fn world() -> World {
     };
     lead(1, 2, Some(1), &[1, 2, 3]);
     lead(2, 5, Some(3), &[3]);
-    lead(3, 4, None, &[]);
+    lead(3, 4, Some(1), &[]);
+    // Clients must not see the terms of elections that no replica has won.
+    lead(3, 5, None, &[]);
+    lead(3, 6, None, &[]);
     World { listener: "PLAINTEXT", cluster, leaders, auto_create: true }
 }
 
