@@ -115,10 +115,13 @@ fn a_producer_is_forgotten_by_the_time_of_the_log() {
         builder.build().freeze()
     };
     put(&mut rig, 9, of(7, 0, START_MS - 7_200_000));
-    rig.advance(4_000_000);
-    assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, 0, "the broker's clock does not count");
-    assert_eq!(put(&mut rig, 9, of(8, 0, START_MS)).0, 0);
-    assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, 2, "forgotten: any sequence starts anew");
+    assert_eq!(put(&mut rig, 9, of(8, 0, START_MS - 1_000_000)).0, 0);
+    assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, 0, "a new record after old ones expires no recent producer");
+    for producer in (100..).take(crate::limits::PRODUCERS_KEPT) {
+        put(&mut rig, 9, of(producer, 0, START_MS - 1_000_000));
+    }
+    let last = put(&mut rig, 9, of(8, 1, START_MS)).1;
+    assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, last + 1, "forgotten: any sequence starts anew");
 }
 
 #[test]

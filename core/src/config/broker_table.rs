@@ -82,7 +82,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     ro("remote.log.storage.manager.impl.prefix", Text, "rsm.config."),
     rw("ssl.provider", Text, NULL),
     ro("delete.records.purgatory.purge.interval.requests", Int, "1"),
-    rw("producer.id.expiration.ms", Int, "86400000").at_least(1).used("Milliseconds after which an idempotent producer expires if it writes nothing. Measured by the timestamps of the partition's records."),
+    rw("producer.id.expiration.ms", Int, "86400000").at_least(1).used("Milliseconds after which an idempotent producer expires if it writes nothing. Measured by the timestamps of the partition's records. The 64 producers that wrote last stay."),
     rw("log.roll.ms", Long, NULL).at_least(1).used("Milliseconds after which the broker begins a new segment."),
     rw("ssl.cipher.suites", List, ""),
     ro("controller.quorum.retry.backoff.ms", Int, "20"),

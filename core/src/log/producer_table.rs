@@ -11,7 +11,8 @@
 //! them expires, those that wrote longest ago. An expired producer may start with any sequence, as in Kafka. A producer with an
 //! open transaction never expires.
 //!
-//! One case is not covered: if the log begins with old records, the first new one moves the time by days, and their producers expire.
+//! Timestamps can move on by days in a moment, when producers import old data. A producer that expires then may still repeat a batch,
+//! and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers that wrote last never expire by time.
 //!
 //! A client can push the log's time forward by at most `message.timestamp.after.max.ms` (an hour by default). Markers have the
 //! time of a broker, which no setting limits, so they do not push it.
@@ -28,7 +29,7 @@
 use super::producer_entry::{EntryKind, ProducerEntry};
 use super::producer_window::{ProducerStatus, ProducerWindow};
 use crate::ids::{Index, Offset};
-use crate::limits::ABORTED_TRANSACTIONS_MAX;
+use crate::limits::{ABORTED_TRANSACTIONS_MAX, PRODUCERS_KEPT};
 use crate::mutant::Mutant;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -183,11 +184,24 @@ impl ProducerTable {
         if timestamp_ms / step > before {
             // Rounds the time down to a step, so that it does not matter which batch moved it.
             let now_ms = timestamp_ms / step * step;
+            let kept_from = self.kept_from();
             let is_kept = |window: &ProducerWindow| {
-                window.status().open_from.is_some() || now_ms - window.heard_ms() < self.rules.expiration_ms
+                window.status().open_from.is_some()
+                    || window.last_index() >= kept_from
+                    || now_ms - window.heard_ms() < self.rules.expiration_ms
             };
             self.producers.retain(|_, window| is_kept(window));
         }
+    }
+
+    /// The entry from which on [`PRODUCERS_KEPT`] producers have written.
+    fn kept_from(&self) -> Index {
+        if self.rules.mutant.is(Mutant::ProducersExpireByTheirData) {
+            return Index(u64::MAX);
+        }
+        let Some(older) = self.producers.len().checked_sub(PRODUCERS_KEPT) else { return Index(0) };
+        let mut indexes: Vec<Index> = self.producers.values().map(ProducerWindow::last_index).collect();
+        *indexes.select_nth_unstable(older).1
     }
 
     fn forget_most_silent(&mut self) {

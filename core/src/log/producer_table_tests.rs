@@ -24,8 +24,16 @@ fn write(table: &mut ProducerTable, producer: i64, index: u64, timestamp_ms: i64
     table.apply(&entry(producer, index, timestamp_ms, EntryKind::Plain));
 }
 
+/// The id of the first producer of [`crowd`].
+const CROWD: i64 = 1000;
+
+/// So many other producers write, from `index` on, that the earlier ones may expire.
+fn crowd(table: &mut ProducerTable, index: u64) {
+    (CROWD..).zip(index..).take(PRODUCERS_KEPT).for_each(|(id, index)| write(table, id, index, -1));
+}
+
 fn known(table: &ProducerTable) -> Vec<i64> {
-    table.iter().map(|(id, _)| id).collect()
+    table.iter().map(|(id, _)| id).filter(|id| *id < CROWD).collect()
 }
 
 #[test]
@@ -33,10 +41,12 @@ fn a_producer_expires_when_the_log_has_moved_on_by_a_day() {
     let mut table = table(100);
     write(&mut table, 1, 2, 50 * DAY);
     write(&mut table, 2, 3, 50 * DAY + DAY / 2);
-    write(&mut table, 3, 4, 51 * DAY);
+    crowd(&mut table, 4);
+    write(&mut table, 3, 100, 51 * DAY);
     assert_eq!(known(&table), vec![2, 3]);
-    write(&mut table, 2, 5, 51 * DAY);
-    write(&mut table, 3, 6, 51 * DAY + DAY - 1);
+    write(&mut table, 2, 101, 51 * DAY);
+    crowd(&mut table, 102);
+    write(&mut table, 3, 200, 51 * DAY + DAY - 1);
     assert_eq!(known(&table), vec![2, 3], "a day after the last batch, not after the first");
 }
 
@@ -46,8 +56,18 @@ fn old_timestamps_expire_no_producer() {
     write(&mut table, 1, 2, 50 * DAY);
     write(&mut table, 2, 3, 3 * DAY);
     write(&mut table, 3, 4, -1);
-    write(&mut table, 1, 5, 50 * DAY + 7);
+    crowd(&mut table, 5);
+    write(&mut table, 1, 100, 50 * DAY + DAY / 2);
     assert_eq!(known(&table), vec![1, 2, 3]);
+}
+
+#[test]
+fn the_producers_that_wrote_last_outlive_any_jump_of_the_timestamps() {
+    let mut table = table(100);
+    write(&mut table, 1, 2, DAY);
+    crowd(&mut table, 3);
+    write(&mut table, CROWD + 1, 100, 900 * DAY);
+    assert_eq!((known(&table), table.iter().count()), (vec![], PRODUCERS_KEPT));
 }
 
 #[test]
@@ -76,17 +96,19 @@ fn a_partition_keeps_its_bound() {
 
 #[test]
 fn a_producer_with_an_open_transaction_stays() {
-    let mut table = table(16);
+    let mut table = table(80);
     table.apply(&entry(7, 2, DAY, EntryKind::Transactional));
     for id in 100..200 {
         write(&mut table, id, u64::try_from(id).expect("small"), DAY);
     }
+    crowd(&mut table, 200);
     write(&mut table, 1, 300, 9 * DAY);
     table.check();
     assert_eq!(known(&table), [1, 7]);
     table.apply(&entry(7, 301, 99 * DAY, COMMIT));
     assert_eq!(known(&table), [1, 7], "a marker does not move the time");
-    write(&mut table, 1, 302, 10 * DAY);
+    crowd(&mut table, 302);
+    write(&mut table, 1, 400, 10 * DAY);
     assert_eq!(known(&table), [1]);
 }
 
