@@ -33,7 +33,8 @@ const ASKED: &[(&str, &str)] = &[
     ("config print", "FILE --all --origin"),
     ("cluster status", "--bootstrap BROKER"),
     ("doctor connect", "BROKER"),
-    ("bench produce", "--seconds 1 --warm-up 0 --bootstrap BROKER"),
+    // With a rate, because `log dump` prints all records.
+    ("bench produce", "--rate 20 --seconds 1 --warm-up 0 --bootstrap BROKER"),
     ("bench consume", "--seconds 1 --warm-up 0 --topic bench --bootstrap BROKER"),
     ("bench end-to-end", "--seconds 1 --warm-up 0 --bootstrap BROKER"),
     ("bench outage", "--seconds 1 --bootstrap BROKER"),

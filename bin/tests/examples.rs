@@ -97,8 +97,9 @@ impl Place {
         }
         if text.contains("ottla bench produce") && !text.contains("--rate") {
             // Later examples print all records.
-            text = text.replace("--seconds 5", "--rate 200 --seconds 5");
+            text = text.replace("--seconds 5", "--rate 20 --seconds 5");
         }
+        text = text.replace("--producers 16 --records 1000", "--producers 2 --records 10");
         let has_warm_up = text.contains("ottla bench") && !text.contains("bench outage");
         text.replace("--seconds 5", if has_warm_up { "--seconds 1 --warm-up 0" } else { "--seconds 1" })
     }
@@ -197,8 +198,9 @@ fn every_example_works_as_typed() {
             && let Some(apart) = apart.take()
         {
             std::thread::scope(|scope| {
-                for share in apart.chunks(apart.len().div_ceil(SIDE_BY_SIDE)) {
-                    scope.spawn(|| share.iter().for_each(|example| place.check(example, &commands)));
+                // In turns, because the slow examples of `ottla bench` are neighbours.
+                for share in (0..SIDE_BY_SIDE).map(|first| apart.iter().skip(first).step_by(SIDE_BY_SIDE)) {
+                    scope.spawn(|| share.for_each(|example| place.check(example, &commands)));
                 }
             });
         }

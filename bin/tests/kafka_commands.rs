@@ -1,7 +1,7 @@
 //! `ottla kafka-topics` and the others print what Kafka's own tools print, for the same commands in the same order.
 
 use crate::broker::{Broker, free_port, ottla};
-use crate::kafka_commands_golden::{Masks, lines, recorded};
+use crate::kafka_commands_golden::{Masks, Recorded, lines, recorded};
 
 /// Kafka's classes and the names of their scripts.
 const TOOLS: [(&str, &str); 12] = [
@@ -58,10 +58,22 @@ fn kafkas_commands_print_what_kafkas_tools_print() {
         std::fs::write(broker.folder.join(name), text).expect("the temporary folder is writable");
     }
     let (mut different, mut count) = (Vec::new(), 0);
-    for recorded in recorded("single.txt") {
-        let Some((_, tool)) = TOOLS.iter().find(|(class, _)| *class == recorded.class) else { continue };
+    let run = |recorded: &Recorded| {
+        let (_, tool) = TOOLS.iter().find(|(class, _)| *class == recorded.class)?;
         let address = if recorded.name == "no-broker" { format!("127.0.0.1:{}", free_port()) } else { broker.address.clone() };
-        let (exit, stdout, stderr) = recorded.run(tool, &address, &broker.folder, &masks);
+        Some((tool, recorded.run(tool, &address, &broker.folder, &masks)))
+    };
+    let all = recorded("single.txt");
+    let mut results = Vec::new();
+    // Consumers change nothing and wait for their timeouts, so neighbours run side by side.
+    for together in all.chunk_by(|one, next| one.class == "ConsoleConsumer" && next.class == one.class) {
+        std::thread::scope(|scope| {
+            let runs: Vec<_> = together.iter().map(|recorded| scope.spawn(|| run(recorded))).collect();
+            results.extend(runs.into_iter().map(|run| run.join().expect("the tool ran")));
+        });
+    }
+    for (recorded, result) in all.into_iter().zip(results) {
+        let Some((tool, (exit, stdout, stderr))) = result else { continue };
         count += 1;
         let expected =
             if *tool == "kafka-broker-api-versions" { served(&recorded.stdout, &stdout) } else { recorded.stdout.clone() };

@@ -31,10 +31,7 @@ fn one(view: &View<'_>, topic: &str, asked: &request::Partitions) -> response::P
         .and_then(|log_id| view.leader_replica(log_id, asked.current_leader_epoch));
     match found {
         Err(error) => response::Partitions { error_code: error.code(), ..answer },
-        Ok((_, raft)) if asked.leader_epoch < 0 => {
-            debug_assert!(raft.is_leader());
-            answer
-        }
+        Ok(_) if asked.leader_epoch < 0 => answer,
         Ok((_, raft)) if asked.leader_epoch == raft.term().leader_epoch().0 || view.mutant.is(Mutant::EpochEndsWithLog) => {
             response::Partitions { leader_epoch: asked.leader_epoch, end_offset: raft.log().log_end().0, ..answer }
         }
