@@ -163,7 +163,11 @@ impl Pipeline {
         match self.stream.read(&mut self.buffer[self.filled..]) {
             Ok(0) => return Err("the server closed the connection".to_owned()),
             Ok(read) => self.filled += read,
-            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                // A broker on this machine may wait for this processor, and would get it only after milliseconds.
+                std::thread::yield_now();
+                return Ok(());
+            }
             Err(error) => return Err(format!("the connection broke: {error}")),
         }
         let now = Instant::now();
