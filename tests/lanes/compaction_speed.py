@@ -10,7 +10,8 @@
 | producers | p99 of a producer at 10 MB/s (acks=1) while the topic is compacted again, in pairs with one while it is not |
 | offsets | `__consumer_offsets` after 10 million commits to 100,000 partitions of groups: its size, and the time from SIGKILL until all groups have a coordinator |
 
-Both brokers have their default settings, except that they look for logs to compact every second. They take turns. A topic is not
+Both brokers have their default settings, except that they look for logs to compact every second and delete old files at once, not
+during a later measurement. They take turns. A topic is not
 compacted until `min.cleanable.dirty.ratio` is below 1. Memory is the highest anonymous memory of the process. Cells are medians.
 
 Not a test: it never fails because of its figures.
@@ -30,7 +31,7 @@ from brokers import Cluster, LaneFailed, binary, say  # noqa: E402
 from figures import Figures  # noqa: E402
 from group_speed import coordinator, cpu_seconds, java_partition, wire  # noqa: E402
 
-SETTINGS = ["log.cleaner.backoff.ms=1000"]
+SETTINGS = ["log.cleaner.backoff.ms=1000", "log.segment.delete.delay.ms=0"]
 TOPIC, OTHER = "compacted", "other"
 BATCH_BYTES = 16384
 SEGMENT_BYTES = 100_000_000
@@ -67,6 +68,7 @@ class System:
         """Writes so many bytes to the topic."""
         words = ["produce", "--topic", TOPIC, "--acks", "1", "--keys", str(keys), "--record-bytes", "1000", "--batch-bytes", str(BATCH_BYTES)]
         bench(words + ["--requests", str(size // BATCH_BYTES), "--seconds", "3600", "--warm-up", "0", "--bootstrap", self.cluster.bootstrap])
+        os.sync() # or the kernel writes Kafka's records during the next measurement
 
     def size(self, topic=TOPIC):
         """Size of the topic's log files."""
@@ -119,7 +121,6 @@ def topic(figures, systems, options):
     """A large topic is compacted once."""
     what = "%g GB with %s keys" % (options.gigabytes, "{:,}".format(options.keys))
     for system in systems:
-        system.create()
         system.fill(int(options.gigabytes * 1e9), options.keys)
         watch = Watch(system)
         system.compact(True)
@@ -136,8 +137,9 @@ def producers(figures, systems, options):
     what = "producer at 10 MB/s, acks=1"
     for system in systems:
         system.p99_ms(options.seconds) # warms up
-    for repeat in range(options.repeats):
-        for system in systems:
+        if system.size() == 0:
+            system.fill(options.keys * 1000, options.keys)
+        for repeat in range(options.repeats):
             system.fill(options.keys * 1000, options.keys)
             quiet = system.p99_ms(options.seconds) if repeat % 2 == 0 else None
             watch = Watch(system)
@@ -253,6 +255,7 @@ def main():
         for name, kind in kinds.items():
             clusters.append(kind(1, SETTINGS).__enter__())
             systems.append(System(name, clusters[-1]))
+            systems[-1].create()
         for part in (topic, producers, offsets):
             if part.__name__ in options.parts.split(","):
                 part(figures, systems, options)
