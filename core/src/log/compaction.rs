@@ -27,7 +27,7 @@ pub(crate) use self::writer::Piece;
 
 use self::key_table::{KeyHash, KeyTable, Part};
 use self::outcomes::Outcomes;
-use self::writer::Writer;
+use self::writer::{PIECE_BYTES, Writer};
 use super::archive::{ArchivedFile, digest};
 use super::batch::{Batch, BatchError};
 use super::compact_command::CompactCommand;
@@ -38,8 +38,8 @@ use crate::record::{BatchHeader, EndMarker, Rewritten, each_record, rewrite};
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
 
-/// Size of one read.
-const CHUNK_BYTES: u64 = 1024 * 1024;
+/// Size of one read. A client may have to wait for one step, if the broker has no free processor.
+const CHUNK_BYTES: u64 = 256 * 1024;
 
 /// A file to read.
 #[derive(Debug, Clone)]
@@ -119,8 +119,19 @@ struct Reader {
     /// Hash of the batches so far, and index of the next one.
     chain: u64,
     index: Index,
+    /// Size of the last read, and how many of these bytes the compaction kept.
+    read: u64,
+    kept: u64,
     /// Bytes that were just read.
     data: Option<Bytes>,
+}
+
+impl Reader {
+    /// Size of the next read. It gives about one append, if the compaction keeps as much of it as of the last one.
+    fn next_bytes(&self) -> u64 {
+        let for_piece = (PIECE_BYTES as u64 * self.read).checked_div(self.kept).unwrap_or(CHUNK_BYTES);
+        for_piece.clamp(PIECE_BYTES as u64, CHUNK_BYTES).max(self.need.saturating_sub(self.rest.len() as u64))
+    }
 }
 
 /// A compaction of one log.
@@ -240,7 +251,7 @@ impl Compaction {
             return CompactionStep::Work;
         };
         let left = source.length - self.reader.position;
-        let length = left.min(CHUNK_BYTES.max(self.reader.need.saturating_sub(self.reader.rest.len() as u64)));
+        let length = left.min(self.reader.next_bytes());
         let length = u32::try_from(length).expect("batches are below 4 GiB");
         CompactionStep::Read { file: source.file, position: self.reader.position, length }
     }
@@ -248,6 +259,7 @@ impl Compaction {
     /// Takes the bytes of the last read.
     pub(crate) fn read_done(&mut self, data: Bytes) {
         self.reader.position += data.len() as u64;
+        (self.reader.read, self.reader.kept) = (data.len() as u64, 0);
         self.reader.data = Some(data);
     }
 
@@ -459,6 +471,7 @@ impl Compaction {
             self.alive.insert(producer);
         }
         let batch = Batch::parse(&data).expect("a rewritten batch is one");
+        self.reader.kept += data.len() as u64;
         self.made.extend(self.writer.write(&batch, data));
     }
 }

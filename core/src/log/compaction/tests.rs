@@ -278,3 +278,10 @@ fn damage_is_noticed_before_it_gets_into_the_archive() {
         assert!(result.is_err());
     }
 }
+
+#[test]
+fn a_compaction_reads_less_at_once_while_it_keeps_most_records() {
+    let next = |kept, need| Reader { read: CHUNK_BYTES, kept, need, ..Reader::default() }.next_bytes();
+    assert_eq!([next(0, 0), next(100, 0), next(CHUNK_BYTES, 0)], [CHUNK_BYTES, CHUNK_BYTES, PIECE_BYTES as u64]);
+    assert_eq!(next(CHUNK_BYTES, 1 << 20), 1 << 20, "a large batch comes with one read");
+}

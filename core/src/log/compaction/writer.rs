@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 
 /// An append is about this large. The broker writes to the page cache on its main thread, so it is short.
-const PIECE_BYTES: usize = 256 * 1024;
+pub(super) const PIECE_BYTES: usize = 64 * 1024;
 
 /// An append to a new file.
 #[derive(Debug)]

@@ -25,7 +25,7 @@ use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
 
 /// Appends of a compaction that are on their way to the disk, about 1 MiB together.
-const APPENDS_MAX: usize = 4;
+const APPENDS_MAX: usize = 16;
 
 /// Where a compaction is.
 #[derive(Debug)]
