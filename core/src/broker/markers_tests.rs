@@ -1,11 +1,12 @@
 //! Messages of other brokers, and what happens to markers around a deleted topic.
 
-use super::{ANSWERS, MARKERS, Marker, Markers, REPEAT_MS, Unfinished};
+use super::{ANSWERS, MARKERS, Marker, REPEAT_MS, Unfinished};
 use crate::api::fetch::tests::fetch_all;
 use crate::broker::rig::Rig;
 use crate::coordinator::transaction::Producer;
 use crate::ids::{BrokerId, LeaderEpoch, LogId};
 use crate::limits::MARKERS_PER_ROUND_MAX;
+use crate::mutant::Mutant;
 use crate::protocol::messages::write_txn_markers::{WriteTxnMarkersRequest, request};
 use crate::protocol::{ErrorCode, Text};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -47,15 +48,23 @@ fn a_late_answer_is_not_about_the_next_transaction() {
     let unfinished =
         |time_ms| Unfinished { producer, time_ms, is_commit: true, coordinator_epoch: LeaderEpoch(1), logs: [LogId(9)].into() };
     let marker = |time_ms| Marker { log_id: LogId(9), producer, time_ms };
-    let mut markers = Markers::default();
-    markers.add(now, transaction.clone(), unfinished(10));
-    markers.settle(marker(10));
-    assert_eq!(markers.ended.len(), 1);
-    markers.add(now, transaction, unfinished(20));
-    markers.settle(marker(10));
-    assert_eq!(markers.ended.len(), 1, "the partition has no marker of the second one");
-    markers.settle(marker(20));
-    assert_eq!((markers.ended.len(), markers.next_deadline()), (2, None));
+    let after_late_answer = |mutant| {
+        let mut broker = Rig::new().broker;
+        broker.config.mutant = mutant;
+        broker.markers.add(now, transaction.clone(), unfinished(10));
+        broker.marker_answered(now, marker(10), 0);
+        assert_eq!(broker.markers.ended.len(), 1);
+        broker.markers.add(now, transaction.clone(), unfinished(20));
+        broker.marker_answered(now, marker(10), 0);
+        broker
+    };
+    let mut broker = after_late_answer(Mutant::None);
+    assert_eq!(broker.markers.ended.len(), 1, "the partition has no marker of the second one");
+    broker.marker_answered(now, marker(20), 0);
+    assert_eq!((broker.markers.ended.len(), broker.markers.next_deadline()), (2, None));
+    if cfg!(feature = "mutants") {
+        assert_eq!(after_late_answer(Mutant::LateAnswerCounts).markers.ended.len(), 2, "this test can fail");
+    }
 }
 
 fn write(topic: &str, partitions: Vec<i32>) -> WriteTxnMarkersRequest {

@@ -71,6 +71,8 @@ pub struct World {
     pub now: Now,
     /// An error when the log takes no records.
     pub room: Result<(), ErrorCode>,
+    /// A deliberate bug in the decisions of the coordinator.
+    pub mutant: Mutant,
     settings: BrokerSettings,
     commands: Vec<Command>,
     cluster: ClusterState,
@@ -84,6 +86,7 @@ impl World {
         let mut world = World {
             now: Now { monotonic: Instant(1_000_000), wall: WallTime(START_MS) },
             room: Ok(()),
+            mutant: Mutant::None,
             settings: BrokerSettings::parse(&[]).expect("the defaults are legal"),
             cluster: state_of(&commands),
             commands,
@@ -98,7 +101,7 @@ impl World {
         self.decisions += 1;
         let random = keyed(7, &[self.decisions]);
         let (cluster, settings) = (&self.cluster, &self.settings);
-        Context { now: self.now, random, broker: BrokerId(1), cluster, settings, room: self.room, mutant: Mutant::None }
+        Context { now: self.now, random, broker: BrokerId(1), cluster, settings, room: self.room, mutant: self.mutant }
     }
 
     fn command(&mut self, command: Command) {

@@ -175,6 +175,10 @@ fn a_transaction_of_protocol_version_2() {
     assert_eq!(log.put_in_transaction(1, 5, 5), Err(45), "tv2-produce-gap");
     assert_eq!(log.end(1, 5, 0, 10), Ok(1), "the marker of the transaction before comes again");
     assert!(log.producers.has_open_transaction(1, 5), "and does not end this one");
+    if cfg!(feature = "mutants") {
+        let verdict = log.producers.judge(&marker(1, 5, 0, 10), Source::Coordinator, Mutant::LateMarkerEndsNext);
+        assert_eq!(verdict, Verdict::New, "this test can fail");
+    }
     assert_eq!(log.put_from(Source::Client, marker(1, 5, 0, 0)), Ok(3), "an administrator ends it");
     assert_eq!(log.end(1, 6, 0, 20), Ok(4));
     log.producers.check(Index(log.index));

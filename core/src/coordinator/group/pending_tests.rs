@@ -2,6 +2,7 @@
 
 use crate::coordinator::group::rig::Rig;
 use crate::coordinator::group::{Answer, Question};
+use crate::mutant::Mutant;
 use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, request as plain};
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, request as delete};
@@ -146,17 +147,25 @@ fn a_new_coordinator_knows_open_transactions() {
 /// redpanda#31483: the tombstone came after the pending offset, so the commit was lost.
 #[test]
 fn nothing_expires_beside_a_pending_offset() {
-    let mut rig = rig();
-    commit(&mut rig, 0, 4);
-    commit(&mut rig, 1, 4);
-    add(&mut rig, 7, 0, 5);
-    rig.world.now.wall.0 += 8 * 24 * 3_600_000;
-    rig.pass(2_000);
+    let after_eight_days = |mutant| {
+        let mut rig = rig();
+        rig.world.mutant = mutant;
+        commit(&mut rig, 0, 4);
+        commit(&mut rig, 1, 4);
+        add(&mut rig, 7, 0, 5);
+        rig.world.now.wall.0 += 8 * 24 * 3_600_000;
+        rig.pass(2_000);
+        rig
+    };
+    let mut rig = after_eight_days(Mutant::None);
     assert_eq!((offsets(&mut rig, 0).0, offsets(&mut rig, 1).0), (4, -1));
     rig.end_transaction(7, true);
     assert_eq!(offsets(&mut rig, 0), (5, (5, 0)));
     rig.pass(2_000);
     assert!(!has_group(&mut rig), "the offset is 8 days old by now");
+    if cfg!(feature = "mutants") {
+        assert_eq!(offsets(&mut after_eight_days(Mutant::ExpiryOverridesPending), 0).0, -1, "this test can fail");
+    }
 }
 
 #[test]

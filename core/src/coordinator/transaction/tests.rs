@@ -5,6 +5,7 @@ use super::rig::{ID, Rig, init, orders};
 use super::{Answer, CLIENT_EPOCH_MAX, End, Filter, Producer, Question, State, TransactionVersion, record};
 use crate::coordinator::CoordinatorChange;
 use crate::limits::{COORDINATOR_TIMERS_PER_ROUND, TRANSACTION_PARTITIONS_MAX};
+use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::list_transactions::ListTransactionsRequest;
 use std::sync::Arc;
@@ -260,13 +261,20 @@ fn a_transaction_times_out_at_the_next_check() {
 
 #[test]
 fn the_time_counts_on_when_the_coordinator_changes() {
-    let (mut rig, _) = ongoing(&[("transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")]);
-    rig.pass(50_000);
-    rig.change_coordinator();
-    rig.pass(9_800);
-    assert_eq!(state(&rig), State::Ongoing);
-    rig.pass(300);
-    assert_eq!(state(&rig), State::PrepareAbort);
+    let after_timeout = |mutant| {
+        let (mut rig, _) = ongoing(&[("transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")]);
+        rig.world.mutant = mutant;
+        rig.pass(50_000);
+        rig.change_coordinator();
+        rig.pass(9_800);
+        assert_eq!(state(&rig), State::Ongoing);
+        rig.pass(300);
+        state(&rig)
+    };
+    assert_eq!(after_timeout(Mutant::None), State::PrepareAbort);
+    if cfg!(feature = "mutants") {
+        assert_eq!(after_timeout(Mutant::TimeoutNotLoaded), State::Ongoing, "this test can fail");
+    }
 }
 
 #[test]

@@ -19,11 +19,12 @@ struct Replica {
     log: ReplicaLog,
     files: BTreeMap<FileName, Vec<u8>>,
     table_bytes: usize,
+    mutant: Mutant,
 }
 
 impl Replica {
     fn new(segment_bytes: u64, table_bytes: usize) -> Replica {
-        Replica { log: ReplicaLog::born(LOG, segment_bytes, 0), files: BTreeMap::new(), table_bytes }
+        Replica { log: ReplicaLog::born(LOG, segment_bytes, 0), files: BTreeMap::new(), table_bytes, mutant: Mutant::None }
     }
 
     fn append(&mut self, data: Bytes) -> Index {
@@ -49,7 +50,7 @@ impl Replica {
     fn compact(&mut self, until: Until, now_ms: i64, delete_retention_ms: i64) -> Option<usize> {
         let command = CompactCommand { until, now_ms, delete_retention_ms };
         let index = self.append(encode_private(PrivateKind::Compact, self.log.log_end(), Term(4), &command.to_bytes()));
-        let needs = CompactionNeeds { number: 1, table_bytes_max: self.table_bytes, salt: 5, mutant: Mutant::None };
+        let needs = CompactionNeeds { number: 1, table_bytes_max: self.table_bytes, salt: 5, mutant: self.mutant };
         let mut compaction = self.log.plan_compaction(index, command, needs)?;
         let mut reads = 0;
         loop {
@@ -227,6 +228,21 @@ impl Replica {
 }
 
 #[test]
+fn a_record_of_an_open_transaction_replaces_nothing() {
+    let first_offset = |mutant| {
+        let mut replica = Replica { mutant, ..Replica::new(1 << 30, 1 << 20) };
+        replica.put(&batch(0, &[(1, Some(1))]));
+        replica.in_transaction(7, 1, 9);
+        replica.compact(Until::Itself, 0, 1_000);
+        replica.read()[0].0
+    };
+    assert_eq!(first_offset(Mutant::None), 0);
+    if cfg!(feature = "mutants") {
+        assert_eq!(first_offset(Mutant::OpenTransactionCompacted), 1, "this test can fail");
+    }
+}
+
+#[test]
 fn an_aborted_record_goes_and_replaces_nothing() {
     let mut replica = Replica::new(1 << 30, 1 << 20);
     replica.put(&batch(0, &[(1, Some(1)), (2, Some(1))]));
@@ -270,7 +286,7 @@ fn damage_is_noticed_before_it_gets_into_the_archive() {
     let mut flipped = clean.clone();
     *flipped.last_mut().expect("not empty") ^= 1;
     for bad in [flipped, other.files[&segment].clone()] {
-        let mut damaged = Replica { log: ReplicaLog::born(LOG, 1 << 30, 0), files: BTreeMap::new(), table_bytes: 1 << 20 };
+        let mut damaged = Replica::new(1 << 30, 1 << 20);
         damaged.append(Bytes::copy_from_slice(&clean[..clean.len() / 2]));
         damaged.append(Bytes::copy_from_slice(&clean[clean.len() / 2..]));
         damaged.files.insert(segment, bad);
