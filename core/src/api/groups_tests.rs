@@ -8,11 +8,13 @@ use crate::protocol::messages::delete_topics::{DeleteTopicsRequest, request::Top
 use crate::protocol::messages::describe_groups::DescribeGroupsRequest;
 use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
 use crate::protocol::messages::heartbeat::HeartbeatRequest;
+use crate::protocol::messages::join_group::{JoinGroupRequest, request::Protocols};
 use crate::protocol::messages::list_groups::ListGroupsRequest;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, request as commit};
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, request as delete};
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequest, request as fetch};
-use crate::protocol::{ErrorCode, Text, Uuid};
+use crate::protocol::messages::sync_group::{SyncGroupRequest, request::Assignments};
+use crate::protocol::{Bytes, ErrorCode, Text, Uuid};
 
 /// A broker whose coordinators have loaded their logs, with the topic `orders`.
 fn rig() -> Rig {
@@ -61,6 +63,33 @@ fn the_first_client_creates_the_topic_of_the_coordinators() {
     assert_eq!(find(&mut rig, "g"), 0);
     assert_eq!(rig.view().cluster.topic("__consumer_offsets").map(|topic| topic.partitions.len()), Some(50));
     assert_eq!(rig.ask(&heartbeat, 4).error_code, ErrorCode::UnknownMemberId.code());
+}
+
+#[test]
+fn a_member_gets_its_assignment_only_when_the_record_is_committed() {
+    let mut rig = rig();
+    let join = JoinGroupRequest {
+        group_id: "g".into(),
+        session_timeout_ms: 10_000,
+        rebalance_timeout_ms: 10_000,
+        protocol_type: "connect".into(),
+        protocols: vec![Protocols { name: "sessioned".into(), ..Protocols::default() }],
+        ..JoinGroupRequest::default()
+    };
+    let number = rig.send(&join, 3);
+    rig.advance(3_100);
+    let member_id = rig.answer::<JoinGroupRequest>(number, 3).expect("the initial delay is over").member_id;
+    let assignment = Bytes::from_static(b"tasks");
+    let assignments = vec![Assignments { member_id: member_id.clone(), assignment: assignment.clone() }];
+    let sync = SyncGroupRequest { group_id: "g".into(), generation_id: 1, member_id, assignments, ..Default::default() };
+    rig.fsync_stalls = true;
+    // The second request finds a stable group and writes no record. It must wait, too.
+    let numbers = [rig.send(&sync, 3), rig.send(&sync, 3)];
+    rig.advance(100);
+    let assigned = |rig: &mut Rig| numbers.map(|number| Some(rig.answer::<SyncGroupRequest>(number, 3)?.assignment));
+    assert_eq!(assigned(&mut rig), [None, None]);
+    rig.release_fsyncs();
+    assert_eq!(assigned(&mut rig), [Some(assignment.clone()), Some(assignment)]);
 }
 
 #[test]

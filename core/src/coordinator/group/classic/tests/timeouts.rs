@@ -3,6 +3,15 @@
 use super::*;
 
 #[test]
+fn a_session_timeout_is_between_six_seconds_and_thirty_minutes() {
+    let (refused, accepted) = (ErrorCode::InvalidSessionTimeout, ErrorCode::MemberIdRequired);
+    for (session_timeout_ms, expected) in [(5_999, refused), (6_000, accepted), (1_800_000, accepted), (1_800_001, refused)] {
+        let request = JoinGroupRequest { session_timeout_ms, ..consumer("") };
+        assert_eq!(rig().refused_join(request), expected, "{session_timeout_ms} ms");
+    }
+}
+
+#[test]
 fn a_new_group_waits_for_more_members_but_not_longer_than_the_rebalance_timeout() {
     let mut rig = Rig::new(&[]);
     let ids = [(); 4].map(|()| rig.new_id());

@@ -91,6 +91,18 @@ fn a_member_without_heartbeats_is_gone_after_its_session_timeout() {
 }
 
 #[test]
+fn members_get_the_heartbeat_interval_of_their_group() {
+    let mut rig = Rig::new(&[]);
+    let mut consumer = Consumer::new("a", &["t"]);
+    assert_eq!(consumer.beat(&mut rig).heartbeat_interval_ms, 5_000);
+    // The broker allows 5 to 15 seconds.
+    for (interval, expected_ms) in [("7000", 7_000), ("1000", 5_000), ("20000", 15_000)] {
+        rig.world.set(GROUP, "consumer.heartbeat.interval.ms", interval);
+        assert_eq!(consumer.plain(&mut rig).heartbeat_interval_ms, expected_ms, "{interval}");
+    }
+}
+
+#[test]
 fn a_new_coordinator_knows_all_members_and_gives_them_a_whole_session() {
     let mut rig = Rig::new(&[]);
     rig.world.create_topic("t", 2);
