@@ -1,6 +1,9 @@
 //! Transactions with Ottla's own commands: an operator finds and aborts one that keeps consumers waiting.
 
 use crate::broker::{Broker, Process, ottla};
+use crate::client::Client;
+use ottla_core::protocol::messages::produce::{ProduceRequest, request};
+use ottla_core::record::BatchBuilder;
 use serde_json::Value;
 use std::io::Write;
 use std::process::Stdio;
@@ -82,4 +85,25 @@ fn an_operator_aborts_a_transaction_that_keeps_consumers_waiting() {
     assert_eq!(String::from_utf8_lossy(&again.stderr), "Transactional id billing has no open transaction.\n");
     let absent = broker.tool(&["txn", "describe", "absent"]);
     assert_eq!(String::from_utf8_lossy(&absent.stderr), "error: transactional id absent does not exist\n");
+}
+
+/// Without verification, an old client can open a transaction that no coordinator knows.
+#[test]
+fn an_operator_finds_and_aborts_a_hanging_transaction() {
+    let broker = Broker::start_set("transactions-hanging", "transaction.partition.verification.enable=false\n");
+    broker.print(&["topic", "create", "orders", "--partitions", "1"]);
+    broker.feed(&["produce", "orders"], "before\n");
+    let mut batch = BatchBuilder::new().in_transaction(7_000, 0, 0);
+    batch.push(1_700_000_000_000, None, Some(b"hanging"));
+    let partition_data = vec![request::PartitionData { index: 0, records: Some(batch.build().freeze().into()) }];
+    let topic_data = vec![request::TopicData { name: "orders".into(), partition_data, ..Default::default() }];
+    let produce = ProduceRequest { transactional_id: Some("billing".into()), acks: -1, timeout_ms: 30_000, topic_data };
+    assert_eq!(Client::connect(&broker).ask(&produce, 9).responses[0].partition_responses[0].error_code, 0);
+
+    let find = || kafka_transactions(&broker, &["find-hanging", "--topic", "orders"]);
+    let found = find();
+    let row: Vec<&str> = found.lines().skip(1).flat_map(str::split_whitespace).take(6).collect();
+    assert_eq!(row, ["orders", "0", "7000", "0", "-1", "1"], "{found}");
+    kafka_transactions(&broker, &["abort", "--topic", "orders", "--partition", "0", "--start-offset", "1"]);
+    assert_eq!(find().lines().count(), 1, "only the heading is left");
 }

@@ -88,6 +88,16 @@ mod tests {
     }
 
     #[test]
+    fn a_marker_has_version_0_its_type_and_the_coordinator_epoch() {
+        for (is_commit, kind) in [(false, 0), (true, 1)] {
+            let batch = EndMarker { producer_id: 7, producer_epoch: 3, coordinator_epoch: 12, is_commit }.to_batch(0);
+            let mut expected = BatchBuilder::new();
+            expected.push(0, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 12]));
+            assert_eq!(batch.bytes[BatchHeader::SIZE..], expected.build()[BatchHeader::SIZE..]);
+        }
+    }
+
+    #[test]
     fn other_batches_are_no_markers() {
         let mut records = BatchBuilder::new().in_transaction(7, 0, 0);
         records.push(0, Some(&[0, 0, 0, 1]), Some(&[0; 6]));

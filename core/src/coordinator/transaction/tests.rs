@@ -307,9 +307,8 @@ fn a_transactional_id_expires_without_transactions() {
     assert_eq!(rig.get(ID), None);
     assert_eq!(rig.written_bytes().last(), Some(&record::encode(&ID.into(), None)));
     assert_eq!(rig.ask(end(first, true, false)), Err(ErrorCode::InvalidProducerIdMapping));
-    let (mut rig, _) = ongoing(&settings[..2]);
+    let (mut rig, _) = ongoing(&[("transactional.id.expiration.ms", "1000"), settings[1]]);
     rig.pass(59_000);
-    rig.world.now.wall.0 += 1_000_000;
     assert_eq!(state(&rig), State::Ongoing, "an open transaction times out first");
 }
 
