@@ -57,7 +57,7 @@ impl Kind for Transactions {
     ) {
         if is_verification(caller) {
             broker.answer_verification(now, caller, answer);
-        } else if caller != Caller::default() {
+        } else if caller != Caller::BROKER {
             broker.question_answered(now, caller, answer.map(Answer::Transaction), out);
         } else if let Ok(transaction::Answer::Ending(ending)) = answer {
             broker.end_transaction(now, log_id, ending);

@@ -267,14 +267,14 @@ impl Broker {
         }
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         let (start, end) = (raft.log().log_start(), raft.log().log_end());
-        let context = self.local.coordinator_context(now, log_id, Caller::default());
+        let context = self.local.coordinator_context(now, log_id, Caller::BROKER);
         let effects = C::of_kind(&mut self.coordinators).runtime.lead(&context, log_id, start, end);
         self.perform::<C>(now, log_id, effects, out);
     }
 
     fn run_timers_of<C: Kind>(&mut self, now: Now, out: &mut Outputs) {
         for log_id in C::of_kind(&mut self.coordinators).runtime.due(self.local.coordinator_clock(now).monotonic) {
-            let context = self.local.coordinator_context(now, log_id, Caller::default());
+            let context = self.local.coordinator_context(now, log_id, Caller::BROKER);
             let effects = C::of_kind(&mut self.coordinators).runtime.expire(&context, log_id);
             self.perform::<C>(now, log_id, effects, out);
         }
@@ -395,7 +395,7 @@ impl Broker {
     }
 
     fn loaded<C: Kind>(&mut self, now: Now, log_id: LogId, number: u64, slices: &[Bytes], out: &mut Outputs) {
-        let context = self.local.coordinator_context(now, log_id, Caller::default());
+        let context = self.local.coordinator_context(now, log_id, Caller::BROKER);
         match C::of_kind(&mut self.coordinators).runtime.loaded(&context, log_id, number, slices) {
             Ok(effects) => self.perform::<C>(now, log_id, effects, out),
             Err(damage) => out.push(Output::Halt(Fatal::Corrupt(damage))),

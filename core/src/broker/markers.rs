@@ -179,7 +179,7 @@ impl Broker {
         }
         for ((log_id, transactional_id), producer) in core::mem::take(&mut self.markers.ended) {
             let ask = Ask { question: Question::Ended { transactional_id, producer }, producer_id: None };
-            self.ask_coordinator::<Transactions>(now, log_id, Caller::default(), ask, out);
+            self.ask_coordinator::<Transactions>(now, log_id, Caller::BROKER, ask, out);
             self.verification.transaction_completed(producer.id);
         }
     }

@@ -55,12 +55,17 @@ pub trait Coordinator: Default + Debug {
 }
 
 /// One question of a client's request, which may ask several coordinators.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Caller {
     /// The parked request.
     pub request: u64,
     /// The question's number in the request.
     pub part: usize,
+}
+
+impl Caller {
+    /// The broker itself: it loads logs, runs timers and writes markers. The numbers of parked requests begin at 1.
+    pub const BROKER: Caller = Caller { request: 0, part: 0 };
 }
 
 /// A record of a coordinator's log. Without a value it is a tombstone.

@@ -274,7 +274,7 @@ impl<C: Coordinator + PartialEq> Rig<C> {
                     self.perform(effects.expect("a good log"));
                 }
                 // An error tells the broker that it has nothing to do.
-                Effect::Answer { caller, answer } if caller == Caller::default() => self.for_broker.extend(answer),
+                Effect::Answer { caller, answer } if caller == Caller::BROKER => self.for_broker.extend(answer),
                 Effect::Answer { caller, answer } => {
                     assert!(self.open.remove(&caller.request), "request {} has an answer already: {answer:?}", caller.request);
                     self.answers.insert(caller.request, answer);

@@ -190,7 +190,7 @@ fn markers(id: &Text, transaction: &Transaction) -> (Caller, Result<Answer, Erro
         time_ms: transaction.updated_ms,
         partitions: transaction.partitions.iter().map(|(place, log_id)| (place.clone(), *log_id)).collect(),
     };
-    (Caller::default(), Ok(Answer::Ending(ending)))
+    (Caller::BROKER, Ok(Answer::Ending(ending)))
 }
 
 /// When the timer of a transactional id is due.
