@@ -25,13 +25,13 @@ mod compaction;
 mod config;
 #[cfg(test)]
 mod controller_log_tests;
+mod coordinator_news;
 mod coordinator_requests;
 pub(crate) mod coordinator_work;
 mod coordinators;
 mod events;
 pub(crate) mod first_leaders;
 mod group_lag;
-mod group_news;
 #[cfg(test)]
 mod kafka_segments_tests;
 mod leader_news;
@@ -60,8 +60,8 @@ mod write_marker;
 
 pub use compaction::CompactionTotals;
 pub use config::{BrokerConfig, BrokerView, Deadline};
+pub use coordinator_news::CoordinatorNews;
 pub use group_lag::GroupMetrics;
-pub use group_news::GroupNews;
 pub use metrics::{BrokerMetrics, ReplicaMetrics, TopicMetrics};
 pub use recovery::Recovery;
 pub use status::{LeaderChange, LeaderChanges, RefusedTopic, Status};
@@ -134,8 +134,8 @@ pub struct Broker {
     leader_news: LeaderChanges,
     /// A topic for the operator's log, until the shell takes it.
     refused_topic: Option<RefusedTopic>,
-    /// Changes of consumer groups for the operator's log, until the shell takes them.
-    group_news: GroupNews,
+    /// Changes of groups and transactions for the operator's log, until the shell takes them.
+    coordinator_news: CoordinatorNews,
     coordinators: coordinators::Coordinators,
     group_lag: group_lag::GroupLag,
     markers: markers::Markers,

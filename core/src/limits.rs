@@ -116,8 +116,8 @@ pub const LISTENERS_MAX: usize = 16;
 pub const METRICS_PARTITIONS_MAX: usize = 5_000;
 /// Partitions with a new leader that [`crate::Broker::take_leader_changes`] lists. The rest is only counted.
 pub const LEADER_CHANGES_MAX: usize = 64;
-/// Changes of consumer groups that [`crate::Broker::take_group_news`] lists. The rest is only counted.
-pub const GROUP_NEWS_MAX: usize = 64;
+/// Changes of groups and transactions that [`crate::Broker::take_coordinator_news`] lists. The rest is only counted.
+pub const COORDINATOR_NEWS_MAX: usize = 64;
 /// Milliseconds that a graceful stop waits until other brokers have taken over its leaderships.
 pub const STOP_MS_MAX: u64 = 5_000;
 /// Partitions in one CreateTopics or CreatePartitions request, over all its topics, as in Kafka. If there are more, all get

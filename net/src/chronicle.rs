@@ -3,7 +3,7 @@
 //! After each round it compares the broker's state with the one before. It logs at most one line about leaders per second. Single partitions
 //! appear at debug level only, [`ottla_core::limits::LEADER_CHANGES_MAX`] per round.
 
-use crate::group_chronicle::GroupChronicle;
+use crate::coordinator_chronicle::CoordinatorChronicle;
 use ottla_core::Broker;
 use ottla_core::broker::{CompactionTotals, Recalling, RefusedTopic, Status};
 use ottla_core::input::Input;
@@ -33,7 +33,7 @@ pub(crate) struct Chronicle {
     asked: Option<Instant>,
     /// Time of the last line about a topic that can't be created.
     refused: Option<Instant>,
-    groups: GroupChronicle,
+    coordinators: CoordinatorChronicle,
     /// Compactions and time of the last line about them.
     compacted: (CompactionTotals, Instant),
 }
@@ -41,7 +41,7 @@ pub(crate) struct Chronicle {
 impl Chronicle {
     pub(crate) fn new(log: &Logger) -> Chronicle {
         let log = log.new(o!("component" => "broker"));
-        let (last, groups) = (Status::default(), GroupChronicle::new(&log));
+        let (last, coordinators) = (Status::default(), CoordinatorChronicle::new(&log));
         Chronicle {
             log,
             last,
@@ -49,7 +49,7 @@ impl Chronicle {
             stopping: None,
             asked: None,
             refused: None,
-            groups,
+            coordinators,
             compacted: Default::default(),
         }
     }
@@ -70,7 +70,7 @@ impl Chronicle {
         if let Some(refused) = broker.take_refused_topic() {
             self.refused_topic(&refused, now);
         }
-        self.groups.round(broker.take_group_news(), now);
+        self.coordinators.round(broker.take_coordinator_news(), now);
     }
 
     /// Logs why clients wait for a topic, for example for the offsets of their consumer groups.

@@ -337,7 +337,7 @@ impl Broker {
                 Effect::Append { number, records, producer } => self.append_records(now, log_id, number, &records, producer, out),
                 Effect::Read { number, from, end } => self.load::<C>(now, log_id, number, (from, end), out),
                 Effect::Answer { caller, answer } => C::answered(self, now, log_id, caller, answer, out),
-                Effect::Report(change) => self.note_group_change(log_id, change),
+                Effect::Report(change) => self.note_coordinator_change(log_id, change),
             }
         }
     }

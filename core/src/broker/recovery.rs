@@ -168,7 +168,7 @@ impl Recovery {
             leader_changes: 0,
             leader_news: super::LeaderChanges::default(),
             refused_topic: None,
-            group_news: super::GroupNews::default(),
+            coordinator_news: super::CoordinatorNews::default(),
             canary: 0,
         };
         let changes = broker.local.controller.recover(now, self.cluster);

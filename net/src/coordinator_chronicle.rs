@@ -1,20 +1,20 @@
-//! [`GroupChronicle`]: logs why consumer groups rebalance, when they are stable, and which groups this broker coordinates. Also
+//! [`CoordinatorChronicle`]: logs why consumer groups rebalance, when they are stable, and which groups this broker coordinates. Also
 //! logs transactions that the broker aborts.
 //!
 //! It logs at most [`LINES_MAX`] changes a second. One more line counts the rest, as soon as that second is over.
 
-use ottla_core::broker::{CoordinatorChange, GroupNews, MemberName, Why};
+use ottla_core::broker::{CoordinatorChange, CoordinatorNews, MemberName, Why};
 use ottla_core::time::Instant;
 use slog::{Logger, info};
 
-/// Lines about groups in one second.
+/// Lines in one second.
 const LINES_MAX: usize = 20;
 /// Bytes of an id in a line. Clients may choose ids of 32 KB.
 const ID_BYTES_MAX: usize = 200;
 
-/// Logs the changes of groups.
+/// Logs the changes of groups and transactions.
 #[derive(Debug)]
-pub(crate) struct GroupChronicle {
+pub(crate) struct CoordinatorChronicle {
     log: Logger,
     /// When the present second began.
     since: Instant,
@@ -24,16 +24,16 @@ pub(crate) struct GroupChronicle {
     left_out: u64,
 }
 
-impl GroupChronicle {
-    pub(crate) fn new(log: &Logger) -> GroupChronicle {
-        GroupChronicle { log: log.clone(), since: Instant(0), lines: 0, left_out: 0 }
+impl CoordinatorChronicle {
+    pub(crate) fn new(log: &Logger) -> CoordinatorChronicle {
+        CoordinatorChronicle { log: log.clone(), since: Instant(0), lines: 0, left_out: 0 }
     }
 
     /// A round of the broker is over, and brought these changes.
-    pub(crate) fn round(&mut self, news: GroupNews, now: Instant) {
+    pub(crate) fn round(&mut self, news: CoordinatorNews, now: Instant) {
         if now.since_us(self.since) >= 1_000_000 {
             if self.left_out > 0 {
-                info!(self.log, "consumer groups changed too often to log each change"; "left_out" => self.left_out);
+                info!(self.log, "groups or transactions changed too often to log each change"; "left_out" => self.left_out);
             }
             (self.since, self.lines, self.left_out) = (now, 0, 0);
         }
@@ -110,15 +110,15 @@ mod tests {
     use crate::chronicle::tests::Memory;
     use slog::o;
 
-    fn news(changes: Vec<CoordinatorChange>) -> GroupNews {
+    fn news(changes: Vec<CoordinatorChange>) -> CoordinatorNews {
         let listed = changes.into_iter().map(|change| ("__consumer_offsets-12".to_owned(), change)).collect();
-        GroupNews { listed, left_out: 0 }
+        CoordinatorNews { listed, left_out: 0 }
     }
 
     #[test]
     fn the_log_names_the_group_and_the_reason() {
         let memory = Memory::default();
-        let mut chronicle = GroupChronicle::new(&Logger::root(memory.clone(), o!()));
+        let mut chronicle = CoordinatorChronicle::new(&Logger::root(memory.clone(), o!()));
         let member = || MemberName { id: "m".into(), client_id: "app".into(), client_host: "/10.0.0.1".into() };
         let rebalances = |why| CoordinatorChange::Rebalances { group: "orders".into(), member: member(), why };
         let changes = vec![
@@ -152,17 +152,17 @@ mod tests {
     #[test]
     fn a_second_has_a_bound_and_one_line_counts_the_rest() {
         let memory = Memory::default();
-        let mut chronicle = GroupChronicle::new(&Logger::root(memory.clone(), o!()));
+        let mut chronicle = CoordinatorChronicle::new(&Logger::root(memory.clone(), o!()));
         let start = Instant(0).plus_ms(5_000);
         for ms in 0..10 {
             let changes = (0..50).map(|groups| CoordinatorChange::Resigned { groups }).collect();
-            chronicle.round(GroupNews { left_out: 7, ..news(changes) }, start.plus_ms(ms));
+            chronicle.round(CoordinatorNews { left_out: 7, ..news(changes) }, start.plus_ms(ms));
         }
         assert_eq!(memory.take().len(), LINES_MAX);
-        chronicle.round(GroupNews::default(), start.plus_ms(999));
+        chronicle.round(CoordinatorNews::default(), start.plus_ms(999));
         assert_eq!((memory.take().len(), chronicle.left_out), (0, 10 * 57 - LINES_MAX as u64));
-        chronicle.round(GroupNews::default(), start.plus_ms(1_000));
-        chronicle.round(GroupNews::default(), start.plus_ms(2_000));
-        assert_eq!(memory.take(), ["INFO consumer groups changed too often to log each change"]);
+        chronicle.round(CoordinatorNews::default(), start.plus_ms(1_000));
+        chronicle.round(CoordinatorNews::default(), start.plus_ms(2_000));
+        assert_eq!(memory.take(), ["INFO groups or transactions changed too often to log each change"]);
     }
 }

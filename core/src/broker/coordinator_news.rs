@@ -1,36 +1,36 @@
-//! [`GroupNews`]: changes of consumer groups that the operator's log reports.
+//! [`CoordinatorNews`]: changes of groups and transactions that the operator's log reports.
 //!
 //! The core writes no log. The shell takes the changes after each round.
 //!
-//! Invariant: changes that the shell has not taken ≤ [`GROUP_NEWS_MAX`].
+//! Invariant: changes that the shell has not taken ≤ [`COORDINATOR_NEWS_MAX`].
 
 use super::Broker;
 use crate::coordinator::CoordinatorChange;
 use crate::ids::LogId;
-use crate::limits::GROUP_NEWS_MAX;
+use crate::limits::COORDINATOR_NEWS_MAX;
 
 /// Changes since they were last taken out.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct GroupNews {
-    /// The first of them, in order, each with the partition that has the group's records, such as `__consumer_offsets-12`.
+pub struct CoordinatorNews {
+    /// The first of them, in order, each with the partition of its coordinator, such as `__consumer_offsets-12`.
     pub listed: Vec<(String, CoordinatorChange)>,
     /// How many more there were.
     pub left_out: u64,
 }
 
 impl Broker {
-    /// Takes the list of changes of consumer groups.
-    pub fn take_group_news(&mut self) -> GroupNews {
-        core::mem::take(&mut self.group_news)
+    /// Takes the list of changes of groups and transactions.
+    pub fn take_coordinator_news(&mut self) -> CoordinatorNews {
+        core::mem::take(&mut self.coordinator_news)
     }
 
-    pub(super) fn note_group_change(&mut self, log_id: LogId, change: CoordinatorChange) {
-        if self.group_news.listed.len() >= GROUP_NEWS_MAX {
-            self.group_news.left_out += 1;
+    pub(super) fn note_coordinator_change(&mut self, log_id: LogId, change: CoordinatorChange) {
+        if self.coordinator_news.listed.len() >= COORDINATOR_NEWS_MAX {
+            self.coordinator_news.left_out += 1;
             return;
         }
         let partition = self.label(log_id);
-        self.group_news.listed.push((partition, change));
+        self.coordinator_news.listed.push((partition, change));
     }
 }
 
@@ -57,13 +57,13 @@ mod tests {
         };
         rig.send(&join, 9);
         rig.advance(100);
-        let news = rig.broker.take_group_news();
+        let news = rig.broker.take_coordinator_news();
         // The hash of "g" is 103.
         assert!(
             matches!(&news.listed[..], [(partition, CoordinatorChange::Rebalances { .. })] if partition == "__consumer_offsets-1")
         );
-        assert_eq!(rig.broker.take_group_news(), GroupNews::default());
-        let news = rig.restart().broker.take_group_news();
+        assert_eq!(rig.broker.take_coordinator_news(), CoordinatorNews::default());
+        let news = rig.restart().broker.take_coordinator_news();
         let loaded = |change: &CoordinatorChange| matches!(change, CoordinatorChange::Loaded { groups: 1, .. });
         assert!(matches!(&news.listed[..], [(partition, change)] if partition == "__consumer_offsets-1" && loaded(change)));
     }
@@ -71,11 +71,11 @@ mod tests {
     #[test]
     fn changes_that_nobody_takes_out_have_a_bound() {
         let mut rig = Rig::new();
-        for groups in 0..=GROUP_NEWS_MAX {
-            rig.broker.note_group_change(LogId(100), CoordinatorChange::Resigned { groups });
+        for groups in 0..=COORDINATOR_NEWS_MAX {
+            rig.broker.note_coordinator_change(LogId(100), CoordinatorChange::Resigned { groups });
         }
-        let news = rig.broker.take_group_news();
-        assert_eq!((news.listed.len(), news.left_out), (GROUP_NEWS_MAX, 1));
+        let news = rig.broker.take_coordinator_news();
+        assert_eq!((news.listed.len(), news.left_out), (COORDINATOR_NEWS_MAX, 1));
         assert_eq!(news.listed[0], ("log 100".to_string(), CoordinatorChange::Resigned { groups: 0 }));
     }
 }
