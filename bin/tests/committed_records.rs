@@ -11,7 +11,7 @@ fn consumed(broker: &Broker, isolation: &str) -> String {
 
 #[test]
 fn consumers_see_all_lines_of_an_import_or_none() {
-    let broker = Broker::start("transactions");
+    let broker = Broker::start("transactions-import");
     broker.print(&["topic", "create", "orders", "--partitions", "1"]);
     let import = ["produce", "orders", "--transactional-id", "import", "--batch", "1"];
     let mut child = broker.command(&import).stdin(Stdio::piped()).spawn().expect("the program was built for this test");
