@@ -88,3 +88,12 @@ fn the_console_consumer_uses_its_session_timeout_and_warns_of_settings_without_e
     assert!(error.starts_with("WARN These settings have no effect in this tool: fetch.min.bytes\n"), "{error}");
     assert!(error.contains("INVALID_SESSION_TIMEOUT"), "the broker accepts 6 seconds and more: {error}");
 }
+
+#[test]
+fn a_bootstrap_server_may_begin_with_the_name_of_a_listener() {
+    let broker = Broker::start("kafka-listener-name");
+    broker.print(&["topic", "create", "orders"]);
+    let server = format!("PLAINTEXT://{}", broker.address);
+    let output = ottla().args(["kafka-topics", "--list", "--bootstrap-server", &server]).output().expect("it was built");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "orders\n");
+}

@@ -114,8 +114,11 @@ pub struct Reach {
 }
 
 /// An address as it was typed, if it has a port: without one, the client would retry in vain.
+///
+/// Drops the name of a listener, as in `PLAINTEXT://localhost:9092`. Kafka's clients ignore it, too.
 pub fn host_and_port(text: &str) -> Result<String, String> {
-    Address::parse(text).map(|_| text.to_owned())
+    let address = text.split_once("://").map_or(text, |(_, address)| address);
+    Address::parse(address).map(|_| address.to_owned())
 }
 
 impl Reach {
