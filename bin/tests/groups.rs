@@ -1,9 +1,10 @@
 //! Consumer groups with Ottla's own commands: sharing, continuing, lag, reset.
 
-use crate::broker::{Broker, Process};
+use crate::broker::{Broker, Process, free_port, ottla};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -171,4 +172,21 @@ fn a_reader_that_closes_the_pipe_ends_the_membership() {
     drop(consumer.stdout.take());
     assert_eq!(consumer.wait().expect("it ends").code(), Some(0));
     assert_eq!(describe(&broker)["members"].as_array().map(Vec::len), Some(0));
+}
+
+#[test]
+fn a_signal_ends_a_consumer_that_reaches_no_broker() {
+    let nowhere = format!("127.0.0.1:{}", free_port());
+    for tool in [["consume", "--topic"], ["kafka-console-consumer", "--topic"], ["kafka-console-consumer", "--include"]] {
+        let mut command = ottla();
+        command.args(tool).args(["orders", "--group", "billing", "--bootstrap-server", &nowhere]).stderr(Stdio::piped());
+        let mut consumer = Process::start(&mut command);
+        let mut errors = BufReader::new(consumer.0.stderr.take().expect("piped")).lines();
+        assert!(errors.any(|line| line.expect("a text").contains("retrying")), "{tool:?}");
+        let start = Instant::now();
+        consumer.stop();
+        consumer.0.wait().expect("it ends");
+        // A tool that ignores the signal is ended after 5 s.
+        assert!(start.elapsed() < Duration::from_secs(5), "{tool:?}");
+    }
 }

@@ -123,9 +123,11 @@ impl Consume {
                 )));
             }
         };
-        let stop = Stop::on_signals().map_err(Failed)?;
-        let mut client = self.reach.client().until(stop.clone());
+        let mut client = self.reach.client();
         client.persist(|client| client.partitions(self.topic.as_str()))?;
+        // Up to here, a signal ends the program at once: there is no group to leave.
+        let stop = Stop::on_signals().map_err(Failed)?;
+        let client = client.until(stop.clone());
         let topics = Topics::Named(BTreeSet::from([Text::from(self.topic.as_str())]));
         let subscription = Subscription::new(group, topics, start);
         Ok(Session::new(client, self.reader(OutOfRange::ContinueAt(start)), Some(subscription), stop))

@@ -145,6 +145,10 @@ impl Client {
         let mut retries = Retries::new(self.patience);
         loop {
             match attempt(self) {
+                // An attempt that can't connect does not look for a signal.
+                Err(Failure::Unreachable { .. }) if self.stop.as_ref().and_then(Stop::signal).is_some() => {
+                    return Err(Failure::Stopped);
+                }
                 Err(failure) if failure.may_pass() && retries.wait(&failure) => {}
                 outcome => return outcome,
             }

@@ -233,12 +233,14 @@ impl ConsoleConsumer {
         let reader = Reader::new(OutOfRange::ContinueAt(start));
         let mut reader = if isolation == Some("read_committed") { reader.committed_only() } else { reader };
         let group = self.group(settings)?;
-        let stop = Stop::on_signals().map_err(Failed)?;
         let client = Client::new(self.bootstrap_server.clone(), settings.patience()?);
-        let mut client = client.named(settings.get("client.id").unwrap_or("console-consumer")).until(stop.clone());
+        let mut client = client.named(settings.get("client.id").unwrap_or("console-consumer"));
         if let Some(topic) = self.topic.as_deref().filter(|_| settings.get("allow.auto.create.topics") != Some("false")) {
             client.persist(|client| client.create_if_missing(topic))?;
         }
+        // Up to here, a signal ends the program at once: there is no group to leave.
+        let stop = Stop::on_signals().map_err(Failed)?;
+        let mut client = client.until(stop.clone());
         if let Some(partition) = self.partition {
             reader.assign(self.position(&mut client, partition, start)?);
             return Ok(Session::new(client, reader, None, stop));
