@@ -158,7 +158,7 @@ fn a_group_with_members_is_not_changed() {
     let delete_offsets = ["group", "delete-offsets", "billing", "--topic", "orders:0"];
     assert!(broker.sentence(&delete_offsets, 1).ends_with("a member of group billing reads the topic, stop it first\n"));
     assert_eq!(member.leave(), Some(128 + 15));
-    broker.print(&delete_offsets);
+    assert_eq!(broker.sentence(&delete_offsets, 0), "Deleted the committed offsets of group billing in orders:0.\n");
     broker.print(&["group", "delete", "billing"]);
     assert_eq!(broker.sentence(&["group", "delete", "billing"], 1), "error: group billing does not exist\n");
 }
@@ -189,4 +189,12 @@ fn a_signal_ends_a_consumer_that_reaches_no_broker() {
         // A tool that ignores the signal is ended after 5 s.
         assert!(start.elapsed() < Duration::from_secs(5), "{tool:?}");
     }
+}
+
+#[test]
+fn a_reset_warns_of_a_group_that_does_not_exist() {
+    let broker = start("groups-misspelt");
+    let reset = ["group", "reset", "biling", "--topic", "orders", "--to-earliest", "--execute"];
+    assert!(broker.sentence(&reset, 0).contains("warning: group biling does not exist"));
+    assert!(!broker.sentence(&reset, 0).contains("warning"), "the first reset created the group");
 }

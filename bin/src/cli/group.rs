@@ -71,7 +71,7 @@ pub enum GroupCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Delete the committed offsets of a group for some topics, which no member may read.
+    /// Delete the committed offsets of a group for some topics. Stop the consumers of these topics first.
     #[command(
         visible_long_flag_alias = "delete-offsets",
         after_help = "Example:\n  ottla group delete-offsets billing --topic orders"
@@ -202,12 +202,15 @@ impl GroupCommand {
                 let (group, mut client) = (group.as_str(), reach.client());
                 let partitions = Scope::partitions(&mut client, &topic)?;
                 let answers = client.delete_offsets(group, &partitions).map_err(|failure| explain(group, &failure))?;
+                let mut named = Assignment::new();
                 let mut deleted = Section::new("deleted", &["topic", "partition"]);
                 for (at, answer) in answers {
                     answer.map_err(|failure| explain(group, &failure))?;
                     deleted.row(vec![at.topic.as_str().into(), at.partition.into()]);
+                    named.entry(at.topic).or_default().push(at.partition);
                 }
-                print.acknowledge(&format!("Deleted the committed offsets of group {group} in these partitions."), deleted)?;
+                let sentence = format!("Deleted the committed offsets of group {group} in {}.", self::partitions(&named));
+                print.acknowledge(&sentence, deleted)?;
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -314,8 +317,9 @@ impl Reset {
                 )));
             }
             Err(failure) if !failure.is(ErrorCode::GroupIdNotFound) => return Err(failure.into()),
-            // A group begins to exist with its first offsets.
-            Ok(_) | Err(_) => {}
+            // A reset may prepare a group for its first consumer, but the name may also be misspelt.
+            Err(_) => eprintln!("warning: group {group} does not exist; committing offsets creates it"),
+            Ok(_) => {}
         }
         let plan = self.target.plan(&mut client, group, &self.topic).map_err(|why| Failed(why.to_string()))?;
         if self.execute && !plan.is_empty() {
