@@ -97,3 +97,14 @@ fn a_bootstrap_server_may_begin_with_the_name_of_a_listener() {
     let output = ottla().args(["kafka-topics", "--list", "--bootstrap-server", &server]).output().expect("it was built");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "orders\n");
 }
+
+#[test]
+fn the_console_consumer_names_wrong_settings() {
+    let broker = Broker::start("kafka-wrong-settings");
+    let mut command = ottla();
+    command.args(["kafka-console-consumer", "--topic", "orders", "--timeout-ms", "500", "--bootstrap-server", &broker.address]);
+    command.args(["--formatter-property", "print.ky=true", "--command-property", "session.timeout.ms=1000"]);
+    let errors = String::from_utf8(command.output().expect("it was built").stderr).expect("tools print UTF-8");
+    assert!(errors.contains("has no effect in this tool: print.ky"), "{errors}");
+    assert!(errors.contains("group.min.session.timeout.ms"), "{errors}");
+}

@@ -8,6 +8,10 @@ const REASONS: &[(ErrorCode, &str)] = &[
     (ErrorCode::InvalidProducerEpoch, ABORTED),
     (ErrorCode::ProducerFenced, ABORTED),
     (ErrorCode::InvalidTransactionTimeout, "the brokers allow at most transaction.max.timeout.ms"),
+    (
+        ErrorCode::InvalidSessionTimeout,
+        "set session.timeout.ms between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms",
+    ),
 ];
 const ABORTED: &str = "the transaction was aborted, because another producer with this transactional id started, \
     an operator aborted it, or it was open for too long";

@@ -47,7 +47,7 @@ impl Default for Columns {
 }
 
 impl Columns {
-    /// Reads `--formatter-property`. Unknown names have no effect, as in Kafka's tool.
+    /// Reads `--formatter-property`. Unknown names have no effect, as in Kafka's tool, and cause a warning.
     pub fn new(properties: &[(String, String)]) -> Result<Columns, Failed> {
         let mut columns = Columns::default();
         for (name, value) in properties {
@@ -68,7 +68,7 @@ impl Columns {
                 "key.deserializer" => columns.key_deserializer = Deserializer::of_class(value)?,
                 "value.deserializer" => columns.value_deserializer = Deserializer::of_class(value)?,
                 "headers.deserializer" => columns.headers_deserializer = Deserializer::of_class(value)?,
-                _ => {}
+                _ => eprintln!("WARN This formatter property has no effect in this tool: {name}"),
             }
         }
         Ok(columns)
