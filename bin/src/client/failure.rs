@@ -12,6 +12,10 @@ const REASONS: &[(ErrorCode, &str)] = &[
         ErrorCode::InvalidSessionTimeout,
         "set session.timeout.ms between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms",
     ),
+    (
+        ErrorCode::InconsistentGroupProtocol,
+        "the group's members don't support the assignor range, which this tool uses; stop them or choose another group",
+    ),
 ];
 const ABORTED: &str = "the transaction was aborted, because another producer with this transactional id started, \
     an operator aborted it, or it was open for too long";
@@ -105,5 +109,16 @@ impl fmt::Display for Failure {
             Failure::Nonsense(what) => f.write_str(what),
             Failure::Stopped => f.write_str("stopped"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_member_names_its_assignor() {
+        let refused = Failure::check(ErrorCode::InconsistentGroupProtocol.code(), None, || "group billing".to_owned());
+        assert!(refused.expect_err("an error code").to_string().contains("the assignor range"));
     }
 }
