@@ -302,7 +302,7 @@ fn a_decided_transaction_ends_after_a_restart() {
 }
 
 #[test]
-fn a_partition_without_answer_keeps_the_transaction_open_until_it_is_deleted() {
+fn a_transaction_commits_after_its_topic_was_deleted() {
     let mut client = Client::new();
     client.init("init-txn", 4, |_| ());
     assert_eq!(client.begin(0), 0);

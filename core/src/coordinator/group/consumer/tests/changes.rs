@@ -1,4 +1,4 @@
-//! The changes of a group that the operator's log reports.
+//! Tests which changes of a group the broker reports in its log.
 
 use super::*;
 use crate::coordinator::{CoordinatorChange, MemberName, Why};
