@@ -156,7 +156,8 @@ impl Broker {
         out: &mut Outputs,
     ) {
         let Some(raft) = self.local.replicas.group(log_id).filter(|raft| raft.is_serving()) else { return };
-        if is_time_wanted {
+        // One read at a time: the bytes of a second one would be checked against the wrong stretch, and look like damage.
+        if is_time_wanted && !self.group_lag.reads.contains_key(&(from, log_id, offset)) {
             let start = offset.max(raft.log().log_start());
             self.find_unread((from, log_id, offset), start, MARKERS_MAX, answer, out);
         } else {
@@ -279,6 +280,7 @@ fn put_answer(answer: &mut BytesMut, log_id: LogId, offset: Offset, end: Offset,
 
 #[cfg(test)]
 mod tests {
+    use super::{BrokerId, Outputs, QUESTION};
     use crate::api::produce::tests::to;
     use crate::broker::rig::Rig;
     use crate::protocol::Uuid;
@@ -382,5 +384,31 @@ mod tests {
                 assert_eq!(lag(&rig).0, Some(expected), "offset {offset}");
             }
         }
+    }
+
+    /// The first read finds a marker, and the leader goes on in the next segment. The rig panics if the broker halts.
+    #[test]
+    fn a_question_that_comes_again_during_its_read_does_not_stop_the_leader() {
+        let mut rig = Rig::with_settings(&[("transaction.partition.verification.enable", "false")]);
+        rig.topic("orders", 1, &[("segment.ms", "60000")]);
+        let mut batch = BatchBuilder::new().in_transaction(7, 0, 0);
+        batch.push(rig.now.wall.0, None, Some(b"one"));
+        let mut request = to("orders", -1, &[(0, Some(batch.build().freeze()))]);
+        request.transactional_id = Some("tx".into());
+        rig.ask(&request, 9);
+        rig.end_transaction("orders", 0, EndMarker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 0, is_commit: true });
+        rig.advance(70_000);
+        let produced = rig.now.wall.0;
+        rig.ask(&to("orders", -1, &[(0, Some(batch_at(produced)))]), 9);
+        assert_eq!(rig.segments_of("orders", 0).len(), 2);
+        let mut rig = rig.restart();
+        let log_id = rig.view().cluster.log_of("orders", 0).expect("it was created");
+        let question = Bytes::from([&[QUESTION][..], &log_id.0.to_le_bytes(), &1i64.to_le_bytes(), &[1]].concat());
+        let mut out = Outputs::default();
+        for _ in 0..2 {
+            rig.broker.group_lag_message(rig.now, BrokerId(1), question.clone(), &mut out);
+        }
+        rig.perform(out);
+        assert_eq!(rig.broker.group_lag.times.values().collect::<Vec<_>>(), [&produced]);
     }
 }

@@ -342,7 +342,8 @@ impl Rig {
         self.now.wall.0 += i64::try_from(passed_us / 1000).expect("short tests");
     }
 
-    fn perform(&mut self, mut out: Outputs) {
+    /// Does all that these outputs ask for.
+    pub(crate) fn perform(&mut self, mut out: Outputs) {
         loop {
             self.broker.end_round(self.now, &mut out);
             check_invariants(&self.broker);
