@@ -267,6 +267,8 @@ fn first_record(run: &RecordRun, markers: u32) -> Result<Option<i64>, Offset> {
     let header = run.slices.first().and_then(|batch| BatchHeader::parse(batch).ok());
     match header {
         Some(header) if header.is_control() && markers > 0 => Err(header.offset_end()),
+        // Compaction has put the delete horizon in the place of the first timestamp.
+        Some(header) if header.delete_horizon().is_some() => Ok(Some(header.max_timestamp)),
         Some(_) | None => Ok(header.map(|header| header.base_timestamp)),
     }
 }
@@ -410,5 +412,19 @@ mod tests {
         }
         rig.perform(out);
         assert_eq!(rig.broker.group_lag.times.values().collect::<Vec<_>>(), [&produced]);
+    }
+
+    #[test]
+    fn the_delete_horizon_of_a_tombstone_is_not_its_time() {
+        let mut rig = Rig::new();
+        rig.topic("orders", 1, &[("cleanup.policy", "compact"), ("segment.ms", "1000")]);
+        rig.ask(&FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() }, 6);
+        let (mut batch, produced) = (BatchBuilder::new(), rig.now.wall.0);
+        batch.push(produced, Some(b"key"), None);
+        rig.ask(&to("orders", -1, &[(0, Some(batch.build().freeze()))]), 9);
+        rig.advance(20_000);
+        commit(&mut rig, 0);
+        rig.advance(10_000);
+        assert_eq!(lag(&rig), (Some(1), Some(rig.now.wall.0 - produced)));
     }
 }
