@@ -24,8 +24,12 @@ impl<'a> Turn<'a> {
         Turn { context, timers, decision: Decision::default(), bytes: 0 }
     }
 
-    /// Appends a record.
+    /// Appends a record, unless the decision is too large for a batch already: the runtime refuses it then. Each record repeats
+    /// the id of the group, so a small request can ask for gigabytes.
     pub fn write(&mut self, record: impl Into<Record>) {
+        if self.bytes > COORDINATOR_BATCH_BYTES_MAX {
+            return;
+        }
         let record = record.into().encode();
         self.bytes += bytes_of(core::slice::from_ref(&record));
         self.decision.records.push(record);
@@ -74,5 +78,23 @@ impl<'a> Turn<'a> {
     #[must_use]
     pub fn finish(self) -> Decision<Answer> {
         self.decision
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::coordinator::group::record::GroupMetadataKey;
+    use crate::coordinator::rig::World;
+
+    #[test]
+    fn a_decision_that_is_too_large_stops_growing() {
+        let (mut world, mut timers) = (World::new(&[]), Timers::default());
+        let context = world.context();
+        let mut turn = Turn::new(&context, &mut timers);
+        let key = GroupMetadataKey { group: "g".repeat(32_000).into() };
+        (0..COORDINATOR_BATCH_BYTES_MAX / 30_000).for_each(|_| turn.write((key.clone(), None)));
+        let excess = bytes_of(turn.records()) - COORDINATOR_BATCH_BYTES_MAX;
+        assert!((1..33_000).contains(&excess), "{excess} bytes more than a batch");
     }
 }
