@@ -74,6 +74,11 @@ pub const HELD_BATCHES_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Partitions in one OffsetFetch request, over all its groups. Each takes 4 bytes there, and many more in the answer. Groups beyond it
 /// get INVALID_REQUEST.
 pub const OFFSETS_PER_REQUEST_MAX: usize = 1_000_000;
+/// How often one request may ask for the same group, or for the same offset with metadata. A name takes a few bytes, and its
+/// answer may take megabytes. Further mentions get INVALID_REQUEST.
+pub const MENTIONS_MAX: usize = 4;
+/// States and types in the filters of one ListGroups request. Kafka knows about a dozen. More get INVALID_REQUEST.
+pub const GROUP_FILTERS_MAX: usize = 100;
 /// Partitions of one transaction. Each change of the transaction writes them all into its record. More get POLICY_VIOLATION, and the
 /// client aborts. Also the partitions that one AddPartitionsToTxn request may name, over all its transactions. The remaining
 /// transactions get COORDINATOR_LOAD_IN_PROGRESS, and the broker that asks repeats them.

@@ -2,13 +2,14 @@
 
 use super::View;
 use super::metadata::OPERATIONS_NOT_ASKED;
-use super::questions::{Answers, GROUP_OPERATIONS, Questions, expect, for_each, to_group, with_answers};
+use super::questions::{Answers, GROUP_OPERATIONS, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use crate::coordinator::group::Question;
 use crate::protocol::messages::consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, response};
 
 /// Asks the coordinator of each group.
 pub(crate) fn questions(view: &View<'_>, request: &ConsumerGroupDescribeRequest) -> Questions {
-    for_each(&request.group_ids, |group| to_group(view, group, Question::ConsumerGroupDescribe(group.clone())))
+    let questions = for_each(&request.group_ids, |group| to_group(view, group, Question::ConsumerGroupDescribe(group.clone())));
+    refuse_repeated(questions, &request.group_ids)
 }
 
 /// Answers the client.

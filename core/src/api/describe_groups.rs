@@ -2,14 +2,15 @@
 
 use super::View;
 use super::metadata::OPERATIONS_NOT_ASKED;
-use super::questions::{Answers, GROUP_OPERATIONS, Questions, expect, for_each, to_group, with_answers};
+use super::questions::{Answers, GROUP_OPERATIONS, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use crate::coordinator::group::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse, response};
 
 /// Asks the coordinator of each group.
 pub(crate) fn questions(view: &View<'_>, request: &DescribeGroupsRequest) -> Questions {
-    for_each(&request.groups, |group| to_group(view, group, Question::DescribeGroup(group.clone())))
+    let questions = for_each(&request.groups, |group| to_group(view, group, Question::DescribeGroup(group.clone())));
+    refuse_repeated(questions, &request.groups)
 }
 
 /// Answers the client.

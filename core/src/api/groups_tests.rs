@@ -1,7 +1,8 @@
 //! Requests about groups on one broker: committed offsets, and what happens around the coordinator.
 
 use crate::broker::rig::Rig;
-use crate::limits::{EXPIRY_GROUPS_PER_TURN, GROUPS_PER_REQUEST_MAX, OFFSETS_PER_REQUEST_MAX};
+use crate::limits::{EXPIRY_GROUPS_PER_TURN, GROUP_FILTERS_MAX, GROUPS_PER_REQUEST_MAX, MENTIONS_MAX, OFFSETS_PER_REQUEST_MAX};
+use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribeRequest;
 use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, request::Topics};
 use crate::protocol::messages::delete_groups::DeleteGroupsRequest;
 use crate::protocol::messages::delete_topics::{DeleteTopicsRequest, request::Topics as DeletedTopic};
@@ -230,7 +231,7 @@ fn an_offset_with_its_own_retention_time_does_not_outlive_its_topic() {
 #[test]
 fn a_request_that_names_very_many_groups_gets_some_answers_at_a_time() {
     let mut rig = rig();
-    let groups = vec![Text::from("g"); GROUPS_PER_REQUEST_MAX + 1];
+    let groups: Vec<Text> = (0..=GROUPS_PER_REQUEST_MAX).map(|number| format!("g{number}").into()).collect();
     let later = ErrorCode::CoordinatorLoadInProgress.code();
     let check = |codes: Vec<i16>, first: i16| {
         assert_eq!((codes.len(), codes[0], codes[codes.len() - 2], codes[codes.len() - 1]), (groups.len(), first, first, later));
@@ -256,4 +257,32 @@ fn a_request_for_more_offsets_than_any_cluster_has_is_refused() {
     };
     assert_eq!(fetch(OFFSETS_PER_REQUEST_MAX / 2), [0, 0]);
     assert_eq!(fetch(OFFSETS_PER_REQUEST_MAX / 2 + 1), [0, ErrorCode::InvalidRequest.code()]);
+}
+
+#[test]
+fn a_request_that_repeats_a_group_or_an_offset_gets_a_few_answers() {
+    let mut rig = rig();
+    assert_eq!(commit(&mut rig, "g", "orders", 0, 7), 0);
+    let check = |codes: Vec<i16>| {
+        assert_eq!(codes.iter().position(|code| *code == ErrorCode::InvalidRequest.code()), Some(MENTIONS_MAX), "{codes:?}");
+    };
+    let ids = vec![Text::from("g"); MENTIONS_MAX + 1];
+    let answer = rig.ask(&DescribeGroupsRequest { groups: ids.clone(), ..Default::default() }, 6);
+    check(answer.groups.iter().map(|group| group.error_code).collect());
+    let answer = rig.ask(&ConsumerGroupDescribeRequest { group_ids: ids, ..Default::default() }, 0);
+    check(answer.groups.iter().map(|group| group.error_code).collect());
+    let topic = fetch::GroupsTopics { name: "orders".into(), partition_indexes: vec![0], ..Default::default() };
+    let group = fetch::Groups { group_id: "g".into(), topics: Some(vec![topic; MENTIONS_MAX + 1]), ..Default::default() };
+    let answer = rig.ask(&OffsetFetchRequest { groups: vec![group; MENTIONS_MAX + 1], ..Default::default() }, 8);
+    check(answer.groups.iter().map(|group| group.error_code).collect());
+    check(answer.groups[0].topics.iter().map(|topic| topic.partitions[0].error_code).collect());
+}
+
+#[test]
+fn a_list_of_groups_has_a_bounded_number_of_filters() {
+    let mut rig = rig();
+    let mut request = ListGroupsRequest { states_filter: vec!["Empty".into(); GROUP_FILTERS_MAX], types_filter: Vec::new() };
+    assert_eq!(rig.ask(&request, 5).error_code, 0);
+    request.types_filter.push("classic".into());
+    assert_eq!(rig.ask(&request, 5).error_code, ErrorCode::InvalidRequest.code());
 }

@@ -3,10 +3,16 @@
 use super::View;
 use super::questions::{Answers, Question, Questions, expect, to_all};
 use crate::coordinator::group;
+use crate::limits::GROUP_FILTERS_MAX;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, response};
 
 /// Asks each coordinator of this broker.
 pub(crate) fn questions(view: &View<'_>, request: &ListGroupsRequest) -> Questions {
+    if request.states_filter.len() + request.types_filter.len() > GROUP_FILTERS_MAX {
+        let question = group::Question::ListGroups(ListGroupsRequest::default());
+        return vec![(Err(ErrorCode::InvalidRequest), Question::Group(question))];
+    }
     to_all(view, group::TOPIC, || Question::Group(group::Question::ListGroups(request.clone())))
 }
 

@@ -221,9 +221,13 @@ pub struct ReplyTo {
 }
 
 impl ReplyTo {
-    /// Sends an answer.
+    /// Sends an answer. Closes the connection instead if the answer is too large for the size field of a frame.
     pub fn answer<M: Message>(&self, body: &M, out: &mut Outputs) {
         let frame = encode_response(body, self.version, self.correlation_id);
+        if i32::try_from(frame.iter().map(bytes::Bytes::len).sum::<usize>()).is_err() {
+            let reason = "the answer has more than 2 GiB";
+            return out.push(Output::Close { connection: self.connection, number: self.number, reason });
+        }
         out.push(Output::Reply { connection: self.connection, number: self.number, frame: Some(frame) });
     }
 
@@ -239,6 +243,7 @@ mod tests {
     use crate::limits::ANSWER_BYTES_EXPECTED;
     use crate::protocol::ApiKey;
     use crate::protocol::messages::delete_records::DeleteRecordsRequest;
+    use crate::protocol::messages::describe_groups::{DescribeGroupsResponse, response};
     use crate::protocol::messages::fetch::FetchRequest;
     use crate::protocol::messages::metadata::MetadataRequest;
 
@@ -254,5 +259,15 @@ mod tests {
         assert_eq!(fetch(-1), 0);
         assert_eq!(request(ApiKey::Metadata, Ask::Metadata(MetadataRequest::default())), ANSWER_BYTES_EXPECTED);
         assert_eq!(request(ApiKey::DeleteRecords, Ask::DeleteRecords(DeleteRecordsRequest::default())), 0);
+    }
+
+    #[test]
+    fn an_answer_that_is_too_large_for_its_size_field_closes_the_connection() {
+        let member = response::Members { member_metadata: vec![0; 1 << 20].into(), ..Default::default() };
+        let groups = vec![response::Groups { members: vec![member; 2048], ..Default::default() }];
+        let (connection, number, mut out) = (ConnectionId(1), RequestNumber(0), Outputs::default());
+        let reply = ReplyTo { connection, number, version: 0, correlation_id: 0, listener: ListenerId(0) };
+        reply.answer(&DescribeGroupsResponse { throttle_time_ms: 0, groups }, &mut out);
+        assert!(matches!(out.drain().next(), Some(Output::Close { .. })));
     }
 }

@@ -3,7 +3,7 @@
 //! Older versions have one group in the fields of the request itself.
 
 use super::View;
-use super::questions::{Answers, Questions, expect, for_each, to_group, with_answers};
+use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use crate::coordinator::group::Question;
 use crate::limits::OFFSETS_PER_REQUEST_MAX;
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchResponse, request, response};
@@ -24,7 +24,7 @@ pub(crate) fn questions(view: &View<'_>, request: &OffsetFetchRequest) -> Questi
         (if partitions > OFFSETS_PER_REQUEST_MAX { Err(ErrorCode::InvalidRequest) } else { log_id }, question)
     };
     if view.version >= GROUPS_FROM {
-        return for_each(&request.groups, ask);
+        return refuse_repeated(for_each(&request.groups, ask), request.groups.iter().map(|group| &group.group_id));
     }
     let topics = request.topics.as_ref().map(|topics| {
         let topic = |topic: &request::Topics| request::GroupsTopics {

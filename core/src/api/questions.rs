@@ -4,9 +4,10 @@ use super::View;
 use crate::coordinator::transaction::Producer;
 use crate::coordinator::{group, transaction};
 use crate::ids::LogId;
-use crate::limits::GROUPS_PER_REQUEST_MAX;
-use crate::protocol::ErrorCode;
+use crate::limits::{GROUPS_PER_REQUEST_MAX, MENTIONS_MAX};
+use crate::protocol::{ErrorCode, Text};
 use core::fmt::Debug;
+use std::collections::BTreeMap;
 
 /// The operations on a group that a client may perform: all, because there are no ACLs.
 pub(super) const GROUP_OPERATIONS: i32 = 3400;
@@ -58,6 +59,19 @@ pub(super) fn to_all(view: &View<'_>, topic: &str, question: impl Fn() -> Questi
 /// A question about each of the groups or transactional ids that a request names, up to [`GROUPS_PER_REQUEST_MAX`].
 pub(super) fn for_each<T>(asked: &[T], question: impl FnMut(&T) -> (Result<LogId, ErrorCode>, Question)) -> Questions {
     asked.iter().take(GROUPS_PER_REQUEST_MAX).map(question).collect()
+}
+
+/// Refuses the questions about a group after the first [`MENTIONS_MAX`]. `ids` has the group of each question.
+pub(super) fn refuse_repeated<'a>(mut questions: Questions, ids: impl IntoIterator<Item = &'a Text>) -> Questions {
+    let mut mentions: BTreeMap<&Text, usize> = BTreeMap::new();
+    for ((log_id, _), id) in questions.iter_mut().zip(ids) {
+        let count = mentions.entry(id).or_default();
+        *count += 1;
+        if *count > MENTIONS_MAX {
+            *log_id = Err(ErrorCode::InvalidRequest);
+        }
+    }
+    questions
 }
 
 /// The groups or transactional ids that a request names, each with its answer. Those without a question get an error that makes

@@ -14,6 +14,7 @@ use super::{Answer, Client, Turn};
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::Caller;
 use crate::ids::{TopicId, TopicPartition};
+use crate::limits::MENTIONS_MAX;
 use crate::mutant::Mutant;
 use crate::protocol::messages::offset_commit::{self, OffsetCommitRequest, OffsetCommitResponse};
 use crate::protocol::messages::offset_delete::{self, OffsetDeleteRequest, OffsetDeleteResponse};
@@ -217,6 +218,7 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
     let is_unstable = |topic: &str, number| is_stable && offsets.is_some_and(|offsets| offsets.pending.has(topic, number));
     let cluster = turn.context.cluster;
     if let Some(topics) = request.topics {
+        let mut mentions: BTreeMap<(Text, u128, i32), usize> = BTreeMap::new();
         for asked in topics {
             let found = topic(cluster, client.version, &asked.name, asked.topic_id);
             let error = found.err().filter(|error| *error == ErrorCode::UnknownTopicId);
@@ -227,6 +229,13 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
                 let outlives = turn.context.mutant.is(Mutant::OffsetOutlivesTopic);
                 let of_any = |topic: &TopicState| offsets?.topics.get(&*topic.name)?.get(&number);
                 let value = found.ok().and_then(|topic| if outlives { of_any(topic) } else { offsets?.get(topic, number) });
+                if let Some(value) = value.filter(|value| !value.metadata.is_empty()) {
+                    let count = mentions.entry((asked.name.clone(), value.topic_id.0, number)).or_default();
+                    *count += 1;
+                    if *count > MENTIONS_MAX {
+                        return partition(number, None, Some(ErrorCode::InvalidRequest));
+                    }
+                }
                 partition(number, value, error)
             });
             let partitions = partitions.collect();
