@@ -142,6 +142,11 @@ impl World {
         self.command(Command::DeleteTopic { id, origin: RequestId { incarnation: 1, number: u64::MAX } });
     }
 
+    /// The broker has not applied the last change of the cluster. It catches up with the next change.
+    pub fn fall_behind(&mut self) {
+        self.cluster = state_of(&self.commands[..self.commands.len() - 1]);
+    }
+
     /// Sets a setting of a group, such as `consumer.session.timeout.ms`.
     pub fn set(&mut self, group: &str, name: &str, value: &str) {
         let resource = ConfigResource::Group(group.to_owned());

@@ -14,7 +14,7 @@
 use super::Turn;
 use super::classic::ClassicGroups;
 use super::groups::{Group, Groups, Members, Timer};
-use super::offsets::{belongs_to, remove};
+use super::offsets::{is_of_deleted_topic, remove};
 use super::record::OffsetCommitValue;
 use crate::limits::{EXPIRY_BYTES_PER_TURN, EXPIRY_GROUPS_PER_TURN};
 use crate::mutant::Mutant;
@@ -71,7 +71,7 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Grou
         if group.offsets.pending.has(topic, partition) && !turn.context.mutant.is(Mutant::ExpiryOverridesPending) {
             return false;
         }
-        if turn.context.cluster.topic(topic).is_none_or(|topic| !belongs_to(value, topic)) {
+        if is_of_deleted_topic(turn.context.cluster, topic, value) {
             return true;
         }
         if is_kept(topic) && !turn.context.mutant.is(Mutant::ExpiryIgnoresMembers) {
@@ -107,6 +107,7 @@ mod tests {
     use crate::coordinator::group::rig::Rig;
     use crate::coordinator::group::{Answer, Question};
     use crate::protocol::messages::offset_commit::{OffsetCommitRequest, request};
+    use crate::protocol::messages::offset_fetch::request as fetch;
 
     /// Commits an offset of each partition of `orders`.
     fn commit(rig: &mut Rig, group: &str, partitions: i32) {
@@ -148,5 +149,27 @@ mod tests {
         assert!((1..partitions).contains(&i32::try_from(rig.written().len()).expect("a few")), "one batch of bounded size");
         rig.pass(10 * NEXT_TURN_MS);
         assert_eq!(rig.groups().commits().count(), 0);
+    }
+
+    /// The committed offset of `orders`-0 in group `g`.
+    fn committed(rig: &mut Rig) -> i64 {
+        let topics = vec![fetch::GroupsTopics { name: "orders".into(), partition_indexes: vec![0], ..Default::default() }];
+        let request = fetch::Groups { group_id: "g".into(), topics: Some(topics), ..Default::default() };
+        let Answer::OffsetFetch(answer) = rig.call(8, Question::OffsetFetch(request)) else { panic!("another answer") };
+        answer.topics[0].partitions[0].committed_offset
+    }
+
+    #[test]
+    fn a_coordinator_that_has_not_heard_of_a_topic_yet_keeps_its_offsets() {
+        let mut rig = Rig::new(&[("offsets.retention.check.interval.ms", "1000")]);
+        let topic = rig.world.create_topic("orders", 1);
+        commit(&mut rig, "g", 1);
+        rig.world.fall_behind();
+        rig.change_coordinator();
+        let found = committed(&mut rig);
+        rig.pass(2_000);
+        assert_eq!((found, rig.groups().commits().count()), (0, 1));
+        rig.world.delete_topic(topic);
+        assert_eq!(committed(&mut rig), -1);
     }
 }

@@ -84,17 +84,20 @@ impl Offsets {
     pub fn iter(&self) -> impl Iterator<Item = (&Text, i32, &OffsetCommitValue)> {
         self.topics.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |(number, value)| (topic, *number, value)))
     }
-
-    /// The commit of a partition, unless it was for an earlier topic of this name.
-    fn get(&self, topic: &TopicState, partition: i32) -> Option<&OffsetCommitValue> {
-        self.topics.get(&*topic.name)?.get(&partition).filter(|value| belongs_to(value, topic))
-    }
 }
 
 /// Whether the offset was committed for this topic, and not for an earlier one with its name.
 #[must_use]
 pub fn belongs_to(value: &OffsetCommitValue, topic: &TopicState) -> bool {
     value.topic_id == Uuid::ZERO || value.topic_id.0 == topic.id.0
+}
+
+/// Whether the topic of the offset was surely deleted. An unknown topic may be a new one: an earlier coordinator may have been
+/// ahead of this broker in the controller's log.
+#[must_use]
+pub fn is_of_deleted_topic(cluster: &ClusterState, name: &str, value: &OffsetCommitValue) -> bool {
+    let is_unknown = cluster.topic(name).is_none_or(|topic| !belongs_to(value, topic));
+    is_unknown && (value.topic_id == Uuid::ZERO || cluster.deleted(TopicId(value.topic_id.0)).is_some())
 }
 
 /// Finds a topic as the version of the request names it.
@@ -222,13 +225,16 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
         for asked in topics {
             let found = topic(cluster, client.version, &asked.name, asked.topic_id);
             let error = found.err().filter(|error| *error == ErrorCode::UnknownTopicId);
+            let name = found.map_or(&*asked.name, |topic| &*topic.name);
             let partitions = asked.partition_indexes.into_iter().map(|number| {
-                if found.is_ok_and(|topic| is_unstable(&topic.name, number)) {
+                if is_unstable(name, number) {
                     return partition(number, None, Some(ErrorCode::UnstableOffsetCommit));
                 }
                 let outlives = turn.context.mutant.is(Mutant::OffsetOutlivesTopic);
-                let of_any = |topic: &TopicState| offsets?.topics.get(&*topic.name)?.get(&number);
-                let value = found.ok().and_then(|topic| if outlives { of_any(topic) } else { offsets?.get(topic, number) });
+                let value = offsets.and_then(|offsets| offsets.topics.get(name)?.get(&number)).filter(|value| match found {
+                    Ok(topic) => outlives || belongs_to(value, topic),
+                    Err(_) => !is_of_deleted_topic(cluster, name, value),
+                });
                 if let Some(value) = value.filter(|value| !value.metadata.is_empty()) {
                     let count = mentions.entry((asked.name.clone(), value.topic_id.0, number)).or_default();
                     *count += 1;
