@@ -60,7 +60,8 @@ pub fn expire(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, pro
 fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Group) -> bool {
     let now = turn.context.now.wall.0;
     let retention_ms = turn.context.number("offsets.retention.minutes").saturating_mul(60_000);
-    let live = classic.get(id).filter(|live| !live.is_empty());
+    // The record says when the last member left only after the rebalance has ended.
+    let live = classic.get(id).filter(|live| !live.is_empty() || live.is_rebalancing());
     let (is_kept, empty_since): (&dyn Fn(&str) -> bool, i64) = match (&group.members, live) {
         (Members::Consumer(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
         (_, Some(live)) => (&|topic| live.keeps_offsets(topic), i64::MIN),

@@ -107,6 +107,11 @@ impl ClassicGroup {
         self.members.is_empty()
     }
 
+    /// Whether it waits for members to join, or for the leader's assignment.
+    pub fn is_rebalancing(&self) -> bool {
+        matches!(self.state, State::PreparingRebalance(_) | State::CompletingRebalance)
+    }
+
     /// Whether the record says everything about it.
     pub fn is_unused(&self) -> bool {
         self.state == State::Empty && self.pending.is_empty()

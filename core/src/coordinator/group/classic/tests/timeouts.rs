@@ -249,3 +249,24 @@ fn offsets_stay_while_the_group_has_members_and_expire_after_the_last_one_left()
     rig.pass(2_000);
     assert_eq!(rig.groups().commits().count(), 0);
 }
+
+#[test]
+fn offsets_stay_when_the_last_member_leaves_while_the_next_one_joins() {
+    let settings = [("offsets.retention.minutes", "1"), ("offsets.retention.check.interval.ms", "1000")];
+    let mut rig = Rig::new(&[("group.initial.rebalance.delay.ms", "0"), settings[0], settings[1]]);
+    rig.world.create_topic("orders", 4);
+    let ids: Vec<Text> = rig.group_of(2).into_iter().map(|joined| joined.member_id).collect();
+    assert_eq!(rig.commit(&ids[0], 1), ErrorCode::None);
+    for _ in 0..30 {
+        rig.pass(5_000);
+        ids.iter().for_each(|id| assert_eq!(rig.heartbeat(id, 1), ErrorCode::None));
+    }
+    rig.new_id();
+    for member_id in ids {
+        rig.leave(vec![Leaving { member_id, ..Leaving::default() }]);
+    }
+    rig.pass(59_000);
+    assert_eq!(rig.groups().commits().count(), 1);
+    rig.pass(15_000);
+    assert_eq!(rig.groups().commits().count(), 0, "the next member never came");
+}
