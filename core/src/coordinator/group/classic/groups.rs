@@ -33,11 +33,6 @@ impl ClassicGroups {
         self.groups.insert(id.clone(), group);
     }
 
-    /// The members of a group have to join again.
-    pub fn rebalance(&mut self, turn: &mut Turn<'_>, id: &Text) {
-        self.change(turn, id, ClassicGroup::begin_rebalance);
-    }
-
     /// The group is deleted, or continues with another protocol: answers all clients that wait.
     pub fn remove(&mut self, turn: &mut Turn<'_>, id: &Text, error: ErrorCode) {
         let Some(group) = self.groups.remove(id) else { return };

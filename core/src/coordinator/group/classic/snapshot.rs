@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 
 impl ClassicGroup {
     /// The group as the last record says. Its members have a whole session timeout to find the new coordinator. If there are more
-    /// than `group.max.size` says, they have to join again, and the last ones are refused.
+    /// than `group.max.size` says, they have to join again, and the last ones are refused. They also join again if the record
+    /// has no leader: the group has changed to the classic protocol, and no member has assigned since.
     pub(super) fn load(turn: &mut GroupTurn<'_, '_>, record: Option<&GroupMetadataValue>) -> ClassicGroup {
         let Some(record) = record else { return ClassicGroup::new(0, Text::default(), turn.context().now.wall.0) };
         let generation = record.generation.max(0);
@@ -48,7 +49,8 @@ impl ClassicGroup {
             group.protocol = Some(record.protocol.clone().unwrap_or_default());
             group.leader = record.leader.clone().filter(|id| group.members.contains_key(id)).or(group.leader);
             group.topics = topics_of(&group);
-            if u64::try_from(group.members.len()).is_ok_and(|members| members > turn.setting("group.max.size")) {
+            let is_too_large = u64::try_from(group.members.len()).is_ok_and(|members| members > turn.setting("group.max.size"));
+            if is_too_large || record.leader.is_none() {
                 group.begin_rebalance(turn);
             }
         }

@@ -14,6 +14,7 @@ use super::metadata::hash_of;
 use super::partitions::{Held, Partitions};
 use super::subscriptions::Subscription;
 use super::{Live, Refusal, embedded, fence, records};
+use crate::controller::TopicState;
 use crate::coordinator::Context;
 use crate::coordinator::group::classic::{CONSUMER, ClassicGroup, ClassicGroups};
 use crate::coordinator::group::record::{GroupMetadataKey, GroupMetadataValue};
@@ -76,15 +77,22 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
     let mut written = vec![records::no_classic_group(id)];
     written.extend(all().map(|(member_id, member)| records::wishes(id, member_id, member)));
     let topics: BTreeSet<&Text> = all().flat_map(|(_, member)| &member.subscription.topics).collect();
-    written.push(records::epoch(id, generation, hash_of(context.cluster, topics.into_iter())));
+    let held: Partitions = all().flat_map(|(_, member)| member.held()).collect();
+    let is_assigned = |topic: &TopicState| {
+        (0..).take(topic.partitions.len()).all(|partition| held.contains(TopicPartition { topic: topic.id, partition }))
+    };
+    let is_complete = !group.is_rebalancing() && topics.iter().filter_map(|name| context.cluster.topic(name)).all(is_assigned);
+    // Without the hash of its topics the group gets a new assignment, also if the consumer only replaces a static member.
+    let hash = if is_complete { hash_of(context.cluster, topics.into_iter()) } else { 0 };
+    written.push(records::epoch(id, generation, hash));
     written.extend(all().map(|(member_id, member)| records::target(id, member_id, &target(member))));
     written.push(records::target_epoch(id, generation, 0));
     written.extend(all().map(|(member_id, member)| records::assignment(id, member_id, member)));
     Ok(written)
 }
 
-/// The group changes to the classic protocol without the members `leaving`, if all others have it already. `written` are the
-/// records of this decision so far. Returns whether it does.
+/// The group changes to the classic protocol without the members `leaving`, if all others have it already. Returns whether it
+/// does. The others join again, unless nothing has changed for them.
 pub fn downgrade(
     group: &ConsumerGroup,
     turn: &mut Turn<'_>,
@@ -139,7 +147,8 @@ fn downgraded(group: &ConsumerGroup, context: &Context<'_>, leaving: &[&Text]) -
         protocol_type: CONSUMER.into(),
         generation: group.epoch,
         protocol: Some(protocol.clone()),
-        leader: Some(leader.clone()),
+        // A group without a leader rebalances, also with the next coordinator.
+        leader: (leaving.is_empty() && group.state() == "Stable").then(|| leader.clone()),
         current_state_timestamp: context.now.wall.0,
         members: members.collect(),
     })

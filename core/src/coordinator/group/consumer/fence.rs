@@ -86,7 +86,7 @@ pub fn remove(
         turn.report(CoordinatorChange::Rebalances { group: id.clone(), member: known.name(member), why });
     }
     if convert::downgrade(group, turn, classic, live, id, members) {
-        return classic.rebalance(turn, id);
+        return;
     }
     let mut subscriptions = group.subscriptions.clone();
     let mut written: Vec<Record> = Vec::new();

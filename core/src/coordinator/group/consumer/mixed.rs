@@ -130,11 +130,7 @@ fn join_others(
 fn downgrade(group: &ConsumerGroup, turn: &mut Turn<'_>, classic: &mut ClassicGroups, live: &mut Live, id: &Text) {
     let mut after = group.clone();
     turn.records().iter().filter_map(Record::decode).for_each(|record| after.replay(record));
-    // If nothing has changed for the others, they need not notice.
-    let is_stable = after.epoch == group.epoch && after.state() == "Stable";
-    if convert::downgrade(&after, turn, classic, live, id, &[]) && !is_stable {
-        classic.rebalance(turn, id);
-    }
+    convert::downgrade(&after, turn, classic, live, id, &[]);
 }
 
 /// SyncGroup.
@@ -184,7 +180,10 @@ pub fn heartbeat(group: &ConsumerGroup, turn: &mut Turn<'_>, caller: Caller, req
     let error = match known(group, &request.member_id, instance, request.generation_id) {
         Ok((id, member)) => {
             start_session(turn, group_id, id, member);
-            let has_to_join = member.epoch < group.assignment_epoch
+            // Without heartbeats of the consumer protocol, only a JoinGroup makes the next assignment.
+            let has_to_assign = group.epoch > group.assignment_epoch && group.classic_members() == group.members.len();
+            let has_to_join = has_to_assign
+                || member.epoch < group.assignment_epoch
                 || match member.progress {
                     Progress::Revoking => true,
                     Progress::Waiting => {

@@ -175,3 +175,45 @@ fn members_of_other_types_stay_out() {
     let found = (answer.error_code, answer.generation_id, answer.protocol_type, answer.protocol_name, &*answer.member_id);
     assert_eq!(found, expected, "classic-join-on-848");
 }
+
+#[test]
+fn a_rebalance_goes_on_when_a_static_member_upgrades_the_group() {
+    let mut rig = rig(&[]);
+    let (mut first, mut second) = (Classic { instance: Some("i"), ..Classic::new("t") }, Classic::new("t"));
+    assert_eq!(settle(&mut rig, &mut [], &mut [&mut first, &mut second]), [2, 2]);
+    second.leave(&mut rig);
+    let mut back = Consumer { instance: Some("i"), ..Consumer::new("c", &["t"]) };
+    assert_eq!(settle(&mut rig, &mut [&mut back], &mut []), [4]);
+}
+
+/// The leader has left partitions out, as it does in the first of two cooperative rebalances.
+#[test]
+fn an_upgrade_assigns_the_partitions_that_no_member_has() {
+    let mut rig = rig(&[]);
+    let mut first = Classic { instance: Some("i"), ..Classic::new("t") };
+    while first.step != Step::In {
+        first.go_on(&mut rig, PARTITIONS - 1);
+        rig.pass(0);
+    }
+    let mut back = Consumer { instance: Some("i"), ..Consumer::new("c", &["t"]) };
+    assert_eq!(settle(&mut rig, &mut [&mut back], &mut []), [4]);
+}
+
+#[test]
+fn a_new_coordinator_goes_on_with_the_rebalance_after_a_downgrade() {
+    let mut rig = rig(&[]);
+    let (mut first, mut second) = (Classic::new("t"), Consumer::new("c", &["t"]));
+    assert_eq!(settle(&mut rig, &mut [&mut second], &mut [&mut first]), [2, 2]);
+    second.leave(&mut rig);
+    rig.change_coordinator();
+    assert_eq!(settle(&mut rig, &mut [], &mut [&mut first]), [4]);
+}
+
+#[test]
+fn classic_members_take_over_partitions_in_a_group_that_may_not_downgrade() {
+    let mut rig = rig(&[("group.consumer.migration.policy", "upgrade")]);
+    let (mut first, mut second) = (Classic::new("t"), Consumer::new("c", &["t"]));
+    assert_eq!(settle(&mut rig, &mut [&mut second], &mut [&mut first]), [2, 2]);
+    second.leave(&mut rig);
+    assert_eq!(settle(&mut rig, &mut [], &mut [&mut first]), [4]);
+}
