@@ -1,7 +1,10 @@
 //! Requests about groups on one broker: committed offsets, and what happens around the coordinator.
 
 use crate::broker::rig::Rig;
-use crate::limits::{EXPIRY_GROUPS_PER_TURN, GROUP_FILTERS_MAX, GROUPS_PER_REQUEST_MAX, MENTIONS_MAX, OFFSETS_PER_REQUEST_MAX};
+use crate::limits::{
+    COORDINATOR_LOAD_BYTES, EXPIRY_GROUPS_PER_TURN, GROUP_FILTERS_MAX, GROUPS_PER_REQUEST_MAX, MENTIONS_MAX,
+    OFFSETS_PER_REQUEST_MAX,
+};
 use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribeRequest;
 use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, request::Topics};
 use crate::protocol::messages::delete_groups::DeleteGroupsRequest;
@@ -285,4 +288,28 @@ fn a_list_of_groups_has_a_bounded_number_of_filters() {
     assert_eq!(rig.ask(&request, 5).error_code, 0);
     request.types_filter.push("classic".into());
     assert_eq!(rig.ask(&request, 5).error_code, ErrorCode::InvalidRequest.code());
+}
+
+/// Long ids make a log of several slices, also after the compaction.
+#[test]
+fn a_compaction_during_a_load_loses_no_offset_and_brings_none_back() {
+    let mut rig = Rig::with_settings(&[("offsets.topic.num.partitions", "1")]);
+    rig.topic("orders", 1, &[]);
+    find(&mut rig, "g");
+    rig.advance(3_000);
+    let ids: Vec<String> = (0..90).map(|number| format!("{number:030000}")).collect();
+    ids.iter().for_each(|id| assert_eq!(commit(&mut rig, id, "orders", 0, 1), 0));
+    for three in ids.chunks(3) {
+        assert_eq!(commit(&mut rig, &three[1], "orders", 0, 2), 0);
+        rig.ask(&DeleteGroupsRequest { groups_names: vec![three[2].as_str().into()] }, 2);
+    }
+    rig.read_stalls_from = Some(COORDINATOR_LOAD_BYTES);
+    let mut rig = rig.restart();
+    rig.advance(30_000);
+    assert_eq!(rig.broker.status().compactions.count, 1);
+    assert_eq!(commit(&mut rig, "g", "orders", 0, 1), ErrorCode::CoordinatorLoadInProgress.code());
+    rig.release_fsyncs();
+    let offsets = |rig: &mut Rig| ids.iter().map(|id| committed(rig, id).0).collect::<Vec<_>>();
+    assert_eq!(offsets(&mut rig), [1, 2, -1].repeat(30));
+    assert_eq!(offsets(&mut rig.restart()), [1, 2, -1].repeat(30));
 }

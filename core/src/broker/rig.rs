@@ -42,6 +42,8 @@ pub(crate) struct Rig {
     pub(crate) removals_stall: bool,
     /// While set, searches are asked for and not done.
     pub(crate) searches_stall: bool,
+    /// The next read of at least so many bytes completes only with the stalled fsyncs.
+    pub(crate) read_stalls_from: Option<u32>,
     searches: VecDeque<(u64, TimeSearch)>,
     /// Bytes of each read so far.
     pub(crate) reads: Vec<u32>,
@@ -89,6 +91,7 @@ impl Rig {
             commits_stall: false,
             removals_stall: false,
             searches_stall: false,
+            read_stalls_from: None,
             searches: VecDeque::new(),
             reads: Vec::new(),
             awaited: Vec::new(),
@@ -430,6 +433,9 @@ impl Rig {
                 let position = usize::try_from(position).expect("small files");
                 let data = &self.files[&file][position..position + length as usize];
                 stage = DiskStage::Read(Bytes::copy_from_slice(data));
+                if self.read_stalls_from.take_if(|bytes| length >= *bytes).is_some() {
+                    return self.stalled.push(DiskDone { id: op.id, stage });
+                }
             }
             DiskAction::Truncate { file, length } => {
                 let length = usize::try_from(length).expect("small files");

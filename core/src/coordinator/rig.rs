@@ -315,8 +315,8 @@ impl<C: Coordinator + PartialEq> Rig<C> {
     }
 
     /// The log after a compaction: the last record of each key, and nothing of aborted transactions. `None` while a
-    /// transaction is open: then Kafka compacts only what is before it.
-    fn compacted(&self) -> Option<Vec<&Logged>> {
+    /// transaction is open: then Kafka compacts only what is before it. A coordinator has `read` entries before the compaction.
+    fn compacted(&self, read: usize) -> Option<Vec<&Logged>> {
         let (mut left, mut open) = (BTreeMap::new(), BTreeMap::<i64, Vec<_>>::new());
         for (at, logged) in self.log.iter().enumerate() {
             match logged {
@@ -331,7 +331,7 @@ impl<C: Coordinator + PartialEq> Rig<C> {
             }
         }
         let places: BTreeSet<usize> = left.into_values().collect();
-        let stays = |(at, logged): &(usize, &Logged)| matches!(logged, Logged::Marker(_)) || places.contains(at);
+        let stays = |(at, logged): &(usize, &Logged)| *at < read || matches!(logged, Logged::Marker(_)) || places.contains(at);
         open.is_empty().then(|| self.log.iter().enumerate().filter(stays).map(|(_, logged)| logged).collect())
     }
 
@@ -343,9 +343,13 @@ impl<C: Coordinator + PartialEq> Rig<C> {
             state
         };
         assert_eq!(&replayed(&mut self.log.iter()), self.state(), "a new coordinator loads another state");
-        if let Some(compacted) = self.compacted().filter(|_| !self.is_foreign) {
-            let loaded = replayed(&mut compacted.into_iter());
-            assert_eq!(&loaded, self.state(), "a new coordinator loads another state from a compacted log");
-        }
+        let Some(compacted) = self.compacted(0).filter(|_| !self.is_foreign) else { return };
+        let loaded = replayed(&mut compacted.iter().copied());
+        assert_eq!(&loaded, self.state(), "a new coordinator loads another state from a compacted log");
+        let is_tombstone = |logged: &Logged| matches!(logged, Logged::Record(record, _) if record.value.is_none());
+        let loaded = replayed(&mut compacted.into_iter().filter(|logged| !is_tombstone(logged)));
+        assert_eq!(&loaded, self.state(), "a new coordinator loads another state when the tombstones are gone");
+        let loaded = replayed(&mut self.compacted(self.log.len() / 2).into_iter().flatten());
+        assert_eq!(&loaded, self.state(), "a new coordinator loads another state when the log is compacted meanwhile");
     }
 }
