@@ -308,8 +308,23 @@ fn a_compaction_during_a_load_loses_no_offset_and_brings_none_back() {
     rig.advance(30_000);
     assert_eq!(rig.broker.status().compactions.count, 1);
     assert_eq!(commit(&mut rig, "g", "orders", 0, 1), ErrorCode::CoordinatorLoadInProgress.code());
+    assert_eq!(rig.ask(&ListGroupsRequest::default(), 5).error_code, ErrorCode::CoordinatorLoadInProgress.code());
     rig.release_fsyncs();
     let offsets = |rig: &mut Rig| ids.iter().map(|id| committed(rig, id).0).collect::<Vec<_>>();
     assert_eq!(offsets(&mut rig), [1, 2, -1].repeat(30));
     assert_eq!(offsets(&mut rig.restart()), [1, 2, -1].repeat(30));
+}
+
+#[test]
+fn an_offset_with_its_own_retention_time_expires_after_that_time() {
+    let mut rig = rig();
+    let partitions = vec![commit::Partitions { partition_index: 0, committed_offset: 7, ..commit::Partitions::default() }];
+    let topics = vec![commit::Topics { topic_id: Uuid::ZERO, name: "orders".into(), partitions }];
+    let day_ms = 24 * 3_600_000;
+    rig.ask(&OffsetCommitRequest { group_id: "g".into(), topics, retention_time_ms: 30 * day_ms, ..Default::default() }, 3);
+    for expected in [7, -1] {
+        rig.now.wall.0 += 20 * day_ms;
+        rig.advance(1_000);
+        assert_eq!(committed(&mut rig, "g").0, expected);
+    }
 }

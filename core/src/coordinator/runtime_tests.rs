@@ -369,3 +369,12 @@ fn the_timers_of_a_lost_leadership_are_gone() {
     runtime.resign(LOG);
     assert_eq!(runtime.next_deadline(), None);
 }
+
+#[test]
+fn a_load_ends_when_compaction_has_removed_the_last_records() {
+    let mut runtime = Runtime::<Tally>::new(Mutant::None);
+    let effects = with_context(Ok(()), 0, |context| runtime.lead(context, LOG, Offset(0), Offset(5)));
+    let [Effect::Read { number, .. }] = effects[..] else { panic!("{effects:?}") };
+    with_context(Ok(()), 0, |context| runtime.loaded(context, LOG, number, &[])).expect("a good log");
+    assert!(runtime.state(LOG).is_some());
+}

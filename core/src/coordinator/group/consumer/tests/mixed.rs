@@ -2,6 +2,7 @@
 
 use super::classic::{Classic, Step};
 use super::*;
+use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, request as delete};
 
 const PARTITIONS: i32 = 4;
 
@@ -216,4 +217,50 @@ fn classic_members_take_over_partitions_in_a_group_that_may_not_downgrade() {
     assert_eq!(settle(&mut rig, &mut [&mut second], &mut [&mut first]), [2, 2]);
     second.leave(&mut rig);
     assert_eq!(settle(&mut rig, &mut [], &mut [&mut first]), [4]);
+}
+
+/// Its application hangs, and another thread still sends heartbeats.
+#[test]
+fn heartbeats_do_not_extend_the_rebalance_timeout_of_a_classic_member() {
+    let mut rig = rig(&[]);
+    let (mut first, mut second) = (Classic::new("t"), Consumer::new("c", &["t"]));
+    settle(&mut rig, &mut [], &mut [&mut first]);
+    for _ in 0..25 {
+        second.beat(&mut rig);
+        first.clone().go_on(&mut rig, PARTITIONS);
+        rig.pass(1_000);
+    }
+    assert_eq!(second.owned.len(), 4);
+}
+
+#[test]
+fn a_new_coordinator_deletes_neither_a_group_with_members_nor_their_offsets() {
+    let check = |rig: &mut Rig| {
+        rig.change_coordinator();
+        let topics = vec![delete::Topics { name: "t".into(), partitions: vec![delete::Partitions { partition_index: 0 }] }];
+        let answer = rig.call(0, Question::OffsetDelete(OffsetDeleteRequest { group_id: GROUP.into(), topics }));
+        let Answer::OffsetDelete(answer) = answer else { panic!("{answer:?}") };
+        assert_eq!(answer.topics[0].partitions[0].error_code, ErrorCode::GroupSubscribedToTopic.code());
+        let request = rig.ask(2, Question::DeleteGroup(GROUP.into()));
+        assert_eq!(rig.answer(request), Some(Err(ErrorCode::NonEmptyGroup)));
+    };
+    let mut rig = rig(&[]);
+    settle(&mut rig, &mut [], &mut [&mut Classic::new("t")]);
+    check(&mut rig);
+    Consumer::new("c", &["t"]).beat(&mut rig);
+    check(&mut rig);
+}
+
+/// Compaction keeps a record without a tombstone for ever, and it would bring the group back.
+#[test]
+fn a_deleted_group_has_a_tombstone_for_each_of_its_records() {
+    let mut rig = rig(&[]);
+    let mut consumer = Consumer { pattern: Some("t.*"), ..Consumer::new("c", &[]) };
+    assert_eq!(settle(&mut rig, &mut [&mut consumer], &mut []), [4]);
+    consumer.leave(&mut rig);
+    rig.call(2, Question::DeleteGroup(GROUP.into()));
+    let mut keys = BTreeSet::new();
+    for record in rig.written_bytes().into_iter().rev() {
+        assert!(!keys.insert(record.key.clone()) || record.value.is_none(), "{:?}", Record::decode(&record));
+    }
 }
