@@ -8,6 +8,7 @@ import select
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from time import sleep
 
 sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), up) for up in ("..", "../..")]
 from brokers import with_parent
@@ -107,6 +108,8 @@ class Member:
         """There is no need: its pipe is full while nobody reads, and then it waits."""
 
     def leave(self):
+        # If the signal comes during a poll, kcat commits that record and does not print it. So it first fills its pipe and waits there.
+        sleep(1)
         self.process.terminate()
         while self.read():
             pass
