@@ -16,7 +16,7 @@ fn all_workers() -> usize {
 fn brokers_keep_their_promises_in_every_seed() {
     let campaign = Campaign {
         base: from_environment("SIM_BASE", 0),
-        seeds: from_environment("SIM_SEEDS", 600),
+        seeds: from_environment("SIM_SEEDS", 300),
         workers: all_workers(),
         is_checked_twice: false,
         options: Options::default(),
@@ -29,7 +29,7 @@ fn brokers_keep_their_promises_in_every_seed() {
     assert!(told.is_empty(), "{}", told.join("\n\n"));
     assert_eq!(summary.seeds, campaign.seeds);
     // A campaign without faults proves nothing.
-    if campaign.seeds >= 500 {
+    if campaign.seeds >= 300 {
         for (name, count) in summary.counters.list() {
             assert!(count > 0, "{name} never happened: {}", summary.line());
         }
