@@ -52,13 +52,19 @@ fn a_producer_expires_when_the_log_has_moved_on_by_a_day() {
 
 #[test]
 fn old_timestamps_expire_no_producer() {
-    let mut table = table(100);
-    write(&mut table, 1, 2, 50 * DAY);
-    write(&mut table, 2, 3, 3 * DAY);
-    write(&mut table, 3, 4, -1);
-    crowd(&mut table, 5);
-    write(&mut table, 1, 100, 50 * DAY + DAY / 2);
-    assert_eq!(known(&table), vec![1, 2, 3]);
+    let known_with = |mutant| {
+        let mut table = ProducerTable::new(ProducerRules { expiration_ms: DAY, producers_max: 100, mutant });
+        write(&mut table, 1, 2, 50 * DAY);
+        write(&mut table, 2, 3, 3 * DAY);
+        write(&mut table, 3, 4, -1);
+        crowd(&mut table, 5);
+        write(&mut table, 1, 100, 50 * DAY + DAY / 2);
+        known(&table)
+    };
+    assert_eq!(known_with(Mutant::None), [1, 2, 3]);
+    if cfg!(feature = "mutants") {
+        assert_eq!(known_with(Mutant::ProducersExpireByTheirData), [1], "the test catches deliberate bug 19");
+    }
 }
 
 #[test]
