@@ -7,6 +7,9 @@ Linux marks pages as clean even if it failed to write them: the broker can read 
 does not have them. The failing disk is ext4 on a sparse image on a tmpfs: when the tmpfs is full, writes to new blocks fail. The
 power cut is ext4's own shutdown, which writes nothing more, followed by a new mount. Needs root, loop devices, mkfs.ext4 and
 confluent-kafka.
+
+Some kernels refuse to read the blocks that they could not write. There the broker refuses to start and asks for a new mount, and
+the lane does what it says. A broker that trusts the page cache starts on these kernels too, and loses records.
 """
 import fcntl
 import os
@@ -151,6 +154,20 @@ def lane():
                 broker.stop()  # before its volume is unmounted
 
 
+def restart(broker, volume):
+    """Starts the broker after its disk failed. Mounts the volume again only if the broker asks for that."""
+    broker.start()
+    try:
+        broker.wait_ready()
+    except LaneFailed:
+        if broker.process.poll() != 1 or "unmount the volume and mount it again" not in broker.tail().splitlines()[-1]:
+            raise
+        say("  this kernel refuses to read the failed blocks: the broker asks for a new mount")
+        volume.mount_again()
+        broker.start()
+        broker.wait_ready()
+
+
 def fail_and_cut(cluster, broker, volume):
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
     admin.create_topics([NewTopic(TOPIC, 1, 1)])[TOPIC].result()
@@ -173,8 +190,7 @@ def fail_and_cut(cluster, broker, volume):
         except subprocess.TimeoutExpired:
             raise LaneFailed("the broker still runs 20 s after its disk began to fail:\n" + broker.tail())
         volume.repair_disk()
-        broker.start()
-        broker.wait_ready()
+        restart(broker, volume)
         after = send(50)
         volume.cut_power()
         broker.kill()

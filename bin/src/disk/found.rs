@@ -3,6 +3,9 @@
 //! When an fsync fails, Linux marks the pages that it could not write as clean. Reads return them, the next fsync succeeds without writing them,
 //! and a power cut loses them. So an fsync at a start proves nothing about the content of files, and recovery reads some of it past the page cache.
 //! Names and lengths are safe: a file system that can't write its journal becomes read-only until it is mounted again.
+//!
+//! Some kernels answer EIO for the blocks that they could not write, until the volume is mounted again (seen with ext4 on Linux 7.3). A bad
+//! sector under acknowledged records gives the same error. So the broker does not take such blocks for a torn tail: it refuses to start.
 
 use super::{Layout, META, read_exact, sync_folder};
 use bytes::Bytes;
@@ -10,6 +13,7 @@ use ottla_core::RecoveryStep;
 use ottla_core::disk::{FileName, Inventory};
 use ottla_core::error::Fatal;
 use rustix::fs::{Advice, OFlags, fadvise};
+use rustix::io::Errno;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
@@ -78,12 +82,23 @@ impl<'a> FoundDisk<'a> {
                 self.open.insert((name, is_from_disk, file))
             }
         };
-        if *is_direct { read_aligned(file, position, length) } else { read_exact(file, position, length) }
+        let read = if *is_direct { read_aligned(file, position, length) } else { read_exact(file, position, length) };
+        read.or_else(|error| Err(explained(&self.path(name)?, &error)))
     }
 
     fn path(&self, name: FileName) -> io::Result<PathBuf> {
         self.layout.path(name).ok_or_else(|| io::Error::other(format!("{name:?} has no folder")))
     }
+}
+
+/// The error of a read, with the file and with what the operator can do.
+fn explained(path: &Path, error: &io::Error) -> io::Error {
+    let advice = if Errno::from_io_error(error) == Some(Errno::IO) {
+        ". If a write to this disk has failed before, unmount the volume and mount it again. If that does not help, replace the disk"
+    } else {
+        ""
+    };
+    io::Error::new(error.kind(), format!("{} can't be read: {error}{advice}", path.display()))
 }
 
 /// Opens a file for reads past the page cache. Where the file system does not support them, asks the kernel to drop the file's pages.
@@ -127,6 +142,13 @@ fn read_aligned(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
 mod tests {
     use super::*;
     use crate::scratch::Scratch;
+
+    #[test]
+    fn only_an_error_of_the_disk_gets_the_advice_to_mount_again() {
+        let text = |errno: Errno| explained(Path::new("orders-0/0.log"), &errno.into()).to_string();
+        assert!(text(Errno::IO).starts_with("orders-0/0.log can't be read") && text(Errno::IO).contains("mount it again"));
+        assert!(!text(Errno::ACCESS).contains("mount"));
+    }
 
     #[test]
     fn reads_past_the_page_cache_give_any_range() {
