@@ -74,8 +74,8 @@ pub const HELD_BATCHES_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Partitions in one OffsetFetch request, over all its groups. Each takes 4 bytes there, and many more in the answer. Groups beyond it
 /// get INVALID_REQUEST.
 pub const OFFSETS_PER_REQUEST_MAX: usize = 1_000_000;
-/// How often one request may ask for the same group, or for the same offset with metadata. A name takes a few bytes, and its
-/// answer may take megabytes. Further mentions get INVALID_REQUEST.
+/// How often one request may ask for the same group, transactional id, or offset with metadata. A name takes a few bytes,
+/// and its answer may take megabytes. Further mentions get INVALID_REQUEST.
 pub const MENTIONS_MAX: usize = 4;
 /// States and types in the filters of one ListGroups request. Kafka knows about a dozen. More get INVALID_REQUEST.
 pub const GROUP_FILTERS_MAX: usize = 100;

@@ -3,14 +3,15 @@
 //! Source: KIP-664; golden `txn-describe-*`.
 
 use super::View;
-use super::questions::{Answers, Questions, expect_transaction, for_each, to_transaction, with_answers};
+use super::questions::{Answers, Questions, expect_transaction, for_each, refuse_repeated, to_transaction, with_answers};
 use crate::coordinator::transaction::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse, response};
 
 /// Asks the coordinator of each transactional id.
 pub(crate) fn questions(view: &View<'_>, request: &DescribeTransactionsRequest) -> Questions {
-    for_each(&request.transactional_ids, |id| to_transaction(view, id, Question::Describe(id.clone())))
+    let questions = for_each(&request.transactional_ids, |id| to_transaction(view, id, Question::Describe(id.clone())));
+    refuse_repeated(questions, &request.transactional_ids)
 }
 
 /// Answers the client.

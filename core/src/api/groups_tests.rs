@@ -10,6 +10,7 @@ use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, requ
 use crate::protocol::messages::delete_groups::DeleteGroupsRequest;
 use crate::protocol::messages::delete_topics::{DeleteTopicsRequest, request::Topics as DeletedTopic};
 use crate::protocol::messages::describe_groups::DescribeGroupsRequest;
+use crate::protocol::messages::describe_transactions::DescribeTransactionsRequest;
 use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
 use crate::protocol::messages::heartbeat::HeartbeatRequest;
 use crate::protocol::messages::join_group::{JoinGroupRequest, request::Protocols};
@@ -263,7 +264,7 @@ fn a_request_for_more_offsets_than_any_cluster_has_is_refused() {
 }
 
 #[test]
-fn a_request_that_repeats_a_group_or_an_offset_gets_a_few_answers() {
+fn a_request_that_repeats_an_id_or_an_offset_gets_a_few_answers() {
     let mut rig = rig();
     assert_eq!(commit(&mut rig, "g", "orders", 0, 7), 0);
     let check = |codes: Vec<i16>| {
@@ -272,6 +273,8 @@ fn a_request_that_repeats_a_group_or_an_offset_gets_a_few_answers() {
     let ids = vec![Text::from("g"); MENTIONS_MAX + 1];
     let answer = rig.ask(&DescribeGroupsRequest { groups: ids.clone(), ..Default::default() }, 6);
     check(answer.groups.iter().map(|group| group.error_code).collect());
+    let answer = rig.ask(&DescribeTransactionsRequest { transactional_ids: ids.clone() }, 0);
+    check(answer.transaction_states.iter().map(|state| state.error_code).collect());
     let answer = rig.ask(&ConsumerGroupDescribeRequest { group_ids: ids, ..Default::default() }, 0);
     check(answer.groups.iter().map(|group| group.error_code).collect());
     let topic = fetch::GroupsTopics { name: "orders".into(), partition_indexes: vec![0], ..Default::default() };

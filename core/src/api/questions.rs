@@ -61,7 +61,7 @@ pub(super) fn for_each<T>(asked: &[T], question: impl FnMut(&T) -> (Result<LogId
     asked.iter().take(GROUPS_PER_REQUEST_MAX).map(question).collect()
 }
 
-/// Refuses the questions about a group after the first [`MENTIONS_MAX`]. `ids` has the group of each question.
+/// Refuses the questions about a group or transactional id after the first [`MENTIONS_MAX`]. `ids` has the id of each question.
 pub(super) fn refuse_repeated<'a>(mut questions: Questions, ids: impl IntoIterator<Item = &'a Text>) -> Questions {
     let mut mentions: BTreeMap<&Text, usize> = BTreeMap::new();
     for ((log_id, _), id) in questions.iter_mut().zip(ids) {
