@@ -87,7 +87,7 @@ const NOW_MS: i64 = 1_767_225_600_000;
 /// (KAFKA-9144).
 fn timestamp_of(value: u64) -> i64 {
     let value = i64::try_from(value).expect("small");
-    let age_ms = if value % 3 == 0 { 3 * 86_400_000 } else { (72 * 3_600_000 - 60_000 * value).max(0) };
+    let age_ms = if value % 3 == 0 { 3 * 86_400_000 } else { (20 * 3_600_000 - 60_000 * value).max(0) };
     NOW_MS - age_ms + value
 }
 
@@ -256,7 +256,7 @@ impl Idempotent {
         let size = usize::try_from(random.between(8, workload.value_bytes_max)).expect("small");
         // The first batch is three days old, more than `producer.id.expiration.ms`.
         let value = values.first().copied().unwrap_or(0);
-        let timestamp = if self.numbered == 0 { NOW_MS - 20 * 3_600_000 } else { timestamp_of(value) };
+        let timestamp = if self.numbered == 0 { NOW_MS - 72 * 3_600_000 } else { timestamp_of(value) };
         let (epoch, sequence) = (self.epoch, self.next);
         let bytes = batch::build_numbered(&values, timestamp, size, (self.id, epoch, sequence));
         self.next = sequence_plus(sequence, i32::try_from(count).expect("small"));
