@@ -204,7 +204,7 @@ impl Peers {
     /// Sets the birth number of this broker's cluster, and closes connections to brokers of another one.
     pub fn belong(&self, birth: ClusterBirth) {
         if self.0.birth.replace(birth) == ClusterBirth(0) {
-            info!(self.0.log, "this broker joined the cluster with birth number {}", birth.0);
+            info!(self.0.log, "this broker joined the cluster"; "birth_number" => birth.0);
         }
         for link in self.0.links.values() {
             link.parting.ring();
@@ -545,7 +545,7 @@ async fn receive<H: Host>(
             None => return,
             Some(Ok(frame)) => frame,
             Some(Err(reason)) => {
-                info!(peers.0.log, "the connection from broker {} closed: {}", hello.from.0, reason);
+                info!(peers.0.log, "broker {} disconnected", hello.from.0; "reason" => reason);
                 return;
             }
         };
