@@ -73,7 +73,7 @@ fn limits(settings: &BrokerSettings) -> CleanerLimits {
     let bytes = settings.number("log.cleaner.dedupe.buffer.size").and_then(|bytes| usize::try_from(bytes).ok());
     // Kafka's default is the greatest double.
     let rate = settings.text("log.cleaner.io.max.bytes.per.second").and_then(|rate| rate.parse::<f64>().ok());
-    let rate = rate.and_then(|rate| format!("{rate:.0}").parse().ok());
+    let rate = rate.filter(|rate| *rate < 1e19).and_then(|rate| format!("{rate:.0}").parse().ok());
     CleanerLimits {
         table_bytes_max: bytes.unwrap_or(default.table_bytes_max),
         bytes_per_second_max: rate.unwrap_or(default.bytes_per_second_max),
