@@ -178,6 +178,19 @@ class Cluster:
             say("data and logs are kept in %s" % self.folder)
 
 
+def wait_registered(bootstrap):
+    """Until all brokers may be given replicas: one that only just answers can be unknown to the controller."""
+    deadline = time.monotonic() + 30
+    while True:
+        out = subprocess.run([binary(), "topic", "create", "ready", "--replication-factor", "3", "--bootstrap", bootstrap],
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60)
+        if out.returncode == 0:
+            return
+        if time.monotonic() > deadline:
+            raise LaneFailed("no topic with three replicas can be created: %s" % out.stdout)
+        time.sleep(0.1)
+
+
 def testing_properties():
     """The settings of tests/testing.properties."""
     with open(os.path.join(ROOT, "tests", "testing.properties")) as lines:

@@ -17,7 +17,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from brokers import Cluster, LaneFailed, binary, main, say
+from brokers import Cluster, LaneFailed, binary, main, say, wait_registered
 from coordinators import committed
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients"))
@@ -92,19 +92,6 @@ def kcat(bootstrap, topic, partition, form):
 
 def last_words(stderr):
     return " / ".join(stderr.decode(errors="replace").strip().splitlines()[-4:])[-600:]
-
-
-def wait_registered(bootstrap):
-    """Until all brokers may be given replicas: one that only just answers can be unknown to the controller."""
-    deadline = time.monotonic() + 30
-    while True:
-        out = subprocess.run([binary(), "topic", "create", "ready", "--replication-factor", "3", "--bootstrap", bootstrap],
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60)
-        if out.returncode == 0:
-            return
-        if time.monotonic() > deadline:
-            raise LaneFailed("no topic with three replicas can be created: %s" % out.stdout)
-        time.sleep(0.1)
 
 
 def install(clients, notes):

@@ -17,7 +17,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from bench import Server, bench, figure  # noqa: E402
-from brokers import Cluster, say  # noqa: E402
+from brokers import Cluster, wait_registered  # noqa: E402
 from figures import Figures  # noqa: E402
 from kafka import Kafka  # noqa: E402
 
@@ -71,6 +71,7 @@ def main():
             cluster.__exit__(*sys.exc_info())
     for name, start in systems.items():
         with start(3) as cluster:
+            wait_registered(cluster.bootstrap)
             for repeat in range(-1, options.repeats):
                 measure(figures, name, server_of(name, cluster), options, repeat >= 0)
     figures.show()
