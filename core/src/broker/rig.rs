@@ -260,9 +260,15 @@ impl Rig {
         loop {
             let next = self.broker.next_deadline().map_or(until, |deadline| deadline.at).clamp(self.now.monotonic, until);
             self.at(next);
-            self.step(Input::Tick);
+            let mut out = Outputs::default();
+            self.broker.step(self.now, Input::Tick, &mut out);
             if next >= until {
-                return;
+                return self.perform(out);
+            }
+            // Most ticks do nothing, and the check of the invariants costs several times as much.
+            self.broker.end_round(self.now, &mut out);
+            if !out.is_empty() {
+                self.perform(out);
             }
         }
     }

@@ -11,7 +11,9 @@ use crate::log::{EntryKind, ProducedBatch, ProducerEntry, ProducerRules, Produce
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs, PeerClass};
 use crate::raft::RecoveryStep;
-use crate::raft::{LogEvent, NewReplica, Proposal, RaftGroup, RaftSettings, Replicas, ReplicasConfig, ReplicasRecovery, Role};
+use crate::raft::{
+    LogEvent, LogView, NewReplica, Proposal, RaftGroup, RaftSettings, Replicas, ReplicasConfig, ReplicasRecovery, Role,
+};
 use crate::random::{Random, keyed};
 use crate::record::{BatchHeader, CheckedBatch, RecordFacts};
 use crate::time::{Instant, Now, WallTime};
@@ -45,6 +47,8 @@ pub(super) struct Node {
     pub found: Vec<LogEvent>,
     /// The last commit index that the group reported.
     committed: Index,
+    /// The group's state, and the number of acknowledged entries, when these entries were last compared with its log.
+    compared: Option<(LogView, usize)>,
 }
 
 /// A made-up producer state as of `index`: one producer that wrote this entry.
@@ -199,7 +203,8 @@ impl Cluster {
         }
         let mut out = Outputs::default();
         let replicas = recovery.finish(self.now(), &mut out);
-        self.nodes[number] = Some(Node { replicas, asked: Vec::new(), found: Vec::new(), committed: Index::BIRTH });
+        self.nodes[number] =
+            Some(Node { replicas, asked: Vec::new(), found: Vec::new(), committed: Index::BIRTH, compared: None });
         self.commands[number].clear();
         self.perform(number, out);
         self.end_round(number);
@@ -338,7 +343,7 @@ impl Cluster {
     }
 
     fn check(&mut self, number: usize) {
-        let node = self.nodes[number].as_ref().expect("it runs");
+        let node = self.nodes[number].as_mut().expect("it runs");
         for view in node.replicas.views() {
             if view.role == Role::Leader {
                 let leader = *self.leaders.entry((view.log_id, view.term)).or_insert(self.voters[number]);
@@ -353,6 +358,10 @@ impl Cluster {
             if group.is_open() && !group.is_installing() {
                 assert!(view.log_start >= self.starts[number], "the log start of broker {number} went back: {view:?}");
                 self.starts[number] = view.log_start;
+            }
+            let state = (view, self.acked.len());
+            if node.compared.replace(state) == Some(state) {
+                return;
             }
             for (index, term) in self.acked.range(..=view.commit) {
                 if *index < group.log().first_index() {
