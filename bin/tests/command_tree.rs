@@ -2,6 +2,7 @@
 
 use crate::broker::ottla;
 use std::process::Stdio;
+use std::sync::LazyLock;
 
 /// A command, or a group of commands such as `topic`.
 pub struct Command {
@@ -25,7 +26,12 @@ impl Command {
 }
 
 /// The program, its groups and its commands.
-pub fn all() -> Vec<Command> {
+pub fn all() -> &'static [Command] {
+    static ALL: LazyLock<Vec<Command>> = LazyLock::new(walk);
+    &ALL
+}
+
+fn walk() -> Vec<Command> {
     let mut found = Vec::new();
     let mut open: Vec<String> = vec![String::new()];
     while let Some(path) = open.pop() {

@@ -67,7 +67,7 @@ fn run(words: &[&str]) -> Output {
 fn every_command_has_an_example_and_refuses_wrong_options() {
     let all = command_tree::all();
     assert!(all.len() >= 30, "{}", all.len());
-    for command in &all {
+    for command in all {
         let Described { path, help, .. } = command;
         let has_example = help.split_once("\nExample").is_some_and(|(_, examples)| examples.contains(&format!("ottla {path}")));
         assert!(has_example, "{path} has no example:\n{help}");

@@ -200,7 +200,7 @@ fn every_example_works_as_typed() {
             std::thread::scope(|scope| {
                 // In turns, because the slow examples of `ottla bench` are neighbours.
                 for share in (0..SIDE_BY_SIDE).map(|first| apart.iter().skip(first).step_by(SIDE_BY_SIDE)) {
-                    scope.spawn(|| share.for_each(|example| place.check(example, &commands)));
+                    scope.spawn(|| share.for_each(|example| place.check(example, commands)));
                 }
             });
         }
@@ -219,7 +219,7 @@ fn every_example_works_as_typed() {
             stop(server, example);
             continue;
         }
-        place.check(example, &commands);
+        place.check(example, commands);
     }
     assert!(apart.is_none(), "some examples did not run");
     let _ = std::fs::remove_dir_all(&place.folder);

@@ -59,7 +59,7 @@ fn the_manual_shows_commands_that_exist() {
         let text = std::fs::read_to_string(&path).expect("a page is text");
         for words in shown(&text) {
             count += 1;
-            mistakes.extend(mistake(&words, &commands).map(|what| format!("{}: {what}", path.display())));
+            mistakes.extend(mistake(&words, commands).map(|what| format!("{}: {what}", path.display())));
         }
     }
     assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));

@@ -1,4 +1,4 @@
-//! One seed gives one run: in one process, on any number of workers, in any order.
+//! One seed gives one run: in one process, on any number of workers, in any order. The lane `determinism` runs 1,000 seeds.
 
 use ottla_sim::Options;
 use ottla_sim::campaign::{self, Campaign};
@@ -6,7 +6,7 @@ use ottla_sim::campaign::{self, Campaign};
 fn campaign(workers: usize, is_checked_twice: bool) -> Campaign {
     Campaign {
         base: 0,
-        seeds: 30,
+        seeds: 10,
         workers,
         is_checked_twice,
         options: Options::default(),

@@ -19,7 +19,8 @@ fn first_kill(mutant: Mutant, base: u64, seeds: u64) -> Option<Report> {
     let campaign = Campaign {
         base,
         seeds,
-        workers: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+        // The first seed catches the bug, so a second worker would run in vain.
+        workers: 1,
         is_checked_twice: campaign::needs_two_runs(mutant),
         options: Options { mutant, is_traced: false },
         failures_max: 1,

@@ -1,7 +1,7 @@
 //! Plays every story of `tests/scenarios/` and compares the answers with those in the file. `UPDATE_EXPECT=1` rewrites them.
 
 use ottla_tests::story::{Script, play};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 fn stories() -> Vec<PathBuf> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios");
@@ -12,31 +12,28 @@ fn stories() -> Vec<PathBuf> {
     files
 }
 
+/// Plays a story. The error says how it is wrong.
+fn check(file: &Path) -> Result<(), String> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let text = std::fs::read_to_string(file).expect("a story can be read");
+    let played = Script::parse(&text).and_then(|script| play(&script)).map_err(|why| format!("{name}: {why}"))?.render();
+    if played != text {
+        if std::env::var_os("UPDATE_EXPECT").is_none_or(|v| v != "1") {
+            return Err(format!("{name}:\n{}", first_difference(&text, &played)));
+        }
+        std::fs::write(file, played).expect("a story can be written");
+    }
+    Ok(())
+}
+
 #[test]
 fn every_story_is_true() {
-    let is_update = std::env::var_os("UPDATE_EXPECT").is_some_and(|v| v == "1");
     let files = stories();
     assert!(files.len() >= 53, "found only {} stories", files.len());
-    let mut wrong = Vec::new();
-    for file in files {
-        let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let text = std::fs::read_to_string(&file).expect("a story can be read");
-        let played = match Script::parse(&text).and_then(|script| play(&script)) {
-            Ok(played) => played.render(),
-            Err(why) => {
-                wrong.push(format!("{name}: {why}"));
-                continue;
-            }
-        };
-        if played == text {
-            continue;
-        }
-        if is_update {
-            std::fs::write(&file, played).expect("a story can be written");
-        } else {
-            wrong.push(format!("{name}:\n{}", first_difference(&text, &played)));
-        }
-    }
+    let wrong: Vec<String> = std::thread::scope(|scope| {
+        let playing: Vec<_> = files.iter().map(|file| scope.spawn(|| check(file))).collect();
+        playing.into_iter().filter_map(|story| story.join().expect("no story panics").err()).collect()
+    });
     assert!(
         wrong.is_empty(),
         "{} stories are not true. If the new answers are right, rewrite the files:\n  \

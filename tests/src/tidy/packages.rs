@@ -25,7 +25,8 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-sim", &["ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla", &["ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla-tests", &["ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
-    // It depends on the tested package only in its tests.
+    // These two have dependencies only in their tests.
+    ("ottla-core-tests", &[]),
     ("ottla-oracle", &[]),
 ];
 

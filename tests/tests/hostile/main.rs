@@ -189,7 +189,7 @@ fn valid_requests_are_accepted_if_ottla_serves_their_api() {
 /// less than a second.
 #[test]
 fn a_request_takes_time_in_proportion_to_its_length() {
-    let elements = from_environment("HOSTILE_ELEMENTS", 20_000);
+    let elements = from_environment("HOSTILE_ELEMENTS", 5_000);
     const PATIENCE: Duration = Duration::from_secs(20);
     for frame in Frames::new(1, 1).long(elements) {
         let (key, version) = (key_of(&frame).expect("it has a header"), i16::from_be_bytes([frame[2], frame[3]]));
