@@ -18,6 +18,7 @@ use core::net::IpAddr;
 use ottla_core::api::{self, ClientRequest, Refusal};
 use ottla_core::ids::{ListenerId, RequestNumber};
 use ottla_core::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX};
+use ottla_core::protocol::SLICE_BYTES_MIN;
 use std::collections::VecDeque;
 
 /// A request that the broker can't answer. The connection closes.
@@ -297,6 +298,11 @@ impl Connection {
     fn queue(&mut self, frame: Vec<Bytes>) {
         let size: usize = frame.iter().map(Bytes::len).sum();
         let field = i32::try_from(size).expect("a response is far below 2 GiB: fetches are bounded by fetch.max.bytes");
+        if let [small] = frame.as_slice()
+            && size < SLICE_BYTES_MIN
+        {
+            return self.ready.push_back([&field.to_be_bytes()[..], &small[..]].concat().into());
+        }
         self.ready.push_back(Bytes::copy_from_slice(&field.to_be_bytes()));
         self.ready.extend(frame.into_iter().filter(|slice| !slice.is_empty()));
     }
@@ -411,8 +417,9 @@ mod tests {
         };
         let (_, bytes) = answered(8, WRITE_BYTES / 2);
         assert!((WRITE_BYTES..2 * WRITE_BYTES).contains(&bytes), "{bytes} bytes");
-        let (slices, _) = answered(900, 1);
+        let (slices, _) = answered(900, SLICE_BYTES_MIN);
         assert_eq!(slices, WRITE_SLICES, "two of each answer: its size and itself");
+        assert_eq!(answered(900, 1), (900, 900 * (SIZE_BYTES + 1)), "a small answer shares a slice with its size");
     }
 
     /// Fetch v4 of nothing, for that many bytes.

@@ -77,6 +77,10 @@ impl ApiKey {
     }
 
     fn facts(self) -> &'static Facts {
+        // The table begins without gaps, with the APIs that clients call most.
+        if let Some(facts) = FACTS.get(self as usize).filter(|facts| facts.key == self) {
+            return facts;
+        }
         let at = FACTS.binary_search_by_key(&self.code(), |facts| facts.key.code());
         &FACTS[at.expect("the table is generated from the same list as the enum, in ascending order")]
     }

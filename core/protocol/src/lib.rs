@@ -30,7 +30,7 @@ pub use reader::{DECODED_BYTES_MAX, Reader};
 pub use records::Records;
 pub use text::Text;
 pub use uuid::Uuid;
-pub use writer::Writer;
+pub use writer::{SLICE_BYTES_MIN, Writer};
 
 /// The format of lengths and structs in a version of a message (KIP-482).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

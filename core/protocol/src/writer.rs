@@ -34,7 +34,7 @@ impl Writer {
     /// An empty frame.
     #[must_use]
     pub fn new() -> Writer {
-        Writer { slices: Vec::new(), tail: BytesMut::with_capacity(FIRST_BYTES), format: Format::Fixed }
+        Writer { slices: Vec::with_capacity(1), tail: BytesMut::with_capacity(FIRST_BYTES), format: Format::Fixed }
     }
 
     /// Every message sets this when it starts. Structs inside it rely on it.

@@ -7,7 +7,7 @@ use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX, 
 use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::{DecodeError, Reader};
 use crate::record::{BatchFault, BatchHeader, CheckLimits, CheckedBatch, Codec, check};
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use core::ops::Range;
 
 /// Reads a Produce request from `reader`, which is behind the header in `frame`.
@@ -45,7 +45,7 @@ fn split(frame: Bytes, mut request: ProduceRequest, version: i16, mut allowance:
             if range.is_empty() {
                 return check(BytesMut::new(), &limits);
             }
-            drop(rest.split_to(range.start - taken));
+            rest.advance(range.start - taken);
             taken = range.end;
             let batch = rest.split_to(range.len());
             let is_small = batch.len() < PINNED_BATCH_BYTES_MIN;

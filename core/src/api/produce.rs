@@ -133,8 +133,11 @@ pub fn decide(
     // A transactional batch without a transactional id fails the request as a whole, as unauthorised (Kafka says 53 even without
     // an authorizer).
     let unauthorized = request.transactional_id.is_none() && batches.iter().any(is_transactional);
-    let mut job = ProduceJob { acks: acks.unwrap_or(Acks::All), topics: Vec::new(), parts: Vec::new(), unsettled: 0 };
-    let mut admitted = Vec::new();
+    // Most requests have one batch, and an empty vector would grow to four at once.
+    let few = batches.len().min(FEW);
+    let (topics, parts) = (Vec::with_capacity(1), Vec::with_capacity(few));
+    let mut job = ProduceJob { acks: acks.unwrap_or(Acks::All), topics, parts, unsettled: 0 };
+    let mut admitted = Vec::with_capacity(few);
     for (topic, index, batch) in flatten(&mut job.topics, request, batches) {
         let key = topic_key(&job.topics[topic].0, job.topics[topic].1, version);
         let part = job.parts.len();
@@ -335,7 +338,7 @@ impl ProduceJob {
         let mut responses: Vec<response::Responses> = self
             .topics
             .into_iter()
-            .map(|(name, topic_id)| response::Responses { name, topic_id, ..Default::default() })
+            .map(|(name, topic_id)| response::Responses { name, topic_id, partition_responses: Vec::with_capacity(1) })
             .collect();
         for part in self.parts {
             let outcome = part.outcome.expect("an answer is made when every partition is settled");
