@@ -162,7 +162,7 @@ impl Broker {
             Input::PeerDown { peer } => {
                 self.peers_up.remove(&peer);
                 self.forget_compactor(peer);
-                self.local.replicas.peer_down(peer);
+                self.local.replicas.peer_down(now, peer);
             }
             Input::Disk(done) => {
                 if let Some(ReadDone { token, data }) = self.local.replicas.disk_done(now, done, out) {

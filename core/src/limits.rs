@@ -196,7 +196,7 @@ pub const DELETED_TOPICS_REMEMBERED: usize = 256;
 /// oldest first. From then on, all new topics begin above that name's epoch.
 pub const DELETED_NAMES_REMEMBERED: usize = 10_000;
 /// Elections of one partition that the controller may not have heard of. Brokers report them every two seconds, and an election
-/// takes a second or more. A partition that begins again skips this many epochs.
+/// needs a second of silence or newly broken connections. A partition that begins again skips this many epochs.
 pub const LEADER_EPOCHS_AHEAD: i32 = 32;
 /// The highest epoch at which the first leader of a new partition may begin. It leaves room for a million elections. At the
 /// bound, a recreated topic begins at the same epoch as the topic before it.

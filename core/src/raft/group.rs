@@ -29,6 +29,7 @@ mod ready;
 mod report;
 mod side_files;
 mod start;
+mod vacancy;
 
 pub use events::{LogEvent, LogView, Proposal, ProposeError, Proposed, Role};
 
@@ -37,6 +38,7 @@ use self::copying::Copies;
 use self::lending::Lending;
 use self::side_files::SideFiles;
 use self::start::{StartDue, Starting};
+use self::vacancy::Vacancy;
 use super::ReplicasConfig;
 use super::cleaner::Cleaner;
 use super::copy_message::{CopyMessage, SnapshotName};
@@ -190,6 +192,7 @@ pub struct RaftGroup {
     imposed: ((u64, StateRole, u64), usize),
     /// Ticks for which the preferred leader keeps running for leader.
     eager: usize,
+    vacancy: Option<Vacancy>,
     ticks: u64,
     lag: Lag,
     /// Bug 2 of the mutation catalogue: a vote that is recorded too late.
@@ -284,6 +287,7 @@ impl RaftGroup {
             retry: 0,
             imposed: ((0, StateRole::Follower, 0), 0),
             eager: if start.campaign { config.raft.election_ticks } else { 0 },
+            vacancy: None,
             ticks: 0,
             lag: Lag::default(),
             late: None,

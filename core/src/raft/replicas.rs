@@ -9,6 +9,7 @@
 //! unread.
 
 mod cleaning;
+mod connections;
 mod making;
 mod recalling;
 mod removing;
@@ -88,6 +89,8 @@ pub struct Replicas {
     dirty: Vec<LogId>,
     waiting: VecDeque<(u64, LogId)>,
     copies: BTreeSet<LogId>,
+    /// Followers that lost their leader, by the time at which they ask for pre-votes.
+    candidates: BTreeSet<(Instant, LogId)>,
     cleaner: Cleaner,
     meta: MetaLog,
     disk: DiskQueue,
@@ -119,6 +122,7 @@ impl Replicas {
             dirty: Vec::new(),
             waiting: VecDeque::new(),
             copies: BTreeSet::new(),
+            candidates: BTreeSet::new(),
             cleaner: Cleaner::default(),
             meta,
             disk: DiskQueue::new(),
@@ -299,22 +303,6 @@ impl Replicas {
     /// Sends a message of another module with the next frame. The network may lose it.
     pub fn send(&mut self, to: BrokerId, kind: MessageKind, body: Bytes) {
         self.outbox.other(to, kind.number(), body);
-    }
-
-    /// A peer has connected again. Each group that this broker leads finds out with its next heartbeats what the peer's replica
-    /// holds.
-    pub fn peer_up(&mut self, now: Now, peer: BrokerId) {
-        self.recalls.peer_up(peer);
-        for group in self.groups.values_mut() {
-            group.peer_up(&self.config, now.monotonic, peer);
-        }
-    }
-
-    /// The connection to a peer broke.
-    pub fn peer_down(&mut self, peer: BrokerId) {
-        for group in self.groups.values_mut() {
-            group.peer_down(&self.config, peer);
-        }
     }
 
     /// Reads a file for a client. [`Replicas::disk_done`] returns the bytes with the same `token`.
@@ -506,6 +494,7 @@ impl Replicas {
         if let Some(log_id) = self.cleaner.take_due(now.monotonic) {
             self.touch(log_id);
         }
+        self.wake_candidates(now);
         self.tick_recalls(now);
         if self.next_lazy <= now.monotonic {
             self.next_lazy = now.monotonic.plus_ms(LAZY_MS_MAX);
@@ -540,6 +529,9 @@ impl Replicas {
                 cleaner: &mut self.cleaner,
                 events: &mut events,
             });
+            if let Some(at) = group.asks_at(now.monotonic) {
+                self.candidates.insert((at, id));
+            }
             let unsynced = group.unsynced();
             self.intake.recount(core::mem::replace(&mut group.counted, unsynced), unsynced);
             if group.promises() != Promises::Known && group.is_made() {
@@ -569,7 +561,8 @@ impl Replicas {
     /// When the caller has to call [`Replicas::tick`].
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        Some(self.cleaner.next_deadline().map_or(self.next_tick, |at| at.min(self.next_tick)))
+        let next = self.candidates.first().map_or(self.next_tick, |(at, _)| self.next_tick.min(*at));
+        Some(self.cleaner.next_deadline().map_or(next, |at| at.min(next)))
     }
 
     /// All groups that take part in raft, ascending by id, for the simulator's checks.

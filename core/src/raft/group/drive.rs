@@ -107,6 +107,9 @@ impl RaftGroup {
             // No follower has more entries than its leader, but raft would believe this answer.
             return false;
         }
+        if self.outranks(now, from, &message) {
+            return true;
+        }
         self.mutate(config.mutant, &mut message);
         // Only a leader or a granted vote may reset the election timeout (Raft section 5.2), but raft resets it at every new
         // term. Then a replica with the most complete log would refuse one candidate after the other and never run itself.

@@ -23,6 +23,7 @@ impl RaftGroup {
             self.go_on_copying(round);
             self.handle_readies(round);
             self.lend(round);
+            self.fill_vacancy(round.config, round.now.monotonic);
             self.handle_readies(round);
             self.impose_timeout(round.config);
             self.next_offset = self.log().log_end();

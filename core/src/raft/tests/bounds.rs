@@ -224,7 +224,7 @@ impl Leader {
     /// The snapshot that the leader offers `OTHER` when it answers, if any.
     fn offer(&mut self) -> Option<Manifest> {
         self.alone.sent.clear();
-        self.alone.replicas.peer_down(OTHER);
+        self.alone.replicas.peer_down(NOW, OTHER);
         self.alone.hear(OTHER, &answer(MessageType::MsgHeartbeatResponse, 0));
         settle(&mut self.alone, NOW);
         for _ in 0..3 {

@@ -86,8 +86,10 @@ pub(super) struct Cluster {
     pub now_us: u64,
     pub nodes: Vec<Option<Node>>,
     pub disks: Vec<MemDisk>,
-    messages: Vec<(BrokerId, BrokerId, PeerClass, Bytes)>,
+    pub messages: Vec<(BrokerId, BrokerId, PeerClass, Bytes)>,
     pub cut_links: BTreeSet<(i32, i32)>,
+    /// Whether the network loses one frame in fifty.
+    pub loses_frames: bool,
     pub trace: u64,
     voters: Vec<BrokerId>,
     settings: RaftSettings,
@@ -120,6 +122,7 @@ impl Cluster {
             disks: Vec::new(),
             messages: Vec::new(),
             cut_links: BTreeSet::new(),
+            loses_frames: true,
             trace: 0,
             settings: RaftSettings {
                 tail_bytes_max: 2000,
@@ -218,10 +221,10 @@ impl Cluster {
 
     /// The other brokers notice that their connections to a broker broke.
     pub(super) fn disconnect(&mut self, number: usize) {
-        let peer = self.voters[number];
+        let (now, peer) = (self.now(), self.voters[number]);
         self.messages.retain(|(from, to, ..)| *from != peer && *to != peer);
         for node in self.nodes.iter_mut().flatten() {
-            node.replicas.peer_down(peer);
+            node.replicas.peer_down(now, peer);
         }
     }
 
@@ -396,6 +399,28 @@ impl Cluster {
         }
     }
 
+    /// Delivers all frames and completes all operations of disks that are not stalled. No time passes.
+    pub(super) fn drain(&mut self) {
+        let is_busy = |disk: &MemDisk| !disk.is_stalled && !(disk.pending.is_empty() && disk.syncs.is_empty());
+        loop {
+            if !self.messages.is_empty() {
+                let (from, to, _, frame) = self.messages.remove(0);
+                self.deliver(from, to, frame);
+                continue;
+            }
+            let Some(number) = self.disks.iter().position(is_busy) else { return };
+            if let Some(done) = self.disks[number].perform(&mut self.random).filter(|_| self.nodes[number].is_some()) {
+                self.disk_done(number, done);
+            }
+        }
+    }
+
+    /// Lets time pass in which network and disks do nothing.
+    pub(super) fn wait(&mut self, ms: u64) {
+        self.now_us += ms * 1000;
+        (0..self.nodes.len()).for_each(|number| self.tick(number));
+    }
+
     fn disk_done(&mut self, number: usize, done: DiskDone) {
         let now = self.now();
         let mut out = Outputs::default();
@@ -407,7 +432,7 @@ impl Cluster {
 
     pub(super) fn deliver(&mut self, from: BrokerId, to: BrokerId, frame: Bytes) {
         let number = self.voters.iter().position(|voter| *voter == to).expect("a known broker");
-        if self.cut_links.contains(&(from.0, to.0)) || self.random.chance(1, 50) {
+        if self.cut_links.contains(&(from.0, to.0)) || self.loses_frames && self.random.chance(1, 50) {
             return;
         }
         let now = self.now();

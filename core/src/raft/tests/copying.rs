@@ -200,7 +200,7 @@ fn a_snapshot_does_not_list_segments_that_retention_has_deleted_since() {
     alone.replicas.producers_known(GROUP, None);
     alone.round();
     say(&mut alone, command());
-    alone.replicas.peer_down(OTHER);
+    alone.replicas.peer_down(NOW, OTHER);
     alone.hear(OTHER, &answer(MessageType::MsgHeartbeatResponse, 0));
     alone.round();
     alone.sent.clear();

@@ -11,3 +11,4 @@ mod snapshots;
 mod stories;
 mod terms;
 mod truncating;
+mod vacancy;

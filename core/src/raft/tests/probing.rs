@@ -32,7 +32,7 @@ fn in_sync(alone: &Alone) -> Vec<BrokerId> {
 }
 
 fn reconnect(alone: &mut Alone) {
-    alone.replicas.peer_down(PEER);
+    alone.replicas.peer_down(NOW, PEER);
     alone.replicas.peer_up(NOW, PEER);
     alone.round();
 }

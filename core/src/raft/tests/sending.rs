@@ -235,7 +235,7 @@ fn the_entries_of_an_append_follow_the_one_that_it_names() {
     // Entry 3 is on its way to the peer. A heartbeat answer makes raft send an empty append after entry 3, in case it was lost.
     // Then the connection breaks and comes back before anything is sent, and the next heartbeat makes raft send entry 3 again.
     alone.hear(PEER, &answer(MessageType::MsgHeartbeatResponse, 0));
-    alone.replicas.peer_down(PEER);
+    alone.replicas.peer_down(NOW, PEER);
     alone.hear(PEER, &answer(MessageType::MsgHeartbeatResponse, 0));
     alone.round();
     let sent: Vec<(u64, Vec<u64>)> =
@@ -316,7 +316,7 @@ fn the_only_voter_of_a_group_is_idle_without_writes() {
 fn an_append_has_as_many_entries_as_its_bound_allows() {
     let mut alone = Alone::leader();
     // The peer is disconnected, so the leader sends it nothing while it appends these.
-    alone.replicas.peer_down(PEER);
+    alone.replicas.peer_down(NOW, PEER);
     let half = PEER_APPEND_BYTES_MAX / 2 - 1000;
     for bytes in [half, half, half, 3 * PEER_APPEND_BYTES_MAX, half] {
         let entry = Proposal::Command(Bytes::from(vec![7; bytes]));

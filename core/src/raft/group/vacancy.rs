@@ -1,0 +1,130 @@
+//! Replaces a dead leader at once. The kernel closes the connections of a dead process, so its followers need not wait for an
+//! election timeout.
+//!
+//! A follower that loses the connection to its leader has a *vacancy*: it asks for pre-votes, and it grants them although it has
+//! just heard from the leader. Other replicas still ignore such requests. So a term ends only if a majority lost the leader.
+//! - The followers take turns, [`TURN_MS`] apart, in an order that differs from log to log. So they share the dead broker's logs.
+//! - If two ask at the same time, one withdraws. Otherwise each would vote for itself, and both would wait for a timeout.
+//! - A follower with a write in progress asks as soon as that write is durable.
+//! - Messages of the leader do not end the vacancy: a dead process's last frames may arrive after its connection broke.
+//!   They can make a follower refuse the vote that it promised. Then it runs itself.
+//!
+//! The vacancy ends with a new leader, when the old one connects again, or after an election timeout. It changes only when
+//! replicas ask for votes and when they listen, never who may win.
+//!
+//! Source: Raft thesis 9.6; `core/decisions/2026-12-25-a-dead-leader-is-replaced-at-once.md`.
+
+use super::{RaftGroup, Role};
+use crate::ids::{BrokerId, Term};
+use crate::raft::ReplicasConfig;
+use crate::random::keyed;
+use crate::time::Instant;
+use raft::INVALID_ID;
+use raft::eraftpb::{Message, MessageType};
+
+/// Milliseconds between the first requests of two followers.
+const TURN_MS: u64 = 10;
+
+/// A follower has lost the connection to its leader.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Vacancy {
+    leader: BrokerId,
+    term: Term,
+    /// When the follower asks for pre-votes next.
+    asks_at: Instant,
+    /// Milliseconds until it asks again. They double each time.
+    pause_ms: u64,
+    ends_at: Instant,
+}
+
+impl RaftGroup {
+    /// Begins a vacancy if `peer` is this follower's leader. Returns whether the group needs a visit.
+    pub(crate) fn begin_vacancy(&mut self, config: &ReplicasConfig, now: Instant, peer: BrokerId) -> bool {
+        // Without both, a single follower could depose a living leader.
+        let is_safe = config.raft.pre_vote && config.raft.check_quorum;
+        if !is_safe || self.leader() != Some(peer) || self.vacancy(now).is_some() {
+            return false;
+        }
+        let before = self.voters.iter().filter(|voter| **voter != peer && self.precedes(**voter, self.me)).count();
+        self.vacancy = Some(Vacancy {
+            leader: peer,
+            term: self.term(),
+            asks_at: now.plus_ms(TURN_MS * before as u64),
+            pause_ms: 2 * TURN_MS,
+            ends_at: now.plus_ms(config.raft.tick_ms * config.raft.election_ticks as u64),
+        });
+        true
+    }
+
+    /// Trusts the leader again if it is `peer`, which has connected. Returns whether the group needs a visit.
+    pub(crate) fn end_vacancy(&mut self, config: &ReplicasConfig, now: Instant, peer: BrokerId) -> bool {
+        let is_back = self.vacancy(now).is_some_and(|vacancy| (vacancy.leader, vacancy.term) == (peer, self.term()));
+        if is_back {
+            self.vacancy = None;
+            self.withdraw(peer.peer());
+            self.impose_timeout(config);
+        }
+        is_back
+    }
+
+    /// When the follower needs a visit to ask for pre-votes.
+    pub(crate) fn asks_at(&self, now: Instant) -> Option<Instant> {
+        self.vacancy(now).map(|vacancy| vacancy.asks_at).filter(|at| *at > now)
+    }
+
+    /// Asks for pre-votes if it is this follower's turn.
+    pub(super) fn fill_vacancy(&mut self, config: &ReplicasConfig, now: Instant) {
+        self.vacancy = self.vacancy(now);
+        let Some(vacancy) = self.vacancy.filter(|vacancy| vacancy.asks_at <= now) else { return };
+        let has_voted = self.term() > vacancy.term && self.raw.raft.vote != INVALID_ID;
+        // A follower that copies the leader's log can't win, and would lose its copy.
+        if !has_voted && !self.copies.is_copying() && self.campaign(config) {
+            self.vacancy = Some(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), pause_ms: 2 * vacancy.pause_ms, ..vacancy });
+        }
+    }
+
+    /// Prepares raft for another replica's request for a vote. Returns true if the caller has to drop the message, because this
+    /// follower is asking too and is the better candidate.
+    pub(super) fn outranks(&mut self, now: Instant, from: BrokerId, message: &Message) -> bool {
+        let Some(vacancy) = self.vacancy(now).filter(|_| message.term > self.term().0) else { return false };
+        let is_pre_vote = message.get_msg_type() == MessageType::MsgRequestPreVote;
+        if is_pre_vote || message.get_msg_type() == MessageType::MsgRequestVote {
+            // Raft ignores these requests while it trusts a leader.
+            self.raw.raft.leader_id = INVALID_ID;
+        }
+        if !is_pre_vote {
+            return false;
+        }
+        let is_asking = self.role() == Role::PreCandidate;
+        let is_first = is_asking && self.precedes(self.me, from);
+        let raft = &self.raw.raft;
+        let (mine, theirs) = ((raft.raft_log.last_term(), raft.raft_log.last_index()), (message.log_term, message.index));
+        if mine > theirs || mine == theirs && is_first {
+            // The other one may have ignored an earlier request, before it lost the leader itself.
+            self.vacancy = Some(Vacancy { asks_at: now, pause_ms: 2 * TURN_MS, ..vacancy });
+            return is_asking;
+        }
+        if is_asking {
+            self.withdraw(INVALID_ID);
+        }
+        self.vacancy = Some(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), ..vacancy });
+        false
+    }
+
+    /// Stops asking for pre-votes. The election timeout goes on.
+    fn withdraw(&mut self, leader: u64) {
+        let raft = &mut self.raw.raft;
+        let waited = raft.election_elapsed;
+        raft.become_follower(raft.term, leader);
+        raft.election_elapsed = waited;
+    }
+
+    fn vacancy(&self, now: Instant) -> Option<Vacancy> {
+        self.vacancy.filter(|vacancy| (vacancy.term == self.term() || self.leader().is_none()) && now < vacancy.ends_at)
+    }
+
+    /// Whether `one` has its turn before `other`. All replicas of a log agree on that.
+    fn precedes(&self, one: BrokerId, other: BrokerId) -> bool {
+        keyed(self.id.0, &[one.peer()]) < keyed(self.id.0, &[other.peer()])
+    }
+}

@@ -1,0 +1,42 @@
+//! Tells the groups that the connection to another broker broke or is back, and wakes followers that lost their leader with it.
+
+use super::Replicas;
+use crate::ids::{BrokerId, LogId};
+use crate::time::Now;
+
+impl Replicas {
+    /// A peer has connected again. Each group that this broker leads finds out with its next heartbeats what the peer's replica
+    /// holds.
+    pub fn peer_up(&mut self, now: Now, peer: BrokerId) {
+        self.recalls.peer_up(peer);
+        let mut led: Vec<LogId> = Vec::new();
+        for (log_id, group) in &mut self.groups {
+            group.peer_up(&self.config, now.monotonic, peer);
+            if group.end_vacancy(&self.config, now.monotonic, peer) {
+                led.push(*log_id);
+            }
+        }
+        led.into_iter().for_each(|log_id| self.touch(log_id));
+    }
+
+    /// The connection to a peer broke, and the groups that it led begin to replace it. If the shell has only dropped frames, its
+    /// next input is that the peer is up, which ends that before any answer can count.
+    pub fn peer_down(&mut self, now: Now, peer: BrokerId) {
+        let mut vacant: Vec<LogId> = Vec::new();
+        for (log_id, group) in &mut self.groups {
+            group.peer_down(&self.config, peer);
+            if group.begin_vacancy(&self.config, now.monotonic, peer) {
+                vacant.push(*log_id);
+            }
+        }
+        vacant.into_iter().for_each(|log_id| self.touch(log_id));
+    }
+
+    /// Wakes the followers whose turn it is to ask for pre-votes.
+    pub(super) fn wake_candidates(&mut self, now: Now) {
+        while let Some((_, log_id)) = self.candidates.first().copied().filter(|(at, _)| *at <= now.monotonic) {
+            self.candidates.pop_first();
+            self.touch(log_id);
+        }
+    }
+}
