@@ -1,4 +1,7 @@
 //! `ottla bench outage`: produces one record after the other and measures the longest time without an acknowledgement.
+//!
+//! The partitions take turns. When a leader fails, the producer sends a record to each of its partitions. The outage lasts from that
+//! leader's last acknowledgement until all of them have accepted theirs.
 
 use super::super::datetime::now_ms;
 use super::super::output::{Cell, Report, Section};
@@ -8,6 +11,7 @@ use crate::client::{Client, Failure, Target};
 use ottla_core::protocol::messages::produce::{ProduceRequest, request};
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::record::BatchBuilder;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -21,9 +25,18 @@ const TIMEOUT_MS: i32 = 5_000;
 pub struct Outage {
     #[command(flatten)]
     reach: Reach,
-    /// Name of the topic. The command writes to partition 0 with acks=all, and creates the topic if it does not exist.
+    /// Name of the topic. The command writes with acks=all, and creates the topic if it does not exist.
     #[arg(long, default_value = "bench-outage")]
     topic: String,
+    /// Number of partitions to write to. An outage ends when all partitions of the failed leader accept records again.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=10_000))]
+    partitions: i32,
+    /// Records per second, at most. The pause between two records counts as an outage. Default: no pause.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
+    /// Size of a record's value.
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(0..=8192))]
+    record_bytes: u16,
     /// Replication factor, if the topic does not exist yet; -1: the broker's default.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
@@ -37,72 +50,127 @@ pub struct Outage {
     print: Print,
 }
 
+/// What the producer knows.
+#[derive(Debug, Default)]
+struct Progress {
+    /// The leader of each partition that has one. Empty after a failure.
+    leaders: BTreeMap<i32, i32>,
+    /// When each broker acknowledged a record last.
+    heard: BTreeMap<i32, Instant>,
+    /// Partitions that have to accept a record before the next one has its turn.
+    due: BTreeSet<i32>,
+    acknowledged: u64,
+    /// How often a leader failed after the first acknowledgement.
+    failures: u64,
+}
+
 impl Outage {
     /// Runs it.
     pub fn run(self) -> Result<ExitCode, Failed> {
         let start = Instant::now();
         let mut client = self.reach.client();
-        let mut leader = None;
-        let mut acknowledged: u64 = 0;
-        let (mut first, mut last) = (None, start);
-        let mut longest = Duration::ZERO;
-        loop {
-            match self.attempt(&mut client, &mut leader) {
-                Ok(()) => {
-                    let now = Instant::now();
-                    acknowledged += 1;
-                    if first.is_some() {
-                        longest = longest.max(now - last);
-                    }
-                    first = first.or(Some(now - start));
-                    last = now;
-                }
-                Err(failure) => {
-                    leader = None;
-                    if last.elapsed() > self.reach.patience() {
-                        return Err(failure.into());
-                    }
-                    std::thread::sleep(PAUSE);
-                }
-            }
-            let is_over =
-                first.is_some_and(|first| self.until_acknowledged || start.elapsed() > first + Duration::from_secs(self.seconds));
-            if is_over {
+        let mut progress = Progress { due: (0..self.partitions).collect(), ..Progress::default() };
+        self.persist(&mut client, &mut progress)?;
+        let first = start.elapsed();
+        let pace = self.rate.map_or(Duration::ZERO, |rate| Duration::from_secs(1) / rate);
+        let (mut last, mut next, mut longest) = (Instant::now(), Instant::now(), Duration::ZERO);
+        for partition in (0..self.partitions).cycle() {
+            if self.until_acknowledged || start.elapsed() > first + Duration::from_secs(self.seconds) {
                 break;
             }
+            std::thread::sleep(next.saturating_duration_since(Instant::now()));
+            next = (next + pace).max(Instant::now());
+            progress.due.insert(partition);
+            let leader = progress.leaders.get(&partition).copied();
+            if self.attempt(&mut client, &mut progress).is_err() {
+                progress.failures += 1;
+                last = leader.and_then(|leader| progress.heard.remove(&leader)).unwrap_or(last);
+                let led = std::mem::take(&mut progress.leaders).into_iter().filter(|(_, other)| Some(*other) == leader);
+                progress.due.extend(led.map(|(partition, _)| partition));
+                self.persist(&mut client, &mut progress)?;
+            }
+            longest = longest.max(last.elapsed());
+            last = Instant::now();
         }
         let ms = |span: Duration| Cell::Text(format!("{:.1}", span.as_secs_f64() * 1000.0));
-        let mut section = Section::new("outage", &["acknowledged", "first after ms", "longest outage ms"]);
-        section.row(vec![Cell::Text(acknowledged.to_string()), ms(first.unwrap_or_default()), ms(longest)]);
+        let mut section = Section::new("outage", &["acknowledged", "first after ms", "longest outage ms", "failures"]);
+        section.row(vec![
+            Cell::Text(progress.acknowledged.to_string()),
+            ms(first),
+            ms(longest),
+            Cell::Text(progress.failures.to_string()),
+        ]);
         let mut report = Report::default();
         report.add(section);
         self.print.report(&report)?;
         Ok(ExitCode::SUCCESS)
     }
 
-    fn attempt(&self, client: &mut Client, leader: &mut Option<i32>) -> Result<(), Failure> {
-        let to = match *leader {
-            Some(leader) => leader,
-            None => match client.leader(&self.topic, 0) {
-                Err(failure) if failure.is_unknown_topic() => {
-                    let topic = NewTopic { name: &self.topic, partitions: 1, replication_factor: self.replication_factor };
-                    topic.make(client)?;
-                    client.leader(&self.topic, 0)?
-                }
-                found => found?,
-            },
-        };
-        let mut batch = BatchBuilder::new();
-        batch.push(now_ms(), None, Some(b"outage"));
-        let data = request::PartitionData { index: 0, records: Some(batch.build().freeze().into()) };
-        let topic =
-            request::TopicData { name: Text::from(self.topic.as_str()), partition_data: vec![data], ..Default::default() };
-        let request = ProduceRequest { acks: -1, timeout_ms: TIMEOUT_MS, topic_data: vec![topic], ..Default::default() };
-        let answer = client.ask(Target::Broker(to), &request)?;
-        let code = answer.responses.iter().flat_map(|topic| &topic.partition_responses).next();
-        let code = code.map_or(ErrorCode::UnknownServerError.code(), |partition| partition.error_code);
-        Failure::check(code, None, || format!("partition 0 of topic {}", self.topic))?;
-        *leader = Some(to);
+    /// Tries until all due partitions have accepted a record.
+    fn persist(&self, client: &mut Client, progress: &mut Progress) -> Result<(), Failure> {
+        let start = Instant::now();
+        while let Err(failure) = self.attempt(client, progress) {
+            if start.elapsed() > self.reach.patience() {
+                return Err(failure);
+            }
+            progress.leaders.clear();
+            std::thread::sleep(PAUSE);
+        }
         Ok(())
+    }
+
+    /// Sends one record to each due partition, with one request for each leader.
+    fn attempt(&self, client: &mut Client, progress: &mut Progress) -> Result<(), Failure> {
+        if progress.leaders.is_empty() {
+            progress.leaders = self.leaders(client)?;
+        }
+        let mut batch = BatchBuilder::new();
+        batch.push(now_ms(), None, Some(&vec![b'o'; self.record_bytes.into()]));
+        let batch = batch.build().freeze();
+        let mut requests: BTreeMap<i32, Vec<request::PartitionData>> = BTreeMap::new();
+        for (index, leader) in progress.due.iter().filter_map(|partition| progress.leaders.get_key_value(partition)) {
+            requests
+                .entry(*leader)
+                .or_default()
+                .push(request::PartitionData { index: *index, records: Some(batch.clone().into()) });
+        }
+        let mut errors = BTreeMap::new();
+        for (leader, partition_data) in requests {
+            let topic = request::TopicData { name: Text::from(self.topic.as_str()), partition_data, ..Default::default() };
+            let request = ProduceRequest { acks: -1, timeout_ms: TIMEOUT_MS, topic_data: vec![topic], ..Default::default() };
+            let answer = client.ask(Target::Broker(leader), &request)?;
+            for partition in answer.responses.iter().flat_map(|topic| &topic.partition_responses) {
+                if partition.error_code != 0 {
+                    errors.insert(partition.index, partition.error_code);
+                } else if progress.due.remove(&partition.index) {
+                    progress.acknowledged += 1;
+                    progress.heard.insert(leader, Instant::now());
+                }
+            }
+        }
+        let Some(partition) = progress.due.first() else { return Ok(()) };
+        let code = errors.get(partition).copied().unwrap_or(ErrorCode::LeaderNotAvailable.code());
+        Failure::check(code, None, || format!("partition {partition} of topic {}", self.topic))
+    }
+
+    /// The leaders of the partitions that have one. Creates the topic if it does not exist.
+    fn leaders(&self, client: &mut Client) -> Result<BTreeMap<i32, i32>, Failure> {
+        let partitions = match client.partitions(&self.topic) {
+            Err(failure) if failure.is_unknown_topic() => {
+                let topic =
+                    NewTopic { name: &self.topic, partitions: self.partitions, replication_factor: self.replication_factor };
+                topic.make(client)?;
+                client.partitions(&self.topic)?
+            }
+            found => found?,
+        };
+        let last = self.partitions - 1;
+        if partitions.iter().all(|partition| partition.partition_index != last) {
+            Failure::check(ErrorCode::UnknownTopicOrPartition.code(), None, || {
+                format!("partition {last} of topic {}", self.topic)
+            })?;
+        }
+        let led = partitions.into_iter().filter(|partition| partition.partition_index <= last && partition.leader_id >= 0);
+        Ok(led.map(|partition| (partition.partition_index, partition.leader_id)).collect())
     }
 }

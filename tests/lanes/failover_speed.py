@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Kills leaders and measures how long their partitions accept no records.
+
+    cargo build --release -p ottla && python3 tests/lanes/failover_speed.py         100 kills for each row; about ten minutes
+    python3 tests/lanes/failover_speed.py --broker OTHER_BUILD --kills 5            the brokers of another build
+
+Three brokers have one topic with replication factor 3. Each leads a third of its partitions, and they get SIGKILL in turns.
+`ottla bench outage` sends records of 1 KiB with acks=all, one after the other and at most 1,000 a second. An outage lasts from the
+last acknowledgement of the killed broker until all its partitions have accepted a record again.
+
+Not a test: it never fails because of its figures.
+"""
+import argparse
+import json
+import math
+import subprocess
+import time
+
+from bench import run_json
+from brokers import Cluster, LaneFailed, binary, say, wait_registered
+from figures import shown
+
+TOPIC = "failover"
+
+
+def balance(cluster):
+    """Waits until the first replica of each partition leads it, and all replicas are in sync."""
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        partitions = run_json(["topic", "describe", TOPIC, "--bootstrap", cluster.bootstrap], None)["partitions"]
+        if all(len(p["in_sync"]) == 3 for p in partitions):
+            if all(p["leader"] == p["replicas"][0] for p in partitions):
+                return
+            subprocess.run([binary(), "kafka-leader-election", "--election-type", "preferred", "--all-topic-partitions",
+                            "--bootstrap-server", cluster.bootstrap], capture_output=True, timeout=90)
+        time.sleep(0.1)
+    raise LaneFailed("the brokers do not get their partitions back")
+
+
+def outage_ms(cluster, words, victim):
+    load = subprocess.Popen([binary()] + words + ["--seconds", "1", "--output", "json"], stdout=subprocess.PIPE, text=True)
+    try:
+        time.sleep(0.7)
+        if load.poll() is not None:
+            raise LaneFailed("the producer ended before the kill")
+        victim.kill()
+        told = json.loads(load.communicate(timeout=90)[0])["outage"][0]
+    finally:
+        load.kill()
+    victim.start()
+    victim.wait_ready()
+    balance(cluster)
+    if int(told["failures"]) == 0:
+        say("  this kill does not count: the producer was not measuring")
+        return None
+    return float(told["longest_outage_ms"])
+
+
+def row(partitions, options):
+    with Cluster(3, program=options.broker) as cluster:
+        wait_registered(cluster.bootstrap)
+        words = ["bench", "outage", "--topic", TOPIC, "--partitions", str(partitions), "--replication-factor", "3", "--rate", "1000",
+                 "--record-bytes", "1024", "--bootstrap", cluster.bootstrap]
+        run_json(words + ["--until-acknowledged"], None)
+        balance(cluster)
+        times = [outage_ms(cluster, words, cluster.brokers[kill % 3]) for kill in range(options.kills)]
+    times = sorted(ms for ms in times if ms is not None)
+    if not times:
+        raise LaneFailed("no kill was measured")
+    cells = [shown(times[math.ceil(share * len(times)) - 1]) for share in (0.5, 0.99, 1)]
+    say("| %d | %d | %s |" % (partitions, len(times), " | ".join(cells)))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--partitions", default="10,1000")
+    parser.add_argument("--kills", type=int, default=100)
+    parser.add_argument("--broker", metavar="BINARY", help="another build of ottla for the brokers")
+    options = parser.parse_args()
+    say("| partitions | kills | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|")
+    for partitions in options.partitions.split(","):
+        row(int(partitions), options)
+
+
+if __name__ == "__main__":
+    main()
