@@ -401,7 +401,7 @@ impl Cluster {
 
     /// Delivers all frames and completes all operations of disks that are not stalled. No time passes.
     pub(super) fn drain(&mut self) {
-        let is_busy = |disk: &MemDisk| !disk.is_stalled && !(disk.pending.is_empty() && disk.syncs.is_empty());
+        let is_busy = |disk: &MemDisk| !disk.is_stalled && disk.pending.len() + disk.syncs.len() > 0;
         loop {
             if !self.messages.is_empty() {
                 let (from, to, _, frame) = self.messages.remove(0);
