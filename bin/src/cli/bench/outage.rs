@@ -50,7 +50,7 @@ pub struct Outage {
     print: Print,
 }
 
-/// What the producer knows.
+/// The producer tracks the leaders, and the partitions that have not accepted their record yet.
 #[derive(Debug, Default)]
 struct Progress {
     /// The leader of each partition that has one. Empty after a failure.
