@@ -41,9 +41,9 @@ impl Run {
     pub(super) fn too_late(&mut self) {
         let seconds = RECOVERY_US / 1_000_000;
         let tallies = self.tallies.as_ref().filter(|tallies| !tallies.is_done);
-        let busy = self.hosts.iter().rev().filter(|host| host.waiting != Waiting::Done);
-        // One program that is stuck makes others wait.
-        let troubles: Vec<String> = busy.take(3).map(|host| host.actor.trouble()).collect();
+        let busy = self.hosts.iter().filter(|host| host.waiting != Waiting::Done);
+        // One program that is stuck makes others wait, so the report names them all.
+        let troubles: Vec<String> = busy.map(|host| host.actor.trouble()).collect();
         if !troubles.is_empty() {
             let trouble = troubles.join("; and ");
             self.cluster.fail(

@@ -66,8 +66,27 @@ impl ReplicaLog {
                 break;
             }
             excess = excess.saturating_sub(length);
-            start = start.max(next);
+            // A segment without records moves nothing. If a compaction removed all records before it, their offsets stay valid.
+            if !is_empty {
+                start = start.max(next);
+            }
         }
         (start > self.start.offset).then_some(start)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::{LogId, Term};
+    use crate::log::batch::encode_private;
+    use crate::record::PrivateKind;
+
+    #[test]
+    fn the_log_start_stays_when_a_compaction_has_removed_all_records() {
+        let start = LogStart { index: Index(8), base_offset: Offset(2), ..LogStart::BIRTH };
+        let mut log = ReplicaLog::resumed(LogId(1), start, u64::MAX, 0);
+        log.append(encode_private(PrivateKind::Noop, Offset(2), Term(4), &[]), &mut Vec::new());
+        assert_eq!(log.expired(0, -1, -1, Offset(2)), None);
     }
 }
