@@ -6,9 +6,10 @@ ones.
 import glob
 import os
 import re
+import subprocess
 import time
 
-from brokers import LaneFailed
+from brokers import LaneFailed, binary
 
 TOPIC = "dumped"
 COMPACTED = "compacted"
@@ -85,10 +86,12 @@ def check(tools, bootstrap, data):
 
 
 def check_compacted(tools, bootstrap, data):
-    """Writes each key several times in all codecs, waits for a compaction, and compares the archived files in the same way."""
+    """Writes a transaction, then each key several times in all codecs. Waits for a compaction, and compares the archived files."""
     boot = ("--bootstrap-server", bootstrap)
     called(tools, "TopicCommand", *boot, "--create", "--topic", COMPACTED, "--partitions", "1",
            *words("--config", ("cleanup.policy=compact", "segment.ms=100")))
+    subprocess.run([binary(), "produce", COMPACTED, *boot, "--key-separator", ":", "--transactional-id", "dumped"],
+                   input=b"committed:value\n", check=True, capture_output=True, timeout=60)
     for number, codec in enumerate(CODECS):
         lines = "".join("h=%d|key-%d:value-%d\n" % (number, key, number) for key in range(number, 8)) + "g=1|gone:NULL\n"
         called(tools, "ConsoleProducer", *boot, "--topic", COMPACTED, "--compression-codec", codec, *words("--reader-property", READER),
@@ -103,6 +106,9 @@ def check_compacted(tools, bootstrap, data):
     dump, codecs = told(text)
     seen = consumed(tools, bootstrap, len(dump), COMPACTED)
     keys = [key for _, _, _, key, _ in seen]
-    if dump != seen or sorted(keys) != sorted(["gone"] + ["key-%d" % key for key in range(8)]):
+    if dump != seen or sorted(keys) != sorted(["committed", "gone"] + ["key-%d" % key for key in range(8)]):
         raise LaneFailed("DumpLogSegments prints\n%s\nbut a consumer gets\n%s" % (dump, seen))
-    return "DumpLogSegments reads archived files: %d records with gaps between their offsets, batches %s" % (len(dump), codecs)
+    archived = [part for part in text.split("Dumping ") if part.partition("\n")[0].endswith(".archive.log")]
+    if "".join(archived).count("endTxnMarker: COMMIT") != 1:
+        raise LaneFailed("DumpLogSegments does not print the transaction's marker in an archived file:\n" + text)
+    return "DumpLogSegments reads archived files: a COMMIT marker and %d records with gaps between their offsets, batches %s" % (len(dump), codecs)
