@@ -185,6 +185,8 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
     std::fs::create_dir_all(folder.path().join(crate::disk::META)).expect("writable");
     let (layout, inventory) = Layout::scan(folder.path()).expect("an empty folder");
     let config = BrokerConfig {
+        profile: Default::default(),
+        upkeep: Default::default(),
         cluster_id: "c".to_string(),
         broker: BrokerId(1),
         voters: vec![BrokerId(1)],

@@ -45,6 +45,8 @@ pub(crate) fn book(cluster: &str, id: i32, boot: u64, others: &[(i32, u16)]) -> 
     let peers = others.iter().map(|(id, port)| (BrokerId(*id), format!("127.0.0.1:{port}"))).collect();
     let secret = Secret::new("the secret of these tests").expect("long enough");
     PeerBook {
+        address: String::new(),
+        bootstrap: Vec::new(),
         cluster_id: cluster.to_string(),
         broker: BrokerId(id),
         boot,

@@ -7,7 +7,7 @@ use crate::configuration::{
     Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, MetricsPlace, NodeConfiguration,
     SECRET_FILE, Sources, Thoroughness, id_text,
 };
-use crate::data_folder::DataFolder;
+use crate::data_folder::{DataFolder, cluster_id_of};
 use crate::disk::{FileDisk, FoundDisk, Layout};
 use crate::entropy::entropy;
 use crate::host::TokioHost;
@@ -20,7 +20,7 @@ use ottla_core::input::Input;
 use ottla_core::mutant::Mutant;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
-use ottla_net::{ClientLimits, Ended, Host, Inbox, Node, NodeSettings, PeerBook};
+use ottla_net::{ClientLimits, Ended, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
 use slog::{Logger, error, info, o, warn};
 use std::io::{Read, Write};
 use std::path::PathBuf;
@@ -169,15 +169,15 @@ fn stop_on_panic() {
 async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     let log = &as_serve(&shell.log);
     let boot: [u64; 8] = entropy().map_err(|error| format!("The system gives no randomness: {error}."))?;
-    let folder = DataFolder::open(
-        &node.data,
-        node.broker,
-        node.cluster_id.as_deref(),
-        &node.fresh_cluster_id(boot[0]),
-        &id_text([boot[1], boot[2]]),
-    )?;
-    tell_start(&node, &folder, log);
     let host = TokioHost::new();
+    let is_stranger = !node.voters.iter().any(|(id, _)| *id == node.broker) && cluster_id_of(&node.data).is_none();
+    let fresh_id = if is_stranger && node.cluster_id.is_none() {
+        ask_cluster_id(&host, &node, log).await
+    } else {
+        node.fresh_cluster_id(boot[0])
+    };
+    let folder = DataFolder::open(&node.data, node.broker, node.cluster_id.as_deref(), &fresh_id, &id_text([boot[1], boot[2]]))?;
+    tell_start(&node, &folder, log);
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
     let mut clients = Vec::new();
@@ -202,6 +202,8 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
         birth: broker.0.cluster_birth(),
         seed: [boot[4], boot[5], boot[6], boot[7]],
         secret: node.secret.clone(),
+        address: node.profile.address.clone(),
+        bootstrap: node.bootstrap.iter().map(ToString::to_string).collect(),
         peers: node
             .voters
             .iter()
@@ -209,10 +211,10 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
             .filter_map(|(id, address)| Some((*id, address.as_ref()?.to_string())))
             .collect(),
     };
-    if book.secret.is_none() && !book.peers.is_empty() {
+    if book.secret.is_none() && node.peers.is_some() {
         warn!(
             log,
-            "this broker has no cluster secret: any program at an address in controller.quorum.voters can pose as a broker; set {} to a file \
+            "this broker has no cluster secret: any program on a broker's machine can pose as a broker; set {} to a file \
              with the same secret on all brokers",
             SECRET_FILE
         );
@@ -235,6 +237,28 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
             Ok(())
         }
         Ended::Halted(fatal) => Err(format!("Broker {} stops: {fatal}.", node.broker.0)),
+    }
+}
+
+/// Asks the controllers for the id of the cluster that this broker joins, until one of them answers.
+async fn ask_cluster_id(host: &TokioHost, node: &NodeConfiguration, log: &Logger) -> String {
+    let mut attempts = 0u64;
+    loop {
+        for address in node.bootstrap.iter().chain(node.voters.iter().filter_map(|(_, address)| address.as_ref())) {
+            match identity_at(host, node.broker, &address.to_string()).await {
+                Ok((_, cluster_id)) => return cluster_id,
+                Err(reason) if attempts.is_multiple_of(60) => {
+                    warn!(
+                        log,
+                        "this broker waits for a running cluster, but {address} can't be reached: {reason}; it needs a CONTROLLER listener, and \
+                         the first controllers of a new cluster need controller.quorum.voters"
+                    );
+                }
+                Err(_) => {}
+            }
+        }
+        attempts += 1;
+        host.sleep_until(host.now().monotonic.plus_ms(500)).await;
     }
 }
 
@@ -298,6 +322,8 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
         seed,
         raft: ottla_core::broker::RaftSettings::default(),
         settings: node.for_core(),
+        profile: node.profile.clone(),
+        upkeep: node.upkeep,
         mutant: Mutant::default(),
     }
 }
@@ -357,6 +383,7 @@ fn announce(node: &NodeConfiguration, cluster_id: &str, metrics: Option<&str>) {
     let peers = node.peers.as_ref().map_or_else(String::new, |address| format!(", brokers {}", address.to_bind()));
     let metrics = metrics.map_or_else(String::new, |address| format!(", metrics http://{address}/metrics"));
     let clients: Vec<String> = match node.clients.as_slice() {
+        [] => vec!["none".to_string()],
         [alone] => vec![alone.address.to_bind()],
         several => several.iter().map(|listener| format!("{}://{}", listener.name, listener.address.to_bind())).collect(),
     };

@@ -17,6 +17,7 @@ const ASKED: &[(&str, &str)] = &[
     ("topic delete-records", "walk --partition 0 --all --bootstrap BROKER"),
     ("topic delete", "walk-new --bootstrap BROKER"),
     ("produce", "walk --transactional-id walk-import --bootstrap BROKER"),
+    ("cluster balance", "--dry-run --bootstrap BROKER"),
     ("txn list", "--bootstrap BROKER"),
     ("txn describe", "walk-import --bootstrap BROKER"),
     ("consume", "walk --group walkers --max-messages 1 --bootstrap BROKER"),
@@ -54,10 +55,20 @@ const DONE: &[(&str, &str)] = &[
 ];
 
 /// Commands that print data and have tests of their own: one never ends by itself, the other needs an open transaction.
-const ELSEWHERE: &[&str] = &["bench null", "txn abort"];
+const ELSEWHERE: &[&str] = &["bench null", "txn abort", "cluster drain"];
 
 /// Commands that print nothing a program would read: they run or repair something, or write a script.
-const FOR_PEOPLE: &[&str] = &["serve", "dev", "install-links", "completions", "log repair"];
+const FOR_PEOPLE: &[&str] = &[
+    "serve",
+    "dev",
+    "install-links",
+    "completions",
+    "log repair",
+    "cluster add-controller",
+    "cluster remove-controller",
+    "cluster unregister",
+    "cluster finalize",
+];
 
 fn run(words: &[&str]) -> Output {
     Command::new(OTTLA).args(words).stdin(Stdio::null()).output().expect("the program was built for this test")

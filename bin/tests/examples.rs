@@ -25,10 +25,11 @@ const SIDE_BY_SIDE: usize = 6;
 const SERVERS: [&str; 4] = ["ottla dev", "ottla serve", "ottla bench null", "ottla kafka-server-start server"];
 
 /// Examples that start brokers in the background, or stop all brokers of this program: also those of other tests. `kafka_commands_server.rs`
-/// runs these commands with a program of its own.
-const APART: [&str; 2] = ["-daemon", "ottla kafka-server-stop"];
+/// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker.
+const APART: [&str; 5] =
+    ["-daemon", "ottla kafka-server-stop", "ottla cluster drain", "-controller ", "ottla cluster unregister"];
 
-/// Kafka removes a broker in this way; the brokers of Ottla refuse it.
+/// The example removes broker 4, which this cluster does not have.
 const REFUSED: &str = "ottla kafka-cluster unregister";
 
 /// Kafka's producer prints only errors.
@@ -46,7 +47,8 @@ const FIRST: [&str; 9] = [
     "ottla consume orders --group",
     "ottla kafka-console-consumer --topic user-events --group",
 ];
-const LAST: [&str; 6] = [
+const LAST: [&str; 7] = [
+    "ottla cluster balance",
     "ottla kafka-delete-records",
     "ottla topic delete-records",
     "ottla group delete-offsets ",

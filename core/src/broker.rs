@@ -19,6 +19,7 @@ pub(crate) mod admin;
 mod admin_tests;
 mod appends;
 pub(crate) mod balance;
+mod balancer;
 pub(crate) mod before_registration;
 mod codecs;
 mod compaction;
@@ -32,6 +33,7 @@ mod coordinators;
 mod events;
 pub(crate) mod first_leaders;
 mod group_lag;
+mod joining;
 #[cfg(test)]
 mod kafka_segments_tests;
 mod leader_news;
@@ -40,6 +42,7 @@ mod markers;
 mod metrics;
 #[cfg(test)]
 mod metrics_tests;
+mod notices;
 pub(crate) mod parking;
 mod peers;
 mod reads;
@@ -52,17 +55,20 @@ mod status;
 mod stopping;
 #[cfg(any(test, feature = "mutants"))]
 mod tally;
+mod throttles;
 mod told;
 mod verification;
 mod verification_messages;
+mod voters;
 pub(crate) mod work;
 mod write_marker;
 
 pub use compaction::CompactionTotals;
-pub use config::{BrokerConfig, BrokerView, Deadline};
+pub use config::{Balancer, BrokerConfig, BrokerView, Deadline, Upkeep};
 pub use coordinator_news::CoordinatorNews;
 pub use group_lag::GroupMetrics;
 pub use metrics::{BrokerMetrics, ReplicaMetrics, TopicMetrics};
+pub use notices::Notices;
 pub use recovery::Recovery;
 pub use status::{LeaderChange, LeaderChanges, RefusedTopic, Status};
 
@@ -123,6 +129,14 @@ pub struct Broker {
     /// When to tell the other brokers of all leaderships again.
     repeat_at: Instant,
     balance_at: Instant,
+    /// When to look at the members of all logs.
+    members_at: Instant,
+    /// Logs whose new replica waits until the folder of the old one is deleted.
+    postponed: BTreeSet<LogId>,
+    joining: joining::Joining,
+    balancing: balancer::Balancing,
+    /// For the operator's log, until the shell takes them.
+    notices: Notices,
     /// Brokers to which this one has connections.
     peers_up: BTreeSet<BrokerId>,
     stopping: Stopping,
@@ -174,6 +188,7 @@ impl Broker {
             Input::DiskFull { is_full } => {
                 self.local.is_disk_full = is_full;
                 self.local.replicas.set_disk_full(is_full);
+                self.local.controller.set_disk_full(is_full);
             }
             Input::Stop => self.stop(now, out),
         }
@@ -184,6 +199,7 @@ impl Broker {
         self.run_timers(now, out);
         go_through(|| self.pass(now, out));
         self.codecs.tell(out);
+        self.tell_peers(out);
         self.finish_stop(now, out);
     }
 
@@ -237,6 +253,12 @@ impl Broker {
     pub fn counted(&self, log_id: LogId) -> impl Iterator<Item = (BrokerId, Index)> {
         let leader = self.local.replicas.group(log_id).filter(|raft| raft.is_leader());
         leader.into_iter().flat_map(RaftGroup::positions)
+    }
+
+    /// The members of a log as this broker's replica has them.
+    #[must_use]
+    pub fn members(&self, log_id: LogId) -> Option<&crate::log::Members> {
+        self.local.replicas.group(log_id).map(RaftGroup::members)
     }
 
     /// The producers of a log as its committed entries define them, for checkers.
@@ -304,6 +326,7 @@ impl Broker {
         self.ask_for_group_lag(now, out);
         self.run_retention(now);
         self.run_compaction(now);
+        self.run_upkeep(now, out);
         self.spread_leadership(now);
         if is_due(self.balance_due()) {
             self.balance(now);

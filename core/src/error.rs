@@ -13,6 +13,8 @@ pub enum Fatal {
     Corrupt(String),
     /// The data is intact, but this broker must not use it. One sentence with the reason and what to do.
     Unusable(String),
+    /// The operator has removed this broker from its cluster.
+    Unregistered,
 }
 
 impl fmt::Display for Fatal {
@@ -20,6 +22,7 @@ impl fmt::Display for Fatal {
         match self {
             Fatal::Disk(what) => write!(f, "the disk failed: {what}"),
             Fatal::Corrupt(what) => write!(f, "the log is damaged: {what}"),
+            Fatal::Unregistered => write!(f, "the operator has unregistered it; it can join again with an empty data folder"),
             Fatal::Unusable(what) => write!(f, "the data folder can't be used: {what}"),
         }
     }

@@ -139,7 +139,7 @@ fn check_acks(partition: &Partition, raft: &RaftGroup) {
         assert_eq!(appended.term, raft.term(), "{:?}: {appended:?} is of another leadership", partition.log_id);
         assert!(appended.index <= raft.log().last_index(), "{:?}: {appended:?} is not in the log", partition.log_id);
         assert!(
-            appended.index > commit || partition.wants_more_than_quorum(),
+            appended.index > commit || partition.wants_more_than_quorum(raft.members()),
             "{:?}: {appended:?} waits although {commit:?} is committed",
             partition.log_id
         );

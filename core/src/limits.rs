@@ -161,6 +161,11 @@ pub const COMPACTED_ABORTS_MAX: usize = 500_000;
 pub const SNAPSHOT_LEASE_MS: u64 = 5_000;
 /// Milliseconds after which a follower repeats its question for a part of a snapshot.
 pub const SNAPSHOT_RETRY_MS: u64 = 1_000;
+/// Bytes of entries that all logs of a broker keep in memory. Above it, they keep fewer from the next tick on, and readers get
+/// the rest from the disk.
+pub const TAILS_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Brokers and controllers of a cluster. The controller registers no further one. It remembers as many that it has unregistered.
+pub const BROKERS_MAX: usize = 1_000;
 /// Questions or answers in one message about the promises of a broker that lost its disk: 37 KB at 37 bytes each. The rest goes
 /// into the next message. The receiver drops a larger message as damaged.
 pub const RECALL_ITEMS_MAX: usize = 1_000;

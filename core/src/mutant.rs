@@ -154,11 +154,35 @@ pub enum Mutant {
     DecisionNotLoaded,
     /// 99: a late answer about a marker counts for the producer's next transaction.
     LateAnswerCounts,
+    /// 11: a second voter changes before the first change is settled.
+    TwoVotersAtOnce,
+    /// 12: a learner gets its vote before it has the log.
+    VoterWithoutLog,
+    /// 40: the cluster finalizes a level that one of its brokers does not know.
+    FinalizedTooEarly,
+    /// 100: a replica keeps new members in memory only.
+    MembersNotRecorded,
+    /// 101: a follower confirms members that are not on its disk.
+    MembersConfirmedEarly,
+    /// 102: a replica votes for a candidate with older members.
+    OldMembersGetVotes,
+    /// 103: a leader settles a change that the voters have not confirmed.
+    SettledWithoutMembers,
+    /// 104: a leader settles a change before the new majority has the committed entries.
+    SettledWithoutEntries,
+    /// 105: a start creates a replica again that has moved away.
+    MovedReplicaReturns,
+    /// 106: the controller accepts a change that a replica asked for with older members.
+    LateChangeAccepted,
+    /// 107: the controller removes a replica before the loss of its vote is settled.
+    RemovedBeforeSettled,
+    /// 108: dead replicas lose their votes whatever `min.insync.replicas` says.
+    ShrunkBelowMinimum,
 }
 
 impl Mutant {
     /// All bugs, in the order of the catalogue.
-    pub const ALL: [(u32, Mutant); 72] = [
+    pub const ALL: [(u32, Mutant); 84] = [
         (1, Mutant::VoteNotSynced),
         (2, Mutant::HardStateAfterSend),
         (3, Mutant::AckBeforeFsync),
@@ -169,6 +193,8 @@ impl Mutant {
         (8, Mutant::OffsetBeforeOwnTerm),
         (9, Mutant::SeenVoteGranted),
         (10, Mutant::StaleAnswerTaken),
+        (11, Mutant::TwoVotersAtOnce),
+        (12, Mutant::VoterWithoutLog),
         (13, Mutant::WipedReborn),
         (14, Mutant::SnapshotWithoutProducers),
         (15, Mutant::SnapshotOverNewer),
@@ -196,6 +222,7 @@ impl Mutant {
         (37, Mutant::SyncErrorIgnored),
         (38, Mutant::OldIdNewTopic),
         (39, Mutant::SessionsByWallClock),
+        (40, Mutant::FinalizedTooEarly),
         (41, Mutant::HashOrder),
         (42, Mutant::Canary),
         (43, Mutant::ReadNotChecked),
@@ -231,6 +258,15 @@ impl Mutant {
         (96, Mutant::TimeoutNotLoaded),
         (97, Mutant::DecisionNotLoaded),
         (99, Mutant::LateAnswerCounts),
+        (100, Mutant::MembersNotRecorded),
+        (101, Mutant::MembersConfirmedEarly),
+        (102, Mutant::OldMembersGetVotes),
+        (103, Mutant::SettledWithoutMembers),
+        (104, Mutant::SettledWithoutEntries),
+        (105, Mutant::MovedReplicaReturns),
+        (106, Mutant::LateChangeAccepted),
+        (107, Mutant::RemovedBeforeSettled),
+        (108, Mutant::ShrunkBelowMinimum),
     ];
 
     /// Whether `other` is active. Always false without the feature `mutants`.

@@ -20,6 +20,17 @@ pub enum PeerClass {
     Data,
 }
 
+/// The brokers to which the host keeps connections.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct PeerNews {
+    /// The finalized level. The host refuses brokers that do not know it.
+    pub level: u16,
+    /// Brokers of the cluster, with `host:port`. Those that earlier news named stay.
+    pub addresses: Vec<(BrokerId, String)>,
+    /// Brokers that have left the cluster.
+    pub gone: Vec<BrokerId>,
+}
+
 /// One request to the host.
 #[derive(Debug)]
 pub enum Output {
@@ -68,6 +79,8 @@ pub enum Output {
     /// The birth number of this broker's cluster. A broker with another number belongs to another cluster. After a restart,
     /// [`crate::Broker::cluster_birth`] returns the one of the data folder.
     ClusterBegun(ClusterBirth),
+    /// News about the other brokers. At most one per round.
+    Peers(Box<PeerNews>),
     /// The broker must stop. End the process with this error.
     Halt(Fatal),
     /// A graceful stop is complete.

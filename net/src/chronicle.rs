@@ -70,6 +70,12 @@ impl Chronicle {
         if let Some(refused) = broker.take_refused_topic() {
             self.refused_topic(&refused, now);
         }
+        let notices = broker.take_notices();
+        notices.warnings.iter().for_each(|sentence| warn!(self.log, "{}", sentence));
+        notices.news.iter().for_each(|sentence| info!(self.log, "{}", sentence));
+        if notices.left_out > 0 {
+            warn!(self.log, "the replicas of more partitions changed"; "count" => notices.left_out);
+        }
         self.coordinators.round(broker.take_coordinator_news(), now);
     }
 

@@ -109,6 +109,32 @@ impl Clients {
         host.spawn(sweep(self.clone(), host.clone()));
     }
 
+    /// Serves a connection of a listener. `begun` has the bytes that were read already.
+    pub(crate) fn adopt<H: Host>(
+        &self,
+        host: &H,
+        id: ListenerId,
+        (reader, writer): (H::Reader, H::Writer),
+        from: String,
+        begun: &[u8],
+    ) {
+        let Some(client) = self.enter(from, id, host.now().monotonic) else { return };
+        if !begun.is_empty() {
+            client.connection.borrow_mut().space().extend_from_slice(begun);
+        }
+        host.spawn(read(self.clone(), host.clone(), reader, client.clone()));
+        host.spawn(write(self.clone(), host.clone(), writer, client));
+    }
+
+    /// Waits until all replies are written, and returns whether they are.
+    pub(crate) async fn write_all_within<H: Host>(&self, host: &H, ms: u64) -> bool {
+        let end = host.now().monotonic.plus_ms(ms);
+        while !self.all_written() && host.now().monotonic < end {
+            host.sleep_until(host.now().monotonic.plus_ms(10)).await;
+        }
+        self.all_written()
+    }
+
     /// Hands a response to its connection, unless that is closed.
     pub(crate) fn reply(&self, connection: ConnectionId, number: RequestNumber, frame: Option<Vec<Bytes>>, now: Instant) {
         self.with(connection, |client| {
@@ -307,12 +333,7 @@ fn address_of(from: &str) -> &str {
 async fn accept<H: Host>(clients: Clients, host: H, id: ListenerId, mut listener: H::Listener) {
     loop {
         match host.accept(&mut listener).await {
-            Ok((reader, writer, from)) => {
-                if let Some(client) = clients.enter(from, id, host.now().monotonic) {
-                    host.spawn(read(clients.clone(), host.clone(), reader, client.clone()));
-                    host.spawn(write(clients.clone(), host.clone(), writer, client));
-                }
-            }
+            Ok((reader, writer, from)) => clients.adopt(&host, id, (reader, writer), from, &[]),
             Err(error) => {
                 warn!(clients.0.log, "the broker can't accept a connection"; "error" => %error);
                 clients.evict_stranger();

@@ -21,6 +21,11 @@ use crate::limits::HELLO_BYTES_MAX;
 use crate::secret::{Purpose, Secret};
 use bytes::Bytes;
 use core::future::poll_fn;
+use ottla_core::ids::BrokerId;
+use ottla_core::output::PeerClass;
+
+/// The receiver in the hello of a broker that knows only an address.
+pub(crate) const ANY_BROKER: BrokerId = BrokerId(-1);
 
 /// Both halves of a stream, and the bytes that were read ahead.
 pub(crate) struct Stream<H: Host> {
@@ -36,7 +41,7 @@ pub(crate) enum Refusal {
     Hello = 1,
     /// The other broker does not know the secret.
     Secret = 2,
-    /// `controller.quorum.voters` does not name the other broker.
+    /// The other broker is none of the cluster, and can't join.
     Unknown = 3,
     /// Another process has its id.
     Twin = 4,
@@ -54,7 +59,7 @@ impl Refusal {
     fn for_refused(code: u8) -> &'static str {
         match code {
             2 => "its cluster secret differs; set the same ottla.cluster.secret or ottla.cluster.secret.file on all brokers",
-            3 => "its controller.quorum.voters does not name this broker",
+            3 => "it does not let this broker join; see its log",
             4 => {
                 "another process with this node.id answers at this broker's address in controller.quorum.voters; give each broker its own \
                  node.id, or stop the other process"
@@ -93,6 +98,22 @@ impl<H: Host> Stream<H> {
             return Err("it does not know the cluster's secret".to_string());
         }
         Ok(theirs)
+    }
+
+    /// Asks who listens at the other end. The answer proves nothing, and the other side closes the stream.
+    pub(crate) async fn ask_identity(&mut self, from: BrokerId) -> Result<Hello, String> {
+        self.write(vec![Hello::new(PeerClass::Control, from, ANY_BROKER, String::new()).encode(), Bytes::new()]).await?;
+        Hello::decode(&self.next_frame().await.map_err(|reason| format!("{reason} before it answered; see its log"))?)
+    }
+
+    /// Whether the stream begins with Kafka's ApiVersions request. The size of a hello has its zeros at the other end.
+    pub(crate) async fn is_kafka_client(&mut self) -> bool {
+        while self.frames.space().len() < 6 && self.frames.space().iter().take(2).all(|byte| *byte == 0) {
+            if !poll_fn(|cx| self.reader.poll_read(cx, self.frames.space())).await.is_ok_and(|bytes| bytes > 0) {
+                return false;
+            }
+        }
+        matches!(self.frames.space()[..], [0, 0, _, _, 0, 18, ..])
     }
 
     /// The bytes after a good verdict.

@@ -7,11 +7,13 @@
 //! hello   | 0..8 "ottla-p2" | 8..10 highest version | 10..12 lowest version | 12 class: 0 control, 1 data
 //!         | 13 flags: 1 has a cluster secret | 14..16 0 | 16..20 from: broker id | 20..24 to: broker id
 //!         | 24..32 boot: a random number of the process | 32..40 birth number of the cluster, 0 if not known | 40..56 random
-//!         | 56..58 length of the cluster id | 58.. cluster id, UTF-8 | fields of later versions |
+//!         | 56..58 length of the cluster id | 58.. cluster id, UTF-8
+//!         | from version 4 on: length u16, address of the sender | fields of later versions |
 //! ```
 //!
 //! Both brokers use the highest version that both speak. A later version may add fields at the end of the hello and must not change those
 //! before. The hello of version 2 has one version number; brokers of version 2 and 3 refuse each other with a clear message.
+//! Version 4 belongs to level 1 of the cluster. When that is finalized, a broker no longer speaks version 3.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crc_fast::{CrcAlgorithm, Digest, checksum};
@@ -21,7 +23,7 @@ use ottla_core::output::PeerClass;
 
 const MAGIC: &[u8; 8] = b"ottla-p2";
 /// The highest and the lowest version that this broker speaks.
-const VERSIONS: Versions = Versions { highest: 3, lowest: 3 };
+const VERSIONS: Versions = Versions { highest: 4, lowest: 3 };
 /// The first version whose hello has the fields above.
 const VERSION_FIRST: u16 = 3;
 const HELLO_BYTES: usize = 58;
@@ -48,9 +50,16 @@ pub(crate) struct Hello {
     pub(crate) random: [u8; 16],
     pub(crate) has_secret: bool,
     pub(crate) cluster_id: String,
+    /// Where the sender listens, so that a broker that does not know it yet can connect back. May be empty.
+    pub(crate) address: String,
 }
 
 impl Versions {
+    /// The versions of a broker whose cluster has finalized this level.
+    pub(crate) fn at(level: u16) -> Versions {
+        Versions { lowest: VERSIONS.lowest.saturating_add(level).min(VERSIONS.highest), ..VERSIONS }
+    }
+
     /// The highest version that both sides speak.
     fn common(self, other: Versions) -> Option<u16> {
         let version = self.highest.min(other.highest);
@@ -66,7 +75,7 @@ impl Hello {
     /// A hello of this version of the program, for a broker that fills in the rest.
     pub(crate) fn new(class: PeerClass, from: BrokerId, to: BrokerId, cluster_id: String) -> Hello {
         let (boot, birth, random, has_secret) = (0, ClusterBirth(0), [0; 16], false);
-        Hello { versions: VERSIONS, class, from, to, boot, birth, random, has_secret, cluster_id }
+        Hello { versions: VERSIONS, class, from, to, boot, birth, random, has_secret, cluster_id, address: String::new() }
     }
 
     pub(crate) fn encode(&self) -> Bytes {
@@ -88,6 +97,10 @@ impl Hello {
         // A longer one does not fit into a hello: the other broker says that this one is cut short.
         bytes.put_u16_le(u16::try_from(self.cluster_id.len()).unwrap_or(u16::MAX));
         bytes.put_slice(self.cluster_id.as_bytes());
+        if !self.address.is_empty() {
+            bytes.put_u16_le(u16::try_from(self.address.len()).unwrap_or(u16::MAX));
+            bytes.put_slice(self.address.as_bytes());
+        }
         bytes.freeze()
     }
 
@@ -123,13 +136,19 @@ impl Hello {
         let length = usize::from(bytes.get_u16_le());
         let cluster_id = bytes.get(..length).ok_or("its hello is cut short")?;
         let cluster_id = std::str::from_utf8(cluster_id).map_err(|_| "its cluster id is no text")?.to_string();
-        Ok(Hello { versions, class, from, to, boot, birth, random, has_secret, cluster_id })
+        bytes.advance(length);
+        let address = bytes.try_get_u16_le().ok().and_then(|length| bytes.get(..usize::from(length)));
+        let address = String::from_utf8_lossy(address.unwrap_or_default()).into_owned();
+        Ok(Hello { versions, class, from, to, boot, birth, random, has_secret, cluster_id, address })
     }
 
     /// Checks that this hello and `ours` belong to the same connection. The error is a sentence for the log.
     pub(crate) fn check(&self, ours: &Hello) -> Result<(), String> {
         if self.cluster_id != ours.cluster_id {
             return Err(format!("it belongs to cluster {:?}, this broker to cluster {:?}", self.cluster_id, ours.cluster_id));
+        }
+        if self.versions.common(ours.versions).is_none() {
+            return Err("it runs an earlier release, and the cluster has finalized its upgrade; upgrade that broker".to_string());
         }
         if self.has_secret != ours.has_secret {
             let (with, without) = if self.has_secret { ("it", "this broker") } else { ("this broker", "it") };
@@ -236,7 +255,7 @@ mod tests {
         let much_later = Hello { versions: versions(8, 9), ..hello() };
         let refused = Hello::decode(&much_later.encode()).expect_err("no common version");
         assert!(
-            refused.starts_with("it speaks version 8 to 9 of the protocol between brokers, this broker speaks 3;"),
+            refused.starts_with("it speaks version 8 to 9 of the protocol between brokers, this broker speaks 3 to 4;"),
             "{refused}"
         );
     }
@@ -247,11 +266,11 @@ mod tests {
         let old = [&b"ottla-p2"[..], &[2, 0, 0, 0], &[1, 0, 0, 0, 2, 0, 0, 0], &[7; 8], b"abc"].concat();
         let refused = Hello::decode(&old).expect_err("an old version");
         assert!(
-            refused.starts_with("it speaks version 2 of the protocol between brokers, this broker speaks 3; run the same"),
+            refused.starts_with("it speaks version 2 of the protocol between brokers, this broker speaks 3 to 4; run the same"),
             "{refused}"
         );
         // It reads the version at the same place, and says the same of this one.
-        assert_eq!(hello().encode()[..10], [&b"ottla-p2"[..], &[3, 0]].concat());
+        assert_eq!(hello().encode()[..10], [&b"ottla-p2"[..], &[4, 0]].concat());
     }
 
     #[test]

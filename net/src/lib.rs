@@ -38,6 +38,6 @@ pub use host::{Disk, Host, Reader, Writer};
 pub use inbox::{Inbox, InboxReceiver, Lookout};
 pub use metrics::{ClientMetrics, DiskMetrics, NodeMetrics, PeerMetrics};
 pub use node::{Ended, Node, NodeSettings};
-pub use peer::{PeerBook, Peers};
+pub use peer::{PeerBook, Peers, identity_at};
 pub use secret::Secret;
 pub use timing::Timing;

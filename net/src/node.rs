@@ -72,6 +72,7 @@ impl<H: Host> Node<H> {
         let clients = Clients::new(sender.clone(), settings.limits, component("clients"));
         let peers = Peers::new(settings.book, sender, component("peers"));
         let chronicle = Chronicle::new(&settings.log);
+        peers.serve_admins(clients.clone(), settings.clients.len());
         clients.serve(&host, settings.clients);
         peers.serve(&host, settings.peers);
         let watch = Watch::default();
@@ -150,6 +151,7 @@ impl<H: Host> Node<H> {
                 Output::Compact(compaction) => self.clients.compute(&self.host, compaction),
                 Output::Codecs(news) => self.clients.learn_codecs(news),
                 Output::ClusterBegun(birth) => self.peers.belong(birth),
+                Output::Peers(news) => self.peers.learn(&self.host, &news),
                 Output::Halt(fatal) => ended = Some(Ended::Halted(fatal)),
                 Output::Stopped => ended = ended.or(Some(Ended::Stopped)),
             }
@@ -173,12 +175,7 @@ impl<H: Host> Node<H> {
 
     /// Waits until the clients have read their last replies, up to [`GOODBYE_MS_MAX`].
     async fn say_goodbye(&self) {
-        let now = self.host.now().monotonic;
-        self.chronicle.ends(now);
-        let end = now.plus_ms(GOODBYE_MS_MAX);
-        while !self.clients.all_written() && self.host.now().monotonic < end {
-            self.host.sleep_until(self.host.now().monotonic.plus_ms(10)).await;
-        }
-        self.chronicle.said_goodbye(self.clients.all_written());
+        self.chronicle.ends(self.host.now().monotonic);
+        self.chronicle.said_goodbye(self.clients.write_all_within(&self.host, GOODBYE_MS_MAX).await);
     }
 }

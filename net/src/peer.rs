@@ -12,11 +12,16 @@
 //!
 //! Source: replication design, peer transport. TCP alone detects a network partition after minutes, hence the heartbeats.
 
-use crate::bell::{Bell, yield_once};
+mod accepting;
+mod directory;
+
+pub use directory::identity_at;
+
+use crate::bell::Bell;
+use crate::client::Clients;
 use crate::complaints::Complaints;
-use crate::frame::FrameBuffer;
-use crate::handshake::{Refusal, Stream, next_frame};
-use crate::hello::{Hello, encode_frame, is_same_cluster};
+use crate::handshake::{Stream, next_frame};
+use crate::hello::{Hello, Versions, encode_frame, is_same_cluster};
 use crate::host::{Host, Writer};
 use crate::inbox::Inbox;
 use crate::limits::{
@@ -28,15 +33,15 @@ use crate::outbox::Outbox;
 use crate::secret::{Purpose, Secret};
 use crate::strangers::Strangers;
 use crate::voter_addresses::VoterAddresses;
+use accepting::accept;
 use bytes::Bytes;
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
 use core::future::{Future, poll_fn};
 use core::pin::pin;
 use core::task::Poll;
 use futures_util::future::{Either, select, try_join};
-use ottla_core::ids::{BrokerId, ClusterBirth};
+use ottla_core::ids::{BrokerId, ClusterBirth, ListenerId};
 use ottla_core::input::Input;
-use ottla_core::limits::PEER_FRAME_BYTES_MAX;
 use ottla_core::output::PeerClass;
 use ottla_core::time::Instant;
 use slog::{Logger, info, warn};
@@ -63,8 +68,12 @@ pub struct PeerBook {
     pub seed: [u64; 4],
     /// The secret of the cluster. Without one, this broker accepts connections from the addresses of `peers` only.
     pub secret: Secret,
-    /// The other brokers and their addresses, `host:port`.
+    /// The other brokers of `controller.quorum.voters` and their addresses, `host:port`. The core names further ones later.
     pub peers: Vec<(BrokerId, String)>,
+    /// Addresses of controllers whose ids this broker does not know.
+    pub bootstrap: Vec<String>,
+    /// Where the others reach this broker.
+    pub address: String,
 }
 
 /// All links of a broker; cheap to clone.
@@ -75,12 +84,16 @@ struct Links {
     book: PeerBook,
     inbox: Inbox,
     log: Logger,
-    links: BTreeMap<BrokerId, Link>,
+    links: RefCell<BTreeMap<BrokerId, Rc<Link>>>,
+    /// The finalized level of the cluster.
+    level: Cell<u16>,
+    /// Who serves Admin clients that connect to this port (KIP-919), and as which listener.
+    admins: RefCell<Option<(Clients, ListenerId)>>,
     /// The birth number of the cluster, from the data folder or from the first broker that has one.
     birth: Cell<ClusterBirth>,
     /// Accepted streams without a hello.
     strangers: Strangers,
-    addresses: VoterAddresses,
+    addresses: RefCell<VoterAddresses>,
     complaints: Complaints,
     random: Secret,
     hellos: Cell<u64>,
@@ -90,6 +103,8 @@ struct Links {
 }
 
 struct Link {
+    address: RefCell<String>,
+    standing: Cell<Standing>,
     control: Outbox,
     data: Outbox,
     /// Accepted streams of the peer.
@@ -103,6 +118,17 @@ struct Link {
     heard: Cell<Instant>,
     /// Rings when `answering` may be of another cluster.
     parting: Bell,
+}
+
+/// Why this broker has a link.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Standing {
+    /// `controller.quorum.voters` names the peer. That address holds, whatever the peer says.
+    Configured,
+    /// The core has named the peer.
+    Member,
+    /// The peer has connected, or it has left the cluster. The link ends when it breaks.
+    Guest,
 }
 
 /// One life of a broker.
@@ -125,19 +151,12 @@ impl Peers {
     /// Links to all peers in the book. [`Peers::serve`] connects them.
     #[must_use]
     pub fn new(book: PeerBook, inbox: Inbox, log: Logger) -> Peers {
-        let link = || Link {
-            control: Outbox::default(),
-            data: Outbox::default(),
-            control_in: Incoming::new(),
-            data_in: Incoming::new(),
-            unread: Cell::new(0),
-            answering: Cell::new(None),
-            heard: Cell::new(Instant(0)),
-            parting: Bell::default(),
-        };
-        let links = book.peers.iter().map(|(peer, _)| (*peer, link())).collect();
+        let links =
+            RefCell::new(book.peers.iter().map(|(peer, address)| (*peer, Link::new(address, Standing::Configured))).collect());
         Peers(Rc::new(Links {
-            addresses: VoterAddresses::new(book.peers.iter().map(|(_, address)| address)),
+            addresses: RefCell::new(VoterAddresses::new(book.peers.iter().map(|(_, address)| address).chain([&book.address]))),
+            level: Cell::new(0),
+            admins: RefCell::new(None),
             random: Secret::of_seed(book.seed),
             birth: Cell::new(book.birth),
             book,
@@ -158,19 +177,22 @@ impl Peers {
         if let Some(listener) = listener {
             host.spawn(accept(self.clone(), host.clone(), listener));
         }
-        for (peer, address) in &self.0.book.peers {
-            host.spawn(dial(self.clone(), host.clone(), *peer, address.clone()));
+        for (peer, link) in self.0.links.borrow().iter() {
+            host.spawn(dial(self.clone(), host.clone(), *peer, link.clone()));
         }
+        host.spawn(directory::seek(self.clone(), host.clone()));
+    }
+
+    /// Hands Admin clients that connect to the brokers' port to `clients`, which has so many listeners of its own.
+    pub(crate) fn serve_admins(&self, clients: Clients, listeners: usize) {
+        let listener = ListenerId(listeners.try_into().expect("a broker has few listeners"));
+        self.0.admins.replace(Some((clients, listener)));
     }
 
     /// Puts a frame into an outbox. Drops it while the peer is not connected.
     pub fn send(&self, to: BrokerId, class: PeerClass, frame: Vec<Bytes>) {
-        let Some(link) = self.0.links.get(&to) else {
-            warn!(self.0.log, "dropped a frame for a broker that is not in controller.quorum.voters"; "peer" => to.0);
-            return;
-        };
         let bytes: usize = frame.iter().map(Bytes::len).sum();
-        if link.outbox(class).push(frame) {
+        if self.link(to).is_some_and(|link| link.outbox(class).push(frame)) {
             self.0.bytes_out.set(self.0.bytes_out.get() + bytes as u64);
         } else {
             self.0.frames_dropped.set(self.0.frames_dropped.get() + 1);
@@ -179,9 +201,10 @@ impl Peers {
 
     /// The metrics of all links.
     pub(crate) fn metrics(&self) -> PeerMetrics {
-        let connected = self.0.links.values().filter(|link| link.control.is_open() && link.data.is_open());
+        let links = self.0.links.borrow();
+        let connected = links.values().filter(|link| link.control.is_open() && link.data.is_open());
         PeerMetrics {
-            peers: self.0.links.len() as u64,
+            peers: links.len() as u64,
             connected: connected.count() as u64,
             bytes_out: self.0.bytes_out.get(),
             bytes_in: self.0.bytes_in.get(),
@@ -192,7 +215,7 @@ impl Peers {
     /// The node has taken a frame of `bytes` out of the inbox.
     pub fn taken(&self, from: BrokerId, bytes: usize) {
         self.0.bytes_in.set(self.0.bytes_in.get() + bytes as u64);
-        if let Some(link) = self.0.links.get(&from) {
+        if let Some(link) = self.link(from) {
             let before = link.unread.replace(link.unread.get().saturating_sub(bytes));
             if before >= PEER_UNREAD_BYTES_MAX {
                 link.control_in.bell.ring();
@@ -206,7 +229,7 @@ impl Peers {
         if self.0.birth.replace(birth) == ClusterBirth(0) {
             info!(self.0.log, "this broker joined the cluster"; "birth_number" => birth.0);
         }
-        for link in self.0.links.values() {
+        for link in self.0.links.borrow().values() {
             link.parting.ring();
             let is_foreign = |process: Process| !is_same_cluster(process.birth, birth);
             [&link.control_in, &link.data_in].into_iter().for_each(|incoming| _ = incoming.end_if(is_foreign));
@@ -229,16 +252,33 @@ impl Peers {
             birth: self.0.birth.get(),
             random: *random.first_chunk().expect("a proof is longer"),
             has_secret: !book.secret.is_none(),
+            address: book.address.clone(),
+            versions: Versions::at(self.0.level.get()),
             ..Hello::new(class, book.broker, to, book.cluster_id.clone())
         }
     }
 
-    fn link(&self, peer: BrokerId) -> &Link {
-        self.0.links.get(&peer).expect("the book names every broker that is dialled or let in")
+    fn link(&self, peer: BrokerId) -> Option<Rc<Link>> {
+        self.0.links.borrow().get(&peer).cloned()
     }
 }
 
 impl Link {
+    fn new(address: &str, standing: Standing) -> Rc<Link> {
+        Rc::new(Link {
+            address: RefCell::new(address.to_owned()),
+            standing: Cell::new(standing),
+            control: Outbox::default(),
+            data: Outbox::default(),
+            control_in: Incoming::new(),
+            data_in: Incoming::new(),
+            unread: Cell::new(0),
+            answering: Cell::new(None),
+            heard: Cell::new(Instant(0)),
+            parting: Bell::default(),
+        })
+    }
+
     fn outbox(&self, class: PeerClass) -> &Outbox {
         match class {
             PeerClass::Control => &self.control,
@@ -322,12 +362,13 @@ async fn first<T>(one: impl Future<Output = T> + Unpin, other: impl Future<Outpu
 }
 
 /// Keeps the links to one peer: connects, sends until one link breaks, and reconnects.
-async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, address: String) {
+async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, link: Rc<Link>) {
     let (log, inbox) = (&peers.0.log, &peers.0.inbox);
-    let link = peers.link(peer);
+    let link = &*link;
     let mut retry_ms = PEER_RETRY_MS_MIN;
     let mut told = String::new();
     loop {
+        let address = link.address.borrow().clone();
         let both = try_join(
             greet(&peers, &host, PeerClass::Control, peer, &address),
             greet(&peers, &host, PeerClass::Data, peer, &address),
@@ -344,8 +385,8 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, address: String) {
                 link.control.open();
                 link.data.open();
                 inbox.send(Input::PeerUp { peer });
-                let control = pin!(send(&peers, &host, peer, &link.control, control));
-                let data = pin!(send(&peers, &host, peer, &link.data, data));
+                let control = pin!(send(&peers, &host, peer, link, &link.control, control));
+                let data = pin!(send(&peers, &host, peer, link, &link.data, data));
                 let reason = first(pin!(first(control, data)), pin!(parting(&peers, link))).await;
                 link.answering.set(None);
                 link.control.shut();
@@ -358,6 +399,9 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, address: String) {
             warn!(log, "broker {} can't be reached: {}", peer.0, broken; "address" => &address);
             inbox.send(Input::PeerDown { peer });
             told = broken;
+        }
+        if link.standing.get() == Standing::Guest {
+            return peers.drop_link(peer);
         }
         host.sleep_until(host.now().monotonic.plus_ms(retry_ms)).await;
         retry_ms = (retry_ms * 2).min(PEER_RETRY_MS_MAX);
@@ -389,7 +433,7 @@ async fn parting(peers: &Peers, link: &Link) -> String {
 }
 
 /// Sends an outbox until the stream breaks; says why.
-async fn send<H: Host>(peers: &Peers, host: &H, peer: BrokerId, outbox: &Outbox, stream: Stream<H>) -> String {
+async fn send<H: Host>(peers: &Peers, host: &H, peer: BrokerId, link: &Link, outbox: &Outbox, stream: Stream<H>) -> String {
     let Stream { mut reader, mut writer, mut frames } = stream;
     let heard = Cell::new(host.now().monotonic);
     let writing = async {
@@ -411,7 +455,7 @@ async fn send<H: Host>(peers: &Peers, host: &H, peer: BrokerId, outbox: &Outbox,
                 Ok(_) => heard.set(host.now().monotonic),
                 Err(reason) => return reason,
             }
-            peers.link(peer).heard.set(heard.get());
+            link.heard.set(heard.get());
         }
     };
     let waiting = silence(host, &heard);
@@ -426,134 +470,6 @@ async fn silence<H: Host>(host: &H, heard: &Cell<Instant>) -> String {
             return format!("no heartbeat for {PEER_SILENCE_MS_MAX} ms");
         }
         host.sleep_until(end).await;
-    }
-}
-
-async fn accept<H: Host>(peers: Peers, host: H, mut listener: H::Listener) {
-    loop {
-        match host.accept(&mut listener).await {
-            Ok((reader, writer, from)) => {
-                host.spawn(receive_from(peers.clone(), host.clone(), Stream::new((reader, writer)), from));
-                // A broker sends its hello before the next strangers can take its place.
-                yield_once().await;
-            }
-            Err(error) => {
-                warn!(peers.0.log, "the broker can't accept a connection from another broker"; "error" => %error);
-                host.sleep_until(host.now().monotonic.plus_ms(PEER_RETRY_MS_MIN)).await;
-            }
-        }
-    }
-}
-
-/// One accepted stream from hello to end.
-async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, from: String) {
-    let hello = within(&host, HELLO_MS_MAX, let_in(&peers, &host, &mut stream, &from)).await;
-    let hello = match hello.unwrap_or_else(|| Err("it did not authenticate in time".to_string())) {
-        Ok(hello) => hello,
-        Err(reason) => {
-            if let Some(left_out) = peers.0.complaints.next(host.now().monotonic, &reason) {
-                let reason = if left_out > 0 { format!("{reason} ({left_out} more before)") } else { reason };
-                warn!(peers.0.log, "refused a connection to the brokers' port: {}", reason; "from" => from);
-            }
-            return;
-        }
-    };
-    let Stream { reader, mut writer, mut frames } = stream;
-    frames.set_bytes_max(PEER_FRAME_BYTES_MAX);
-    let incoming = peers.link(hello.from).incoming(hello.class);
-    let generation = incoming.replace(Some(Process { boot: hello.boot, birth: hello.birth }));
-    peers.met(hello.birth);
-    let heard = Cell::new(host.now().monotonic);
-    let receiving = receive(&peers, &host, &hello, generation, reader, frames, &heard);
-    let signs = async {
-        loop {
-            host.sleep_until(host.now().monotonic.plus_ms(PEER_PING_MS)).await;
-            if writer.write_all(encode_frame(Vec::new())).await.is_err() {
-                return;
-            }
-        }
-    };
-    select(pin!(receiving), select(pin!(signs), pin!(silence(&host, &heard)))).await;
-}
-
-/// Accepts a stream only from a broker of this cluster. A refused broker receives the reason.
-async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream<H>, from: &str) -> Result<Hello, String> {
-    let secret = &peers.0.book.secret;
-    let place = peers.0.strangers.enter();
-    let opening = place.hold(async {
-        if secret.is_none() && !peers.0.addresses.has(host, from).await {
-            return Err(
-                "its address is not in controller.quorum.voters; correct that, or set ottla.cluster.secret on all brokers"
-                    .to_string(),
-            );
-        }
-        stream.opening(secret, || peers.hello(PeerClass::Control, peers.0.book.broker)).await
-    });
-    let opening = opening.await?;
-    let theirs = &opening.theirs;
-    let ours = peers.hello(theirs.class, theirs.from);
-    let Some(link) = peers.0.links.get(&theirs.from) else {
-        stream.refuse(Some(&ours), Refusal::Unknown).await?;
-        if theirs.from == peers.0.book.broker {
-            return Err(format!("it has the node.id of this broker, {}; give each broker its own node.id", theirs.from.0));
-        }
-        return Err(format!("broker {} is not in controller.quorum.voters", theirs.from.0));
-    };
-    if let Some((refusal, reason)) = opening.fault(&ours) {
-        stream.refuse(Some(&ours), refusal).await?;
-        return Err(reason);
-    }
-    // This connection is no stranger any more.
-    drop(place);
-    let place = link.incoming(theirs.class).strangers.enter();
-    let answer = place.hold(stream.answer(&opening, &ours, secret)).await?;
-    if link.is_other_alive(host, theirs.boot).await {
-        stream.refuse(None, Refusal::Twin).await?;
-        return Err(format!("another process answers as broker {} at its address in controller.quorum.voters", theirs.from.0));
-    }
-    stream.welcome(&opening, &answer, secret).await?;
-    Ok(opening.theirs)
-}
-
-/// Hands frames to the node until the stream ends or a newer one of the same peer and class replaces it.
-async fn receive<H: Host>(
-    peers: &Peers,
-    host: &H,
-    hello: &Hello,
-    generation: u64,
-    mut reader: H::Reader,
-    mut frames: FrameBuffer,
-    heard: &Cell<Instant>,
-) {
-    let link = peers.link(hello.from);
-    let incoming = link.incoming(hello.class);
-    loop {
-        let mut reading = pin!(next_frame(&mut reader, &mut frames, || heard.set(host.now().monotonic)));
-        let next = poll_fn(|cx| {
-            incoming.bell.listen(cx);
-            if incoming.generation.get() != generation {
-                return Poll::Ready(None);
-            }
-            if link.unread.get() >= PEER_UNREAD_BYTES_MAX {
-                // This broker is too slow; the peer is not silent.
-                heard.set(host.now().monotonic);
-                return Poll::Pending;
-            }
-            reading.as_mut().poll(cx).map(Some)
-        });
-        let frame = match next.await {
-            None => return,
-            Some(Ok(frame)) => frame,
-            Some(Err(reason)) => {
-                info!(peers.0.log, "broker {} disconnected", hello.from.0; "reason" => reason);
-                return;
-            }
-        };
-        heard.set(host.now().monotonic);
-        if !frame.is_empty() {
-            link.unread.set(link.unread.get() + frame.len());
-            peers.0.inbox.send(Input::Peer { from: hello.from, frame });
-        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Connections between brokers, without a network.
 
+use super::accepting::let_in;
 use super::*;
 use crate::handshake::tests::{Streams, ends};
 use futures_util::FutureExt;
@@ -16,6 +17,8 @@ fn unauthenticated_connections_of_one_broker_are_bounded() {
 /// Broker 1 of a cluster without a secret, whose broker 2 is at 10.0.0.2.
 fn peers() -> Peers {
     let book = PeerBook {
+        address: String::new(),
+        bootstrap: Vec::new(),
         cluster_id: "cluster".to_string(),
         broker: BrokerId(1),
         boot: 1,
@@ -39,14 +42,14 @@ fn without_a_secret_only_addresses_of_voters_may_connect() {
     let peers = peers();
     let said = |from: &str| let_in(&peers, &Streams, &mut ends().0, from).now_or_never();
     assert!(said("10.0.0.2:40000").is_none(), "it may send its hello");
-    let refused = said("10.0.0.3:40000").expect("at once").expect_err("a stranger");
+    let refused = said("10.0.0.3:40000").expect("at once").map(drop).expect_err("a stranger");
     assert!(refused.starts_with("its address is not in controller.quorum.voters"), "{refused}");
 }
 
 #[test]
 fn connections_of_a_second_process_or_another_cluster_are_closed() {
     let peers = peers();
-    let link = peers.link(BrokerId(2));
+    let link = peers.link(BrokerId(2)).expect("the book names it");
     let process = |boot, birth| Some(Process { boot, birth: ClusterBirth(birth) });
     let answering = Hello { boot: 7, ..Hello::new(PeerClass::Control, BrokerId(2), BrokerId(1), "cluster".to_string()) };
     link.control_in.replace(process(5, 0));

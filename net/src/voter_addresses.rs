@@ -13,7 +13,7 @@ const LOOK_UP_EVERY_MS: u64 = 1_000;
 /// Milliseconds between looks at whether a look-up has ended.
 const LOOK_MS: u64 = 10;
 
-/// The addresses of the brokers in `controller.quorum.voters`; cheap to clone.
+/// The addresses of the brokers of the cluster; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct VoterAddresses(Rc<Vec<Voter>>);
 
@@ -33,7 +33,7 @@ impl VoterAddresses {
             is_looked_up: Cell::new(false),
             looked_up_at: Cell::new(None),
         };
-        VoterAddresses(Rc::new(addresses.map(voter).collect()))
+        VoterAddresses(Rc::new(addresses.filter(|address| !address.is_empty()).map(voter).collect()))
     }
 
     /// Whether this address belongs to a voter.

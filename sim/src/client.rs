@@ -471,7 +471,6 @@ impl Client {
                 topic: plan.name.clone(),
                 id,
                 partition: batch.key.partition,
-                replicas: plan.replicas,
                 crc: batch::crc_of(&batch.bytes),
                 is_mortal: plan.is_mortal,
                 is_damaged: false,

@@ -90,6 +90,10 @@ struct Node {
     timer_at: u64,
     /// The life of each peer to which this broker believes to be connected; 0 for none.
     sessions: Vec<u64>,
+    /// Whether it runs the present release from its next start on, although the cluster began with the previous one.
+    is_upgraded: bool,
+    /// Whether it was unregistered, and has begun again as a new broker.
+    is_replaced: bool,
 }
 
 /// A replayed frame may reach a later life of its receiver.
@@ -146,6 +150,8 @@ impl Cluster {
                 timer_number: 0,
                 timer_at: u64::MAX,
                 checked: Checked::default(),
+                is_upgraded: false,
+                is_replaced: false,
                 sessions: vec![0; shape.brokers],
             })
             .collect();

@@ -229,7 +229,6 @@ impl Idempotent {
                 topic: ONCE.into(),
                 id: seen.id,
                 partition: key.partition,
-                replicas: plan.map_or(1, |plan| plan.replicas),
                 crc: batch::crc_of(&batch.bytes),
                 is_mortal: false,
                 is_damaged: false,

@@ -58,6 +58,9 @@ impl Plan {
         let timeout_us = raft.tick_ms * 1000 * u64::try_from(raft.election_ticks).expect("small");
         let mut shape = Shape {
             brokers,
+            founders: brokers,
+            is_outdated: false,
+            upkeep: Default::default(),
             clients,
             raft,
             settings: settings(&mut dice),
@@ -109,7 +112,21 @@ impl Plan {
         shape.clients += groups.iter().map(|group| group.members).sum::<usize>();
         let transactional = transactional(seed, &mut topics, &mut shape);
         shape.clients += transactional.programs();
+        elastic(seed, &faults, &mut shape);
         Plan { shape, clients, groups, transactional, topics, workload, faults, heal_at }
+    }
+}
+
+/// Lets brokers join later, or begin with the previous release. If a disk gets lost, it must not have the only copy of a record.
+fn elastic(seed: u64, faults: &[Fault], shape: &mut Shape) {
+    let mut dice = draw(seed, Stream::Swarm, &[100]);
+    let loses_disk = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Wipe { .. }));
+    let keeps_two = shape.settings.iter().any(|(name, _)| name == "min.insync.replicas");
+    shape.upkeep.shrinks = dice.below(8) != 0 && (keeps_two || !loses_disk);
+    match dice.below(12) {
+        0 => shape.is_outdated = true,
+        1..=6 => shape.founders = shape.brokers.min(if loses_disk { 3 } else { *dice.pick(&[1, 1, 2, 3]) }),
+        _ => {}
     }
 }
 
@@ -426,6 +443,9 @@ fn wipe(seed: u64, brokers: usize, heal_at: u64, topics: &mut [TopicPlan], net: 
     }
     net.replay_ppm = 0;
     let mut frailty = draw(seed, Stream::Faults, &[5]);
+    if frailty.below(4) == 0 {
+        topics[1].replicas = 1;
+    }
     for topic in topics.iter_mut().filter(|topic| topic.replicas < 2) {
         topic.replicas = if dice.below(2) == 0 { 2 } else { 3 };
         if topic.name != ONCE && frailty.below(4) != 0 {

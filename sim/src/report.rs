@@ -207,6 +207,22 @@ counters! {
     wipes,
     /// Logs lost with the disk of their only replica.
     logs_lost,
+    /// Voters of partitions that lost their vote because they were dead or slow.
+    voters_shrunk,
+    /// Partitions that went on with one voter of two.
+    voters_alone,
+    /// Learners of partitions that became voters.
+    voters_grown,
+    /// Changes of voters that were undone before they were settled.
+    changes_undone,
+    /// Replicas that have moved away.
+    replicas_moved,
+    /// Controllers that were added or removed.
+    controllers_changed,
+    /// Brokers that joined a running cluster.
+    brokers_joined,
+    /// Brokers that were drained, unregistered and replaced.
+    brokers_replaced,
     /// Replicas that forgot their promises with their disk, and may vote and lead again.
     recalled,
     /// Files that vanished in a power cut.

@@ -8,6 +8,7 @@
 
 mod archives;
 mod faults;
+mod operator;
 mod quiet;
 mod verdict;
 
@@ -89,6 +90,7 @@ const EQUAL_TOKEN: u64 = FAULT_TOKENS - 3;
 const HEARING_TOKEN: u64 = FAULT_TOKENS - 5;
 const QUIET_TOKEN: u64 = FAULT_TOKENS - 4;
 const TALLY_TOKEN: u64 = FAULT_TOKENS - 6;
+const OPERATOR_TOKEN: u64 = FAULT_TOKENS - 7;
 
 /// Runs a seed on the event heap.
 #[must_use]
@@ -135,6 +137,7 @@ impl Run {
             self.cluster.wake_at(fault.at, u64::try_from(n).expect("few"));
         }
         self.cluster.wake_at(self.heal_at, HEAL_TOKEN);
+        self.cluster.wake_at(500_000, OPERATOR_TOKEN);
         if self.tallies.is_some() {
             self.cluster.wake_at(0, TALLY_TOKEN);
         }
@@ -188,6 +191,7 @@ impl Run {
                     return;
                 }
                 Happening::Wake { token: HEAL_TOKEN } => self.heal(),
+                Happening::Wake { token: OPERATOR_TOKEN } => self.operate(),
                 Happening::Wake { token: TALLY_TOKEN } => self.look_at_tallies(),
                 Happening::Wake { token: QUIET_TOKEN } => self.look_at_quiet(),
                 Happening::Wake { token: EQUAL_TOKEN } => {

@@ -10,6 +10,12 @@ use ottla_core::mutant::Mutant;
 pub struct Shape {
     /// Number of brokers: ids 0, 1, …
     pub brokers: usize,
+    /// So many of them start the cluster as its controllers. The others join.
+    pub founders: usize,
+    /// Whether the brokers begin with the previous release.
+    pub is_outdated: bool,
+    /// How the cluster looks after its replicas.
+    pub upkeep: ottla_core::broker::Upkeep,
     /// Number of clients.
     pub clients: usize,
     /// Timing and sizes of raft.
@@ -43,6 +49,9 @@ impl Shape {
     pub fn calm(brokers: usize, clients: usize) -> Shape {
         Shape {
             brokers,
+            founders: brokers,
+            is_outdated: false,
+            upkeep: Default::default(),
             clients,
             raft: RaftSettings { tick_ms: 50, ..RaftSettings::default() },
             settings: Vec::new(),

@@ -324,7 +324,6 @@ impl Transactional {
             topic: TRANSACTIONAL.into(),
             id: seen.id,
             partition: seen.partition,
-            replicas: shared.plan(batch.key).replicas,
             crc: batch::crc_of(&batch.bytes),
             is_mortal: false,
             is_damaged: false,

@@ -11,6 +11,8 @@ use ottla_core::random::keyed;
 pub(crate) struct LogSeen {
     /// The log.
     pub(crate) log_id: LogId,
+    /// The epoch of its members.
+    pub(crate) members_epoch: u64,
     /// Current term.
     pub(crate) term: Term,
     /// Whether this broker leads.
@@ -41,6 +43,7 @@ pub(crate) fn look(broker: &Broker, seen: &[LogSeen], into: &mut Vec<LogSeen>) {
         let known = seen.get(into.len()).filter(|known| (known.log_id, known.commit) == (view.log_id, view.commit));
         into.push(LogSeen {
             log_id: view.log_id,
+            members_epoch: view.members_epoch,
             term: view.term,
             is_leader: view.role == Role::Leader,
             commit: view.commit,

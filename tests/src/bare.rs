@@ -184,7 +184,7 @@ impl Bare {
                     compaction.work();
                     self.inputs[at].push_back(Input::Computed(compaction));
                 }
-                Output::Codecs(_) | Output::ClusterBegun(_) => {}
+                Output::Codecs(_) | Output::ClusterBegun(_) | Output::Peers(_) => {}
                 Output::Close { reason, .. } => panic!("{from} closes a connection: {reason}"),
                 Output::Halt(fatal) => panic!("{from} halts: {fatal}"),
                 Output::Stopped => panic!("{from} stopped"),
@@ -334,6 +334,8 @@ pub fn config(broker: BrokerId, voters: &[BrokerId]) -> BrokerConfig {
         cluster_id: "AAAAAAAAAAAAAAAAAAAAAA".to_owned(),
         broker,
         voters: voters.to_vec(),
+        profile: Default::default(),
+        upkeep: Default::default(),
         listeners,
         rack: None,
         seed: 7,

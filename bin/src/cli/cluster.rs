@@ -1,8 +1,11 @@
-//! `ottla cluster status`: shows brokers, controller, and partitions without a leader or with replicas out of sync.
+//! `ottla cluster`: shows the state of the cluster, moves replicas, and adds and removes its processes.
+
+mod moves;
 
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::Client;
+use ottla_core::protocol::messages::describe_quorum::response::Partitions as Quorum;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
@@ -14,7 +17,7 @@ Examples:
 /// A verb of `ottla cluster`.
 #[derive(Debug, clap::Subcommand)]
 pub enum ClusterCommand {
-    /// Show brokers, controller, and partitions without a leader or with replicas out of sync.
+    /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
     /// Exit code 1 means that clients can't use the whole cluster: no broker answers, there is no controller, or a partition has no
     /// leader. A partition with a replica out of sync still works.
@@ -25,6 +28,43 @@ pub enum ClusterCommand {
         #[command(flatten)]
         print: Print,
     },
+    /// Move all replicas off a broker, and say when you may stop it.
+    ///
+    /// The broker gets no new replicas afterwards, until you delete its setting cordoned.log.dirs. If you interrupt the command, the
+    /// moves that have begun go on. Run it again for the rest.
+    #[command(after_help = "Examples:\n  ottla cluster drain 3 --dry-run\n  ottla cluster drain 3")]
+    Drain {
+        /// The id of the broker
+        broker: i32,
+        #[command(flatten)]
+        moving: moves::Moving,
+    },
+    /// Even out disks and preferred leaders with few moves, for example after you added a broker.
+    #[command(after_help = "Examples:\n  ottla cluster balance --dry-run\n  ottla cluster balance")]
+    Balance(moves::Moving),
+    /// Make a running node a controller. Its process.roles must allow that.
+    #[command(after_help = "Examples:\n  ottla cluster add-controller 4")]
+    AddController(Node),
+    /// Take a node out of the quorum of controllers. It goes on as a broker.
+    #[command(after_help = "Examples:\n  ottla cluster remove-controller 3")]
+    RemoveController(Node),
+    /// Remove a drained broker from the cluster for good. It stops if it still runs.
+    #[command(after_help = "Examples:\n  ottla cluster unregister 3")]
+    Unregister(Node),
+    /// Complete an upgrade when all brokers run the new release.
+    ///
+    /// The cluster then uses the new formats and features. You can't go back to the previous release afterwards.
+    #[command(after_help = "Examples:\n  ottla cluster finalize")]
+    Finalize(Reach),
+}
+
+/// A broker or controller of a cluster.
+#[derive(Debug, clap::Args)]
+pub struct Node {
+    /// Its node.id
+    id: i32,
+    #[command(flatten)]
+    reach: Reach,
 }
 
 impl ClusterCommand {
@@ -34,9 +74,28 @@ impl ClusterCommand {
             ClusterCommand::Status { reach, print } => {
                 let (report, is_available) = status(&mut reach.client())?;
                 print.report(&report)?;
-                Ok(if is_available { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+                return Ok(if is_available { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+            }
+            ClusterCommand::Drain { broker, moving } => moving.drain(broker)?,
+            ClusterCommand::Balance(moving) => moving.balance()?,
+            ClusterCommand::AddController(Node { id, reach }) => {
+                reach.client().add_controller(id)?;
+                eprintln!("Node {id} is a controller now.");
+            }
+            ClusterCommand::RemoveController(Node { id, reach }) => {
+                reach.client().remove_controller(id)?;
+                eprintln!("Node {id} is no longer a controller.");
+            }
+            ClusterCommand::Unregister(Node { id, reach }) => {
+                reach.client().unregister(id)?;
+                eprintln!("Broker {id} has left the cluster.");
+            }
+            ClusterCommand::Finalize(reach) => {
+                reach.client().finalize()?;
+                eprintln!("The cluster uses the formats of this release.");
             }
         }
+        Ok(ExitCode::SUCCESS)
     }
 }
 
@@ -70,12 +129,13 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
             ]);
         }
     }
-    let has_controller = metadata.controller_id >= 0;
+    // Metadata names any live broker as the controller, as Kafka does.
+    let quorum = client.controllers().ok();
     let mut cluster =
         Section::new("cluster", &["cluster", "controller", "topics", "partitions", "without leader", "not in sync"]);
     cluster.row(vec![
         metadata.cluster_id.as_deref().map_or(Cell::None, Cell::from),
-        if has_controller { metadata.controller_id.into() } else { Cell::None },
+        quorum.as_ref().map_or(Cell::None, |quorum| quorum.leader_id.into()),
         metadata.topics.len().into(),
         partitions.into(),
         leaderless.into(),
@@ -90,8 +150,24 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     let mut report = Report::default();
     report.add(cluster);
     report.add(brokers);
+    match &quorum {
+        Some(quorum) => report.add(controllers(quorum)),
+        None => eprintln!("No controller is active, so this state may be out of date. A majority of the controllers must run."),
+    }
     if !troubled.is_empty() {
         report.add(troubled);
     }
-    Ok((report, has_controller && leaderless == 0))
+    Ok((report, quorum.is_some() && leaderless == 0))
+}
+
+fn controllers(quorum: &Quorum) -> Section {
+    /// A controller that runs answers several heartbeats in this time.
+    const SILENT_MS: i64 = 3000;
+    let mut section = Section::new("controllers", &["controller", "active", "online"]);
+    let now = quorum.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(0);
+    for voter in &quorum.current_voters {
+        let is_online = now.saturating_sub(voter.last_fetch_timestamp) < SILENT_MS;
+        section.row(vec![voter.replica_id.into(), Cell::Flag(voter.replica_id == quorum.leader_id), Cell::Flag(is_online)]);
+    }
+    section
 }

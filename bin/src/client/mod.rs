@@ -8,6 +8,7 @@
 
 mod admin;
 mod classic_member;
+mod cluster;
 mod committed;
 mod consumer_member;
 mod coordinator;

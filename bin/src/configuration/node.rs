@@ -1,15 +1,17 @@
 //! [`NodeConfiguration`]: the settings of the shell: identity, listeners, voters and data folder. The core gets all others.
 //!
 //! Source: Kafka's `KafkaConfig` for names and defaults. Differences: one data folder (`log.dirs` with several is refused), PLAINTEXT only,
-//! every broker is a controller voter, and `cluster.id` may be set (otherwise it follows from the voters).
+//! and `cluster.id` may be set (otherwise it follows from the voters).
 
 use super::address::{Address, Listener};
 use super::cluster_secret::read_secret;
 use super::layers::Counting;
 use super::log_settings::LogSettings;
-use super::own::{CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, own_setting};
+use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::{Finding, id_text};
+use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::config::broker_setting;
+use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
 use ottla_core::limits::LISTENERS_MAX;
 use ottla_core::random::keyed;
@@ -23,7 +25,7 @@ const CONTROLLER: &str = "CONTROLLER";
 const PLAINTEXT: &str = "PLAINTEXT";
 
 /// Settings that the shell reads itself. The core gets their effective values, or none.
-const OWN: [&str; 17] = [
+const OWN: [&str; 20] = [
     "node.id",
     "broker.id",
     "listeners",
@@ -41,6 +43,9 @@ const OWN: [&str; 17] = [
     DISK_RESERVE,
     SECRET,
     SECRET_FILE,
+    SHRINK,
+    BALANCER,
+    BALANCER_RATE,
 ];
 
 /// The address of metrics and health.
@@ -70,12 +75,18 @@ pub struct ClientListener {
 pub struct NodeConfiguration {
     /// `node.id`, or `broker.id`.
     pub broker: BrokerId,
-    /// The listeners for clients, from `listeners` and `advertised.listeners`. At least one.
+    /// The listeners for clients, from `listeners` and `advertised.listeners`. None for a process that is only a controller.
     pub clients: Vec<ClientListener>,
     /// The listener for other brokers, from `listeners`. A cluster of one broker needs none.
     pub peers: Option<Address>,
-    /// `controller.quorum.voters`, ascending; this broker alone if not set.
+    /// `controller.quorum.voters`, ascending; this broker alone if it starts a cluster by itself; empty if it has `bootstrap`.
     pub voters: Vec<(BrokerId, Option<Address>)>,
+    /// `controller.quorum.bootstrap.servers`, if this broker joins a cluster by them.
+    pub bootstrap: Vec<Address>,
+    /// `process.roles`, and the address at which the other brokers reach this one.
+    pub profile: Profile,
+    /// How the cluster looks after its replicas.
+    pub upkeep: Upkeep,
     /// `log.dirs`, or `log.dir`.
     pub data: PathBuf,
     /// `cluster.id`.
@@ -109,7 +120,13 @@ impl NodeConfiguration {
         let listeners = reader.listeners();
         let advertised = listeners.as_ref().and_then(|(clients, _)| reader.advertised(clients));
         reader.inter_broker(listeners.as_ref().map(|(clients, _)| clients.as_slice()));
-        let voters = reader.voters(broker, listeners.as_ref().map(|(_, peers)| peers.as_ref()));
+        let own = listeners
+            .as_ref()
+            .map(|(_, peers)| peers.as_ref().map(|peers| reader.advertised_to_brokers(peers, advertised.as_deref())));
+        let bound = listeners.as_ref().and_then(|(_, peers)| peers.clone());
+        let bootstrap = reader.bootstrap(own.clone().flatten().as_ref(), bound.clone().map(Address::with_host) != bound);
+        let voters = reader.voters(broker, own.as_ref().map(Option::as_ref), !bootstrap.is_empty());
+        let upkeep = reader.upkeep();
         let data = reader.data();
         let (cluster_id, rack) = (reader.filled(CLUSTER_ID), reader.filled("broker.rack"));
         let metrics = reader.metrics();
@@ -120,11 +137,22 @@ impl NodeConfiguration {
         }
         let others = counting.values().filter(|entry| broker_setting(&entry.name).is_some() && !Self::reads(&entry.name));
         let (_, peers) = listeners?;
+        let as_voter = voters.iter().flatten().find(|(id, _)| Some(*id) == broker);
+        let address = as_voter.and_then(|(_, address)| address.clone()).or(own?).filter(|_| peers.is_some());
+        let profile = Profile {
+            address: address.map(|address| address.to_string()).unwrap_or_default(),
+            is_broker: reader.has_role("broker"),
+            is_controller: reader.has_role("controller") || as_voter.is_some(),
+            ..Profile::default()
+        };
         Some(NodeConfiguration {
             broker: broker?,
             clients: advertised?,
             peers,
             voters: voters?,
+            bootstrap,
+            profile,
+            upkeep: upkeep?,
             data: data?,
             cluster_id: cluster_id.map(str::to_string),
             secret: secret.ok()?,
@@ -216,11 +244,27 @@ impl<'a> Reader<'a> {
         let roles: Vec<&str> = roles.split(',').map(str::trim).collect();
         if let Some(unknown) = roles.iter().find(|role| !["broker", "controller"].contains(role)) {
             self.note("process.roles", format!("process.roles: unknown role {unknown:?}; use broker,controller."));
-        } else if !roles.contains(&"broker") {
-            let sentence =
-                "process.roles names no broker: in this version every node is a broker and a controller; set broker,controller.";
-            self.note("process.roles", sentence);
         }
+    }
+
+    fn has_role(&self, role: &str) -> bool {
+        self.filled("process.roles").is_none_or(|roles| roles.split(',').any(|named| named.trim() == role))
+    }
+
+    fn upkeep(&mut self) -> Option<Upkeep> {
+        let default = Upkeep::default();
+        let shrinks = self.choice(SHRINK, default.shrinks, "true or false", |text| text.parse().ok());
+        let modes = [("off", Balancer::Off), ("suggest", Balancer::Suggest), ("on", Balancer::On)];
+        let mode = |text: &str| modes.iter().find(|(name, _)| *name == text).map(|(_, mode)| *mode);
+        let balancer = self.choice(BALANCER, default.balancer, "off, suggest or on", mode);
+        let rate = self
+            .choice(BALANCER_RATE, default.balancer_rate, "a number above 0", |text| text.parse().ok().filter(|rate| *rate > 0));
+        Some(Upkeep { shrinks: shrinks?, balancer: balancer?, balancer_rate: rate? })
+    }
+
+    fn choice<T>(&mut self, name: &str, default: T, legal: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+        let Some(text) = self.filled(name) else { return Some(default) };
+        parse(&text.to_ascii_lowercase()).or_else(|| self.fault(name, format!("{name}={text} is not {legal}.")))
     }
 
     /// Refuses settings that ask for protection that Ottla does not have.
@@ -289,7 +333,14 @@ impl<'a> Reader<'a> {
                 return self.fault(NAME, sentence);
             }
         }
-        if clients.is_empty() {
+        if !self.has_role("broker") && self.has_role("controller") {
+            if !clients.is_empty() || peers.is_none() {
+                return self.fault(
+                    NAME,
+                    format!("{NAME}: a process that is only a controller has one listener, such as CONTROLLER://localhost:9093."),
+                );
+            }
+        } else if clients.is_empty() {
             return self.fault(NAME, format!("{NAME} names no listener for clients, such as PLAINTEXT://localhost:9092."));
         }
         if clients.len() > LISTENERS_MAX {
@@ -324,7 +375,7 @@ impl<'a> Reader<'a> {
     /// Brokers use the controllers' listener for each other. Still, the setting must name a listener for clients, as in Kafka.
     fn inter_broker(&mut self, clients: Option<&[Listener]>) {
         const NAME: &str = "inter.broker.listener.name";
-        let Some((name, clients)) = self.filled(NAME).zip(clients) else { return };
+        let Some((name, clients)) = self.filled(NAME).zip(clients).filter(|_| self.has_role("broker")) else { return };
         if !clients.iter().any(|listener| listener.name.eq_ignore_ascii_case(name)) {
             let names: Vec<&str> = clients.iter().map(|listener| listener.name.as_str()).collect();
             self.note(NAME, format!("{NAME}={name} is no listener for clients; there are {}.", names.join(", ")));
@@ -332,44 +383,52 @@ impl<'a> Reader<'a> {
     }
 
     /// The voters; `peers` is `None` if the listeners are wrong.
-    fn voters(&mut self, broker: Option<BrokerId>, peers: Option<Option<&Address>>) -> Option<Vec<(BrokerId, Option<Address>)>> {
+    fn voters(
+        &mut self,
+        broker: Option<BrokerId>,
+        peers: Option<Option<&Address>>,
+        has_bootstrap: bool,
+    ) -> Option<Vec<(BrokerId, Option<Address>)>> {
         const NAME: &str = "controller.quorum.voters";
         let voters = match parse_voters(self.text(NAME).unwrap_or_default()) {
             Ok(voters) => voters,
             Err(reason) => return self.fault(NAME, reason),
         };
         let (broker, peers) = (broker?, peers?);
-        if voters.is_empty() {
-            return self.is_alone(peers).then(|| vec![(broker, None)]);
+        if voters.is_empty() && !has_bootstrap {
+            return Some(vec![(broker, None)]);
         }
-        if !voters.iter().any(|(id, _)| *id == broker) {
-            let sentence = format!("{NAME} does not name this broker, {}; in this version every broker is a voter.", broker.0);
-            return self.fault(NAME, sentence);
-        }
-        if voters.len() > 1 && peers.is_none() {
+        if (has_bootstrap || voters.iter().any(|(id, _)| *id != broker)) && peers.is_none() {
             let sentence = "listeners names no listener for the other brokers, such as CONTROLLER://localhost:9093.";
             return self.fault("listeners", sentence);
         }
         Some(voters)
     }
 
-    /// Kafka's newer configuration files name controllers that know the voters. Ottla can't ask others, so this must be the broker itself.
-    fn is_alone(&mut self, peers: Option<&Address>) -> bool {
-        const NAME: &str = "controller.quorum.bootstrap.servers";
-        let servers: Vec<&str> =
-            self.text(NAME).unwrap_or_default().split(',').map(str::trim).filter(|server| !server.is_empty()).collect();
-        let is_own =
-            |server: &str| Address::parse(server).is_ok_and(|server| peers.is_some_and(|peers| peers.port == server.port));
-        if servers.is_empty() || servers.len() == 1 && is_own(servers[0]) {
-            return true;
+    /// Where the other brokers reach this one. A listener on all interfaces has the host that clients get.
+    fn advertised_to_brokers(&self, peers: &Address, clients: Option<&[ClientListener]>) -> Address {
+        let told = Listener::parse_all(self.filled("advertised.listeners").unwrap_or_default()).unwrap_or_default();
+        let own = told.into_iter().find(|told| self.is_controller(&told.name)).map_or_else(|| peers.clone(), |told| told.address);
+        match clients.and_then(<[_]>::first) {
+            Some(first) if own.clone().with_host() != own => Address { host: first.advertised.host.clone(), ..own },
+            Some(_) | None => own.with_host(),
         }
-        let sentence = format!(
-            "{NAME}={} is not this broker's own controller listener alone, and other controllers can't be asked who they are in this \
-             version; name all brokers in controller.quorum.voters instead, as id@host:port.",
-            servers.join(",")
-        );
-        self.note(NAME, sentence);
-        false
+    }
+
+    /// The controllers of the cluster that this broker joins. Kafka's file for a single broker names that broker itself.
+    fn bootstrap(&mut self, own: Option<&Address>, is_on_all_interfaces: bool) -> Vec<Address> {
+        const NAME: &str = "controller.quorum.bootstrap.servers";
+        let text = self.text(NAME).filter(|_| self.filled("controller.quorum.voters").is_none()).unwrap_or_default();
+        let servers = text.split(',').map(str::trim).filter(|server| !server.is_empty()).map(Address::parse);
+        let mut servers: Vec<Address> =
+            servers.filter_map(|server| server.map_err(|reason| self.note(NAME, format!("{NAME}: {reason}"))).ok()).collect();
+        // Only an address of this machine can be bound.
+        let is_here = |server: &Address| {
+            is_on_all_interfaces && std::net::UdpSocket::bind((server.host.as_str(), 0)).is_ok()
+                || ["localhost", "127.0.0.1"].contains(&server.host.as_str())
+        };
+        servers.retain(|server| !own.is_some_and(|own| own == server || own.port == server.port && is_here(server)));
+        servers
     }
 
     fn metrics(&mut self) -> Option<MetricsPlace> {
@@ -426,163 +485,5 @@ fn parse_voters(text: &str) -> Result<Vec<(BrokerId, Option<Address>)>, String> 
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::configuration::{Entry, Layers, Origin, java_properties};
-
-    const THREE: &str = "
-# a broker of three
-node.id=1
-listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9192
-controller.quorum.voters=2@b:2,1@a:1,3@c:3
-log.dirs=/data/one
-num.partitions : 4
-message.max.bytes 2000
-";
-
-    /// The configuration of a file without environment and options.
-    fn read(text: &str) -> Result<NodeConfiguration, String> {
-        let entry = |line: java_properties::Line| Entry { name: line.name, value: line.value, origin: Origin::CommandLine };
-        let layers = Layers { entries: java_properties::parse_lines(text).into_iter().map(entry).collect(), faults: Vec::new() };
-        let mut faults = Vec::new();
-        let node = NodeConfiguration::read(&layers.counting(), &mut faults);
-        node.filter(|_| faults.is_empty()).ok_or_else(|| faults.first().expect("there is a reason").sentence.clone())
-    }
-
-    fn parse(text: &str) -> NodeConfiguration {
-        read(text).expect("well-formed")
-    }
-
-    #[test]
-    fn kafka_names_are_understood_and_the_rest_goes_to_the_core() {
-        let properties = parse(THREE);
-        assert_eq!(properties.broker, BrokerId(1));
-        let alone = &properties.clients[0];
-        assert_eq!((properties.clients.len(), alone.name.as_str()), (1, "PLAINTEXT"));
-        assert_eq!((alone.address.to_string().as_str(), &alone.advertised), ("127.0.0.1:9092", &alone.address));
-        assert_eq!(properties.peers.map(|peers| peers.port), Some(9192));
-        assert_eq!(properties.voters.iter().map(|(id, _)| id.0).collect::<Vec<_>>(), [1, 2, 3]);
-        let rest =
-            [("message.max.bytes", "2000"), ("num.partitions", "4")].map(|(name, value)| (name.to_string(), value.to_string()));
-        assert_eq!(properties.settings, rest);
-    }
-
-    #[test]
-    fn the_core_also_describes_the_settings_of_the_shell() {
-        let settings = ottla_core::config::BrokerSettings::parse(&parse(THREE).for_core()).expect("legal");
-        let value = |name: &str| settings.text(name).unwrap_or_default();
-        assert_eq!(value("listeners"), "PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9192");
-        assert_eq!(value("controller.quorum.voters"), "1@a:1,2@b:2,3@c:3");
-        assert_eq!((value("log.dirs"), value("num.partitions")), ("/data/one".to_string(), "4".to_string()));
-    }
-
-    #[test]
-    fn a_broker_alone_needs_its_number_and_a_folder() {
-        let properties = parse("broker.id=0\nlog.dir=/data");
-        assert_eq!((properties.broker, properties.clients[0].address.port, properties.peers), (BrokerId(0), 9092, None));
-        assert_eq!(properties.voters, [(BrokerId(0), None)]);
-        assert!(!properties.clients[0].advertised.host.is_empty());
-    }
-
-    #[test]
-    fn the_cluster_id_follows_from_the_voters_in_any_order() {
-        let one = parse(THREE).fresh_cluster_id(1);
-        let other = parse(&THREE.replace("2@b:2,1@a:1,3@c:3", "3@c:3,1@a:1,2@b:2")).fresh_cluster_id(2);
-        assert_eq!(one, other);
-        assert_eq!(one.len(), 22);
-        assert_ne!(one, parse(&THREE.replace("@c:3", "@c:4")).fresh_cluster_id(1));
-        assert_ne!(parse("node.id=1\nlog.dirs=x").fresh_cluster_id(1), parse("node.id=1\nlog.dirs=x").fresh_cluster_id(2));
-    }
-
-    #[test]
-    fn metrics_are_on_loopback_unless_the_operator_says_otherwise() {
-        let place = |text: &str| parse(&format!("node.id=1\nlog.dirs=x\n{text}")).metrics;
-        assert_eq!(place(""), MetricsPlace::ByDefault(Address { host: "127.0.0.1".into(), port: 9404 }));
-        assert_eq!(place("ottla.metrics.listener=off"), MetricsPlace::Off);
-        let everywhere = MetricsPlace::At(Address { host: String::new(), port: 80 });
-        assert_eq!(place("ottla.metrics.listener=:80"), everywhere);
-        assert_eq!(place("ottla.metrics.listener=HTTP://:80"), everywhere);
-    }
-
-    #[test]
-    fn mistakes_are_named_in_a_sentence() {
-        for (text, part) in [
-            ("log.dirs=x", "node.id is missing"),
-            ("node.id=-1\nlog.dirs=x", "node.id=-1 is not a number"),
-            ("node.id=1", "log.dirs is missing"),
-            ("node.id=1\nlog.dirs=a,b", "names more than one folder"),
-            ("node.id=1\nlog.dirs=a\nlisteners=SSL://h:1", "serves PLAINTEXT only"),
-            ("node.id=1\nlog.dirs=a\nlisteners=PLAINTEXT://h", "is not of the form host:port"),
-            ("node.id=1\nlog.dirs=a\ncontroller.quorum.voters=2@h:1", "does not name this broker"),
-            ("node.id=1\nlog.dirs=a\ncontroller.quorum.voters=1@h:1,2@h:2", "no listener for the other brokers"),
-            ("node.id=1\nlog.dirs=a\ncontroller.quorum.voters=1@h:1,1@h:2", "names broker 1 twice"),
-            ("node.id=1\nbroker.id=2\nlog.dirs=a", "contradict each other"),
-            ("node.id=1\nlog.dirs=a\nprocess.roles=controller", "names no broker"),
-            ("node.id=1\nlog.dirs=a\nprocess.roles=broker,boss", "unknown role \"boss\""),
-            ("node.id=1\nlog.dirs=a\nlisteners=A://h:1,a://h:2", "names A twice"),
-            (
-                "node.id=1\nlog.dirs=a\nlisteners=A://h:1\nlistener.security.protocol.map=B:PLAINTEXT,A:SASL_SSL",
-                "SASL_SSL of the listener A",
-            ),
-            (
-                "node.id=1\nlog.dirs=a\nottla.disk.reserve.bytes=1G",
-                "ottla.disk.reserve.bytes=1G is not a number of bytes, 0 or more.",
-            ),
-            ("node.id=1\nlog.dirs=a\nlisteners=A://h:1\nlistener.security.protocol.map=A:TLS", "TLS of the listener A"),
-            ("node.id=1\nlog.dirs=a\nauthorizer.class.name=a.B", "authorizer.class.name=a.B: this version has no authorization"),
-            ("node.id=1\nlog.dirs=a\nsecurity.inter.broker.protocol=SSL", "whose brokers speak PLAINTEXT to each other"),
-            (
-                "node.id=1\nlog.dirs=a\nottla.metrics.listener=9404",
-                "\"9404\" is not of the form host:port; use host:port or off.",
-            ),
-            ("node.id=1\nlog.dirs=a\nadvertised.listeners=B://h:2", "names B, which listeners does not name"),
-            ("node.id=1\nlog.dirs=a\ncontroller.quorum.bootstrap.servers=h:1", "name all brokers in controller.quorum.voters"),
-        ] {
-            let refused = read(text).expect_err(text);
-            assert!(refused.contains(part), "{text:?}: {refused}");
-        }
-    }
-
-    #[test]
-    fn a_broker_that_asks_itself_for_the_voters_is_alone() {
-        let text = "node.id=1\nlog.dirs=a\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.quorum.bootstrap.servers=";
-        let node = parse(&format!("{text}localhost:9093"));
-        assert_eq!((node.voters, node.peers.map(|peers| peers.port)), (vec![(BrokerId(1), None)], Some(9093)));
-        for servers in ["localhost:9093,b:9093", "localhost:9092", "nonsense"] {
-            assert!(read(&format!("{text}{servers}")).is_err(), "{servers}");
-        }
-        // Kafka lets the voters count where both are given.
-        let node = parse(&format!("{text}b:9093\ncontroller.quorum.voters=1@a:9093,2@b:9093"));
-        assert_eq!(node.voters.len(), 2);
-    }
-
-    #[test]
-    fn clients_get_the_advertised_address_of_their_own_listener() {
-        let text = "broker.id=-1\nnode.id=1\nlog.dirs=a\nlisteners=OUT://:9092,C://:9093\ncontroller.listener.names=C\n\
-                    listener.security.protocol.map=OUT:PLAINTEXT,C:PLAINTEXT\nadvertised.listeners=out://far:1,C://near:2";
-        assert_eq!(parse(text).clients[0].advertised.to_string(), "far:1");
-    }
-
-    #[test]
-    fn each_listener_has_its_own_advertised_address() {
-        let text = "node.id=1\nlog.dirs=a\nlisteners=C://:1,HOST://:2,IN://:3\ncontroller.listener.names=C\ninter.broker.listener.name=in\n\
-                    advertised.listeners=IN://broker:19092,HOST://localhost:9092";
-        let shown: Vec<String> =
-            parse(text).clients.iter().map(|l| format!("{} {} {}", l.name, l.address.to_bind(), l.advertised)).collect();
-        assert_eq!(shown, ["HOST 0.0.0.0:2 localhost:9092", "IN 0.0.0.0:3 broker:19092"]);
-        let settings = ottla_core::config::BrokerSettings::parse(&parse(text).for_core()).expect("legal");
-        assert_eq!(settings.text("listeners").unwrap_or_default(), "HOST://:2,IN://:3,CONTROLLER://:1");
-        for (change, to, part) in [
-            ("HOST://localhost:9092", "X://h:1", "names X, which listeners does not name"),
-            (",HOST://localhost:9092", "", "names no address for the listener HOST"),
-            ("name=in", "name=C", "inter.broker.listener.name=C is no listener for clients; there are HOST, IN."),
-            ("IN://:3", "IN://:2", "HOST and IN have the same address"),
-        ] {
-            let refused = read(&text.replace(change, to)).expect_err(change);
-            assert!(refused.contains(part), "{refused}");
-        }
-        let many: Vec<String> = (0..=LISTENERS_MAX).map(|n| format!("L{n}://h:{n}")).collect();
-        let refused = read(&format!("node.id=1\nlog.dirs=a\nlisteners={}", many.join(","))).expect_err("too many");
-        assert!(refused.contains("names 17 listeners for clients, at most 16"), "{refused}");
-    }
-}
+#[path = "node_tests.rs"]
+mod tests;

@@ -32,8 +32,15 @@ pub const LOG_FORMAT: &str = "ottla.log.format";
 /// Lowest level that the broker logs: `error`, `warn`, `info` or `debug`.
 pub const LOG_LEVEL: &str = "ottla.log.level";
 
+/// Whether dead replicas lose their votes.
+pub const SHRINK: &str = "ottla.isr.shrink.enable";
+/// What the balancer does: `off`, `suggest` or `on`.
+pub const BALANCER: &str = "ottla.balancer";
+/// The throttle of the balancer's moves.
+pub const BALANCER_RATE: &str = "ottla.balancer.bytes.per.second";
+
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 7] = [
+pub const OWN_SETTINGS: [OwnSetting; 10] = [
     setting(
         CLUSTER_ID,
         None,
@@ -51,10 +58,26 @@ pub const OWN_SETTINGS: [OwnSetting; 7] = [
             SECRET,
             None,
             "Secret with which the brokers authenticate each other, 16 characters or more. Set the same secret on all brokers. Without one, a \
-             broker accepts others only from the addresses in controller.quorum.voters.",
+             broker accepts others only from the machines of the nodes that it knows.",
         )
     },
     setting(SECRET_FILE, None, "File with the secret, instead of ottla.cluster.secret."),
+    setting(
+        SHRINK,
+        Some("true"),
+        "Lets a partition go on with as few replicas as min.insync.replicas allows, as in Kafka. With false, it always needs a \
+         majority of its replicas. Set the same value on all brokers.",
+    ),
+    setting(
+        BALANCER,
+        Some("off"),
+        "The balancer evens out disks and leaders: off, suggest (it only logs its moves) or on. Set the same value on all brokers.",
+    ),
+    setting(
+        BALANCER_RATE,
+        Some("50000000"),
+        "Bytes per second that a broker sends or receives for new replicas while the balancer is on, unless a throttle is set.",
+    ),
     setting(LOG_FORMAT, Some("human"), "Format of the broker's log: human or json."),
     setting(LOG_LEVEL, Some("info"), "Lowest level that the broker logs: error, warn, info or debug."),
 ];

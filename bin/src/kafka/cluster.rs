@@ -7,7 +7,6 @@ use crate::cli::{Failed, print};
 use crate::client::{Client, Failure, Target};
 use clap::{Parser, Subcommand};
 use ottla_core::protocol::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
-use ottla_core::protocol::messages::unregister_broker::UnregisterBrokerRequest;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
@@ -49,7 +48,7 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
-    /// Remove a stopped broker from the cluster. Ottla refuses this: controller.quorum.voters lists its brokers.
+    /// Remove a broker from the cluster for good. It must have no replicas, and must not be a controller.
     #[command(
         mut_arg("bootstrap_server", |arg| arg.short('b')),
         mut_arg("command_config", |arg| arg.short('c').alias("config")),
@@ -75,7 +74,7 @@ impl KafkaTool for Cluster {
                 print(&endpoints(&describe(&mut bootstrap.client()?, include_fenced_brokers)?))?;
             }
             Action::Unregister { id, bootstrap } => {
-                let unregistered = unregister(&mut bootstrap.client()?, id);
+                let unregistered = bootstrap.client()?.unregister(id);
                 unregistered.map_err(|failure| Failed(Exception::from(failure).to_string()))?;
                 print(&format!("Broker {id} is no longer registered.\n"))?;
             }
@@ -90,13 +89,6 @@ fn describe(client: &mut Client, include_fenced_brokers: bool) -> Result<Describ
         let answer = client.ask(Target::Any, &request)?;
         Failure::check(answer.error_code, answer.error_message.as_ref(), || "the cluster".to_owned())?;
         Ok(answer)
-    })
-}
-
-fn unregister(client: &mut Client, broker_id: i32) -> Result<(), Failure> {
-    client.persist(|client| {
-        let answer = client.ask(Target::Any, &UnregisterBrokerRequest { broker_id })?;
-        Failure::check(answer.error_code, answer.error_message.as_ref(), || format!("broker {broker_id}"))
     })
 }
 

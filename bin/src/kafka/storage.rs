@@ -55,7 +55,7 @@ struct Format {
     /// Succeed if the folder is formatted.
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
-    /// The cluster has this broker only. Without it, controller.quorum.voters lists the brokers.
+    /// This node is the only first controller. Without it, controller.quorum.voters lists them.
     #[arg(long, short)]
     standalone: bool,
     /// Has no effect: brokers of one version of Ottla have the same features.

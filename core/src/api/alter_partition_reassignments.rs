@@ -1,4 +1,4 @@
-//! AlterPartitionReassignments: gives the replicas of partitions another order. This file translates between the wire and the
+//! AlterPartitionReassignments: moves the replicas of partitions, or cancels that. This file translates between the wire and the
 //! controller; the controller leader checks and decides (`controller::plan_reassign`).
 //!
 //! Source: KIP-455, KIP-860; golden `reassign-*`, `move-reorder`.
@@ -57,7 +57,8 @@ pub fn respond(
     }
 }
 
-fn tell(refusal: Option<Refusal>) -> (i16, Option<Text>) {
+/// The error code and message of an answer.
+pub(super) fn tell(refusal: Option<Refusal>) -> (i16, Option<Text>) {
     let code = refusal.as_ref().map_or(ErrorCode::None, |refusal| refusal.code);
     (code.code(), refusal.map(|refusal| refusal.message).filter(|message| !message.is_empty()).map(Text::from))
 }

@@ -10,6 +10,7 @@
 //! Source: KIP-35, KIP-511 (software names, unknown versions), KIP-584 (features); golden `api-versions-*`.
 
 use super::{ReplyTo, SERVED, Served, served};
+use crate::controller::{LEVEL_FEATURE, LEVEL_MAX};
 use crate::output::Outputs;
 use crate::protocol::messages::api_versions::response::{ApiKeys, FinalizedFeatures, SupportedFeatures};
 use crate::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -37,9 +38,17 @@ pub const FEATURES: [Feature; 3] = [
 const LEVEL_0_FROM: i16 = 4;
 
 /// Answers a request of any version.
-pub(crate) fn answer(request: &ApiVersionsRequest, reply: ReplyTo, out: &mut Outputs) {
+pub(crate) fn answer(request: &ApiVersionsRequest, level: u16, reply: ReplyTo, out: &mut Outputs) {
     let version = if is_served(reply.version) { reply.version } else { 0 };
-    ReplyTo { version, ..reply }.answer(&respond(request, reply.version), out);
+    let mut response = respond(request, reply.version);
+    if response.error_code == 0 {
+        // Ottla's own feature is the only one that changes.
+        let own = |max: u16| Feature { name: LEVEL_FEATURE, min: 0, max: max.cast_signed() };
+        response.supported_features.extend((version >= LEVEL_0_FROM).then(|| supported(&own(LEVEL_MAX))));
+        response.finalized_features.extend((level > 0).then(|| finalized(&own(level))));
+        response.finalized_features_epoch = level.into();
+    }
+    ReplyTo { version, ..reply }.answer(&response, out);
 }
 
 fn respond(request: &ApiVersionsRequest, version: i16) -> ApiVersionsResponse {

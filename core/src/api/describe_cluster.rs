@@ -15,7 +15,13 @@ const CONTROLLERS: i8 = 2;
 /// Answers a request.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &DescribeClusterRequest) -> DescribeClusterResponse {
+    let is_controller = view.listener == super::CONTROLLER_LISTENER;
     match request.endpoint_type {
+        CONTROLLERS if is_controller => return controllers(view),
+        BROKERS if is_controller => {
+            let message = "The request was sent to an endpoint of type CONTROLLER, but we wanted an endpoint of type BROKER";
+            return failed(ErrorCode::MismatchedEndpointType, message.into());
+        }
         BROKERS => {}
         CONTROLLERS => {
             let message = "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER";
@@ -44,6 +50,23 @@ pub fn respond(view: &View<'_>, request: &DescribeClusterRequest) -> DescribeClu
             })
             .collect(),
         cluster_authorized_operations: if is_asked { CLUSTER_OPERATIONS } else { OPERATIONS_NOT_ASKED },
+        ..DescribeClusterResponse::default()
+    }
+}
+
+fn controllers(view: &View<'_>) -> DescribeClusterResponse {
+    let raft = view.replicas.group(crate::ids::LogId::CONTROLLER);
+    let endpoints = super::describe_quorum::VoterEndpoints::known(view);
+    let brokers = raft.into_iter().flat_map(|raft| raft.members().voters()).filter_map(|voter| {
+        let (host, port) = endpoints.by_id.get(&voter)?.clone();
+        Some(Brokers { broker_id: voter.0, host, port: port.into(), rack: None, is_fenced: false })
+    });
+    DescribeClusterResponse {
+        endpoint_type: CONTROLLERS,
+        cluster_id: view.cluster_id.into(),
+        controller_id: raft.and_then(|raft| raft.leader()).map_or(-1, |leader| leader.0),
+        brokers: brokers.collect(),
+        cluster_authorized_operations: OPERATIONS_NOT_ASKED,
         ..DescribeClusterResponse::default()
     }
 }

@@ -7,8 +7,8 @@
 
 use super::View;
 use crate::config::{
-    BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym, TOPIC_SETTINGS,
-    Values, broker_setting, broker_value, cluster_values, resource_value,
+    BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym,
+    THROTTLE_SETTINGS, TOPIC_SETTINGS, Values, broker_setting, broker_value, cluster_values, resource_value,
 };
 use crate::controller::{ConfigResource, check_topic_name};
 use crate::ids::BrokerId;
@@ -71,8 +71,8 @@ fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resour
         asked.map(|setting| entry(request, setting, value(setting))).collect()
     };
     let unknown_of = |values: &Values, source: Source| -> Vec<Configs> {
-        let unknown = values.keys().filter(|name| broker_setting(name).is_none() && is_asked(name));
-        unknown.map(|name| unknown_entry(request, name, source)).collect()
+        let unknown = values.iter().filter(|(name, _)| broker_setting(name).is_none() && is_asked(name));
+        unknown.map(|(name, value)| unlisted_entry(request, name, value, source)).collect()
     };
     match resource.resource_type {
         TOPIC => {
@@ -155,8 +155,12 @@ fn owned((name, value): (&String, &String)) -> (String, String) {
     (name.clone(), value.clone())
 }
 
-/// A setting that no table has. As in Kafka its type is 0, and it is sensitive.
-fn unknown_entry(request: &DescribeConfigsRequest, name: &str, source: Source) -> Configs {
+/// A throttle, or a setting that no table has. As in Kafka, the latter has type 0 and is sensitive.
+fn unlisted_entry(request: &DescribeConfigsRequest, name: &str, value: &str, source: Source) -> Configs {
+    if let Some(setting) = THROTTLE_SETTINGS.iter().find(|setting| setting.name == name) {
+        let synonyms = vec![Synonym { name: name.into(), value: value.into(), source }];
+        return entry(request, setting, Effective { value: Some(value.into()), source, synonyms });
+    }
     let synonym = Synonyms { name: name.into(), value: None, source: source.code() };
     Configs {
         name: name.into(),

@@ -32,6 +32,7 @@ pub fn respond(view: &View<'_>, request: &DescribeLogDirsRequest) -> DescribeLog
         topics: topics.into_iter().filter(|topic| !topic.partitions.is_empty()).collect(),
         total_bytes: view.volume.map_or(-1, |volume| as_i64(volume.total_bytes)),
         usable_bytes: view.volume.map_or(-1, |volume| as_i64(volume.usable_bytes)),
+        is_cordoned: !view.cluster.takes_replicas(view.broker),
         ..Results::default()
     };
     DescribeLogDirsResponse { results: vec![result], ..DescribeLogDirsResponse::default() }

@@ -1,16 +1,15 @@
 //! DescribeQuorum: the voters of the controller's log, and how far each has replicated it. Only the leader of that log knows, so
 //! the request goes to it.
 //!
-//! All brokers vote (`core/decisions`), so there are no observers. Directory ids are zero, as in a Kafka cluster with a fixed
-//! quorum. The answer takes the address of a voter from `controller.quorum.voters`, and the name of its listener from
-//! `controller.listener.names`.
+//! Brokers without a vote are observers. Directory ids are zero, because a node id has one data folder. The answer takes the address
+//! of a voter from its profile or from `controller.quorum.voters`, and the name of its listener from `controller.listener.names`.
 //!
 //! Source: KIP-595, KIP-836, KIP-853; golden `quorum-*`, `cli/*/quorum-*`.
 
 use super::{Plan, View};
 use crate::controller::{ControllerRequest, ControllerResponse};
 use crate::ids::BrokerId;
-use crate::protocol::messages::describe_quorum::response::{CurrentVoters, Listeners, Nodes, Partitions, Topics};
+use crate::protocol::messages::describe_quorum::response::{CurrentVoters, Listeners, Nodes, Observers, Partitions, Topics};
 use crate::protocol::messages::describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::Quorum;
@@ -43,12 +42,22 @@ fn refuse(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
 
 /// Where a voter listens, by broker id.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct VoterEndpoints {
+pub(super) struct VoterEndpoints {
     listener: Text,
-    by_id: BTreeMap<BrokerId, (Text, u16)>,
+    pub by_id: BTreeMap<BrokerId, (Text, u16)>,
 }
 
 impl VoterEndpoints {
+    pub(super) fn known(view: &View<'_>) -> VoterEndpoints {
+        let listeners = view.settings.text("controller.listener.names").filter(|names| !names.is_empty());
+        let voters = view.settings.text("controller.quorum.voters").unwrap_or_default();
+        let mut known = VoterEndpoints::of(listeners.as_deref().unwrap_or("CONTROLLER"), &voters);
+        for (broker, profile) in view.cluster.profiles() {
+            known.by_id.extend(profile.host_and_port().map(|(host, port)| (broker, (Text::from(host), port))));
+        }
+        known
+    }
+
     /// Reads the settings `controller.listener.names` and `controller.quorum.voters`. Leaves out a voter that is not written as
     /// `id@host:port`.
     fn of(listeners: &str, voters: &str) -> VoterEndpoints {
@@ -65,9 +74,22 @@ impl VoterEndpoints {
 /// The answer, from what the controller's leader sees.
 #[must_use]
 pub fn respond(view: &View<'_>, _request: &DescribeQuorumRequest, response: ControllerResponse) -> DescribeQuorumResponse {
-    let listeners = view.settings.text("controller.listener.names").filter(|names| !names.is_empty());
-    let voters = view.settings.text("controller.quorum.voters").unwrap_or_default();
-    describe_to(&VoterEndpoints::of(listeners.as_deref().unwrap_or("CONTROLLER"), &voters), response)
+    let mut answer = describe_to(&VoterEndpoints::known(view), response);
+    let quorum = view.cluster.changed_assignment(crate::ids::LogId::CONTROLLER);
+    let is_observer = |id: i32| quorum.is_some_and(|quorum| !quorum.members.is_voter(BrokerId(id)));
+    answer.nodes.retain(|node| !is_observer(node.node_id));
+    for partition in answer.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+        partition.observers.extend(partition.current_voters.extract_if(.., |replica| is_observer(replica.replica_id)).map(
+            |replica| Observers {
+                replica_id: replica.replica_id,
+                log_end_offset: replica.log_end_offset,
+                last_fetch_timestamp: replica.last_fetch_timestamp,
+                last_caught_up_timestamp: replica.last_caught_up_timestamp,
+                ..Observers::default()
+            },
+        ));
+    }
+    answer
 }
 
 fn describe_to(endpoints: &VoterEndpoints, response: ControllerResponse) -> DescribeQuorumResponse {

@@ -1,8 +1,8 @@
 //! ElectLeaders: gives partitions back to their preferred leaders.
 //!
 //! The present leader transfers its leadership to the first replica, if that one is live and in sync. The request waits until
-//! this broker sees all new leaders, at most for its timeout. There are no unclean elections: a leader has all committed records,
-//! so no replica is eligible without a majority.
+//! this broker sees all new leaders, at most for its timeout. In an unclean election, a live replica of a partition without a
+//! majority becomes its only voter: a voter if there is one.
 //!
 //! Source: KIP-460, KIP-183, Kafka `ReplicationControlManager.electLeaders` and `DelayedElectLeader`; golden `elect-*`.
 
@@ -30,6 +30,7 @@ const UNCLEAN: i8 = 1;
 #[derive(Debug)]
 pub struct ElectJob {
     error: ErrorCode,
+    pub(crate) is_unclean: bool,
     /// The request has no list of partitions. The answer then leaves out those that need no election.
     is_about_all: bool,
     topics: Vec<(Text, Vec<Slot>)>,
@@ -87,13 +88,13 @@ impl ElectJob {
                 .collect(),
         };
         let error = if is_known { ErrorCode::None } else { ErrorCode::InvalidRequest };
-        ElectJob { error, is_about_all: request.topic_partitions.is_none(), topics }
+        ElectJob { error, is_unclean: kind == UNCLEAN, is_about_all: request.topic_partitions.is_none(), topics }
     }
 
-    /// Logs whose leaders have not handed over, in the order of the request.
-    pub fn waiting(&self) -> impl Iterator<Item = LogId> {
+    /// Logs that wait, with the broker that should lead, in the order of the request.
+    pub fn waiting(&self) -> impl Iterator<Item = (LogId, BrokerId)> {
         self.topics.iter().flat_map(|(_, slots)| slots).filter_map(|slot| match slot.state {
-            Waiting { log_id, .. } => Some(log_id),
+            Waiting { log_id, preferred } => Some((log_id, preferred)),
             Done(..) => None,
         })
     }
@@ -150,8 +151,11 @@ fn look(view: &View<'_>, topic: &str, number: i32, kind: i8) -> SlotState {
     let leader = leadership.and_then(|known| known.leader).filter(|id| is_live(*id));
     let not_needed = "Leader election not needed for topic partition.";
     if kind == UNCLEAN {
-        return match leader {
-            Some(_) => done(ErrorCode::ElectionNotNeeded, not_needed),
+        return match view.cluster.unclean_leader(partition.log_id) {
+            Some(preferred) => Waiting { log_id: partition.log_id, preferred },
+            None if leader.is_some() && !view.cluster.needs_unclean_election(partition.log_id) => {
+                done(ErrorCode::ElectionNotNeeded, not_needed)
+            }
             None => done(ErrorCode::EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available."),
         };
     }

@@ -212,8 +212,8 @@ impl FetchJob {
                     answers[part].aborted = Some(aborted_in(partition, read.from, &answers[part].records, view.mutant));
                 }
             }
-            // A client has deleted the topic.
-            None => answers[part] = Answer::failed(ErrorCode::UnknownTopicOrPartition, Some(Vec::new())),
+            // A client has deleted the topic, or the replica has moved.
+            None => answers[part] = Answer::failed(view.why_no_replica(read.log_id), Some(Vec::new())),
         }
         Ok(())
     }

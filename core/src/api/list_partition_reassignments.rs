@@ -1,19 +1,36 @@
-//! ListPartitionReassignments: the partitions whose replicas are moving. The answer is always empty: replicas stay on their
-//! brokers, and another order takes effect at once (`controller::plan_reassign`).
+//! ListPartitionReassignments: the partitions whose replicas are moving.
 //!
 //! `kafka-topics --describe` sends this request. Unknown topics and partitions are no error.
 //!
 //! Source: KIP-455; golden `list-reassignments*`.
 
 use super::View;
+use crate::protocol::messages::list_partition_reassignments::response::{Partitions, Topics};
 use crate::protocol::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
 };
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The answer to every request.
+/// Answers a request.
 #[must_use]
-pub fn respond(_view: &View<'_>, _request: &ListPartitionReassignmentsRequest) -> ListPartitionReassignmentsResponse {
-    ListPartitionReassignmentsResponse { error_message: None, ..ListPartitionReassignmentsResponse::default() }
+pub fn respond(view: &View<'_>, request: &ListPartitionReassignmentsRequest) -> ListPartitionReassignmentsResponse {
+    let named = request.topics.iter().flatten();
+    let named: BTreeSet<_> = named
+        .flat_map(|topic| topic.partition_indexes.iter().filter_map(|number| view.cluster.log_of(&topic.name, *number)))
+        .collect();
+    let mut topics: BTreeMap<&str, Vec<Partitions>> = BTreeMap::new();
+    for (log_id, assignment) in view.cluster.changed_assignments().filter(|(_, assignment)| assignment.is_moving()) {
+        let is_asked = request.topics.is_none() || named.contains(&log_id);
+        let Some((topic, partition_index, partition)) = view.cluster.place_of(log_id).filter(|_| is_asked) else { continue };
+        topics.entry(&topic.name).or_default().push(Partitions {
+            partition_index,
+            replicas: partition.replicas.iter().map(|broker| broker.0).collect(),
+            adding_replicas: assignment.adding().map(|broker| broker.0).collect(),
+            removing_replicas: assignment.removing().map(|broker| broker.0).collect(),
+        });
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| Topics { name: name.into(), partitions }).collect();
+    ListPartitionReassignmentsResponse { error_message: None, topics, ..ListPartitionReassignmentsResponse::default() }
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ pub fn respond(view: &View<'_>, request: &MetadataRequest) -> Answer {
 #[must_use]
 pub(super) fn any_live_broker(cluster: &ClusterState, broker: BrokerId) -> i32 {
     let is_live = cluster.broker(broker).is_some_and(|b| !b.is_fenced);
-    let first = cluster.live_brokers().next().map_or(-1, |b| b.registration.id.0);
+    let first = cluster.live_brokers().map(|b| b.registration.id).find(|id| cluster.is_broker(*id)).map_or(-1, |id| id.0);
     if is_live { broker.0 } else { first }
 }
 
@@ -191,6 +191,9 @@ pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &Parti
     // A fenced broker is out of sync at once, as in Kafka; the leader removes it only after replica.lag.time.max.ms. Without a
     // leader the last list stands: it names the replicas that may lead again.
     let mut in_sync: Vec<i32> = told.iter().filter(|id| leader.is_none() || is_live(**id)).map(|id| id.0).collect();
+    if let Some(assignment) = view.cluster.changed_assignment(partition.log_id) {
+        in_sync.retain(|id| assignment.members.is_settled_voter(BrokerId(*id)));
+    }
     if let Some(leader) = leader.filter(|id| !in_sync.contains(&id.0)) {
         // A leader is always in sync. Its first list has not arrived yet.
         in_sync.push(leader.0);

@@ -31,6 +31,7 @@
 
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;
+pub(crate) mod add_raft_voter;
 pub(crate) mod alter_configs;
 pub(crate) mod alter_partition_reassignments;
 pub(crate) mod alter_replica_log_dirs;
@@ -81,6 +82,7 @@ pub(crate) mod questions;
 #[cfg(test)]
 mod read_committed_tests;
 mod recode;
+pub(crate) mod remove_raft_voter;
 mod served;
 pub(crate) mod sync_group;
 #[cfg(test)]
@@ -95,6 +97,7 @@ pub(crate) mod write_txn_markers;
 pub use dispatch::Plan;
 pub use recode::RecodePlan;
 pub use served::{Api, Ask, AtOnce, ControllerJob, CoordinatorJob, SERVED, Served, served};
+pub(crate) use view::CONTROLLER_LISTENER;
 use view::READ_COMMITTED;
 pub use view::{Endpoint, TopicKey, View, check_epoch};
 

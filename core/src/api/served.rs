@@ -28,11 +28,9 @@ serve! {
         describe_configs::DescribeConfigs: versions(1, 4).large_answer();
         alter_replica_log_dirs::AlterReplicaLogDirs: versions(1, 2);
         describe_log_dirs::DescribeLogDirs: versions(1, 5).large_answer();
-        list_partition_reassignments::ListPartitionReassignments: versions(0, 0);
-        update_features::UpdateFeatures: versions(0, 2);
+        list_partition_reassignments::ListPartitionReassignments: versions(0, 0).large_answer();
         describe_cluster::DescribeCluster: versions(0, 2).large_answer();
         describe_producers::DescribeProducers: versions(0, 0).large_answer();
-        unregister_broker::UnregisterBroker: versions(0, 0);
         list_config_resources::ListConfigResources: versions(0, 1).large_answer();
         describe_topic_partitions::DescribeTopicPartitions: versions(0, 0).large_answer();
         // Clients push their metrics to a broker that advertises these. Kafka does so only if it has a receiver for metrics.
@@ -48,6 +46,10 @@ serve! {
         incremental_alter_configs::IncrementalAlterConfigs: versions(0, 1);
         alter_partition_reassignments::AlterPartitionReassignments: versions(0, 1);
         describe_quorum::DescribeQuorum: versions(0, 2).large_answer();
+        update_features::UpdateFeatures: versions(0, 2);
+        unregister_broker::UnregisterBroker: versions(0, 0);
+        add_raft_voter::AddRaftVoter: versions(0, 1);
+        remove_raft_voter::RemoveRaftVoter: versions(0, 0);
     }
     // `questions(view, request)` asks coordinators of groups or transactions, `respond(view, request, answers)` answers with what
     // they say.

@@ -1,46 +1,53 @@
-//! UnregisterBroker: removes a broker from the cluster. This version refuses it, because `controller.quorum.voters` fixes the set
-//! of brokers.
+//! UnregisterBroker: removes a broker from the cluster for good. It stops, and can come back only with an empty data folder.
+//!
+//! Differs from Kafka: the controller refuses while the broker has replicas or is a controller.
 //!
 //! Source: KIP-631; golden `unregister-unknown`.
 
-use super::View;
+use super::alter_partition_reassignments::tell;
+use super::{Plan, View};
+use crate::controller::not_finalized;
+use crate::controller::{ControllerRequest, ControllerResponse, Refusal};
 use crate::ids::BrokerId;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
-/// Answers a request.
+/// Translates the request for the controller.
 #[must_use]
-pub fn respond(view: &View<'_>, request: &UnregisterBrokerRequest) -> UnregisterBrokerResponse {
+pub fn plan(view: &View<'_>, request: &UnregisterBrokerRequest) -> Plan<UnregisterBrokerResponse> {
     let id = BrokerId(request.broker_id);
-    let (code, message) = match view.cluster.broker(id) {
-        None => (ErrorCode::BrokerIdNotRegistered, format!("Broker ID {id} is not currently registered")),
-        Some(_) => {
-            (ErrorCode::InvalidRequest, format!("Broker ID {id} can't be unregistered: the set of brokers is fixed at start."))
-        }
+    let refusal = match view.cluster.broker(id) {
+        None => Refusal::new(ErrorCode::BrokerIdNotRegistered, format!("Broker ID {id} is not currently registered")),
+        Some(_) if view.cluster.level() == 0 => not_finalized(ErrorCode::UnsupportedVersion),
+        Some(_) => return Plan::Ask(ControllerRequest::Unregister(id)),
     };
-    UnregisterBrokerResponse {
-        error_code: code.code(),
-        error_message: Some(message.into()),
-        ..UnregisterBrokerResponse::default()
-    }
+    Plan::Answer(answer(Some(refusal)))
+}
+
+/// The answer, from what the controller decided.
+#[must_use]
+pub fn respond(_view: &View<'_>, _request: &UnregisterBrokerRequest, response: ControllerResponse) -> UnregisterBrokerResponse {
+    answer(response.verdict())
+}
+
+fn answer(refusal: Option<Refusal>) -> UnregisterBrokerResponse {
+    let (error_code, error_message) = tell(refusal);
+    UnregisterBrokerResponse { error_code, error_message, throttle_time_ms: 0 }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::broker::rig::Rig;
-    use crate::controller::Command;
-    use crate::controller::testing::{registration, state_of};
 
     #[test]
-    fn unregister_unknown() {
-        let cluster = state_of(&[Command::RegisterBroker(registration(1))]);
-        let rig = Rig::new();
-        let ask = |broker_id| {
-            let answer = respond(&View { cluster: &cluster, ..rig.view() }, &UnregisterBrokerRequest { broker_id });
-            (answer.error_code, answer.error_message.map_or(String::new(), |text| text.to_string()))
+    fn a_client_can_unregister_neither_an_unknown_broker_nor_a_controller() {
+        let mut rig = Rig::new();
+        let mut ask = |broker_id| {
+            let answer = rig.ask(&UnregisterBrokerRequest { broker_id }, 0);
+            format!("{} {}", answer.error_code, answer.error_message.unwrap_or_default())
         };
-        assert_eq!(ask(9999), (102, "Broker ID 9999 is not currently registered".to_string()));
-        assert_eq!(ask(1).0, 42, "one that is there stays");
+        assert_eq!(ask(9999), "102 Broker ID 9999 is not currently registered");
+        assert!(ask(1).starts_with("42 Broker 1 is still a controller."));
     }
 }

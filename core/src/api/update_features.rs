@@ -1,10 +1,12 @@
-//! UpdateFeatures: checks a request as Kafka does, and changes nothing. Each feature has only the level that this version speaks.
+//! UpdateFeatures: finalizes an upgrade by raising `ottla.version`. Each of Kafka's features has only the level that this version
+//! speaks, so the broker checks their updates as Kafka does, and changes nothing.
 //!
 //! Source: KIP-584, KIP-778 (kinds of upgrades), KIP-1022; Kafka `FeatureControlManager.updateFeature`; golden
 //! `update-features-*` and the answers of Kafka 4.3.1 to further cases.
 
-use super::View;
 use super::api_versions::{FEATURES, Feature};
+use super::{Plan, View};
+use crate::controller::{ControllerRequest, ControllerResponse, LEVEL_FEATURE, LEVEL_MAX};
 use crate::ids::BrokerId;
 use crate::protocol::messages::update_features::request::FeatureUpdates;
 use crate::protocol::messages::update_features::response::Results;
@@ -15,11 +17,33 @@ use crate::protocol::{ErrorCode, Text};
 const UPGRADE: i8 = 1;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
-/// Answers a request. If one update is wrong, Kafka refuses all of them.
+/// Asks the controller if the request raises the cluster's level.
 #[must_use]
-pub fn respond(view: &View<'_>, request: &UpdateFeaturesRequest) -> UpdateFeaturesResponse {
+pub fn plan(view: &View<'_>, request: &UpdateFeaturesRequest) -> Plan<UpdateFeaturesResponse> {
+    let answer = judge_all(view, request);
+    let own = request.feature_updates.iter().filter(|update| update.feature == *LEVEL_FEATURE);
+    match own.filter_map(|update| u16::try_from(update.max_version_level).ok()).max() {
+        Some(level) if answer.error_code == 0 && level > view.cluster.level() => {
+            Plan::Ask(ControllerRequest::Finalize { level, validate_only: request.validate_only })
+        }
+        Some(_) | None => Plan::Answer(answer),
+    }
+}
+
+/// The answer, from what the controller decided.
+#[must_use]
+pub fn respond(view: &View<'_>, request: &UpdateFeaturesRequest, response: ControllerResponse) -> UpdateFeaturesResponse {
+    let Some(mut refusal) = response.verdict() else { return judge_all(view, request) };
+    if refusal.code == ErrorCode::RequestTimedOut {
+        refusal.message.push_str(" It may still run the previous release.");
+    }
+    UpdateFeaturesResponse { error_code: refusal.code.code(), error_message: Some(refusal.message.into()), ..Default::default() }
+}
+
+/// If one update is wrong, Kafka refuses all of them.
+fn judge_all(view: &View<'_>, request: &UpdateFeaturesRequest) -> UpdateFeaturesResponse {
     for update in &request.feature_updates {
-        if let Err(why) = judge(view.broker, update) {
+        if let Err(why) = judge(view.broker, view.cluster.level(), update) {
             let message = format!("The update failed for all features since the following feature had an error: {why}");
             return UpdateFeaturesResponse {
                 error_code: ErrorCode::InvalidUpdateVersion.code(),
@@ -37,7 +61,7 @@ pub fn respond(view: &View<'_>, request: &UpdateFeaturesRequest) -> UpdateFeatur
     UpdateFeaturesResponse { error_message: None, results, ..UpdateFeaturesResponse::default() }
 }
 
-fn judge(broker: BrokerId, update: &FeatureUpdates) -> Result<(), String> {
+fn judge(broker: BrokerId, finalized: u16, update: &FeatureUpdates) -> Result<(), String> {
     let (name, level) = (&update.feature, update.max_version_level);
     let wrong = |why: &str| Err(format!("Invalid update version {level} for feature {name}. {why}"));
     if !(UPGRADE..=UNSAFE_DOWNGRADE).contains(&update.upgrade_type) {
@@ -45,6 +69,13 @@ fn judge(broker: BrokerId, update: &FeatureUpdates) -> Result<(), String> {
     }
     if level < 0 {
         return wrong("A feature version cannot be less than 0.");
+    }
+    if *name == *LEVEL_FEATURE {
+        return match level.unsigned_abs() {
+            level if level < finalized => wrong("A cluster can't go back after it has finalized a level."),
+            level if level > LEVEL_MAX => wrong(&format!("Local controller {broker} only supports versions 0-{LEVEL_MAX}")),
+            _ => Ok(()),
+        };
     }
     let Some(Feature { min, max, .. }) = FEATURES.iter().find(|feature| *name == *feature.name) else {
         return wrong(&match level {
@@ -79,7 +110,7 @@ mod tests {
             ..FeatureUpdates::default()
         };
         let request = UpdateFeaturesRequest { feature_updates: updates.iter().map(update).collect(), ..Default::default() };
-        let answer = respond(&Rig::new().view(), &request);
+        let answer = judge_all(&Rig::new().view(), &request);
         assert!(answer.results.iter().all(|r| r.error_code == 0 && r.error_message.as_deref() == Some("NONE")));
         (answer.error_code, answer.error_message.map_or(String::new(), |text| text.to_string()), answer.results.len())
     }

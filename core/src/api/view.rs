@@ -16,6 +16,9 @@ use crate::time::Now;
 /// The isolation level of a client that reads only records of committed transactions.
 pub(super) const READ_COMMITTED: i8 = 1;
 
+/// The listener of an Admin client that connects to a controller (KIP-919). No listener for clients has this name: those are in capitals.
+pub(crate) const CONTROLLER_LISTENER: &str = "controller";
+
 /// The broker as a handler sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {

@@ -37,7 +37,7 @@ impl Broker {
         let mut is_gated = false;
         let mut given_up = Vec::new();
         let mut released = Vec::new();
-        if partition.wants_more_than_quorum() {
+        if partition.wants_more_than_quorum(raft.members()) {
             let replicas_min = partition.replicas_min();
             let mut first = partition.acks.first_uncommitted();
             index = Index(0);
@@ -53,6 +53,7 @@ impl Broker {
             let is_hopeless = is_waiting && raft.in_sync(now, self.settings.replica_lag_time_max_ms).len() < replicas_min;
             is_gated = is_waiting && !is_hopeless;
             partition.acks.release_committed(index, &mut released);
+            partition.acks.release_written(committed, &mut released);
             if is_hopeless {
                 given_up = partition.acks.give_up_committed(committed);
             }
@@ -102,7 +103,8 @@ impl Broker {
     /// The partition is removed with its log.
     pub(super) fn lose_partition(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
         let Some(partition) = self.local.partitions.remove(log_id) else { return };
-        self.lose(now, log_id, partition.askers(), ErrorCode::UnknownTopicOrPartition, out);
+        let error = self.local.view(now).why_no_replica(log_id);
+        self.lose(now, log_id, partition.askers(), error, out);
     }
 
     fn lose(

@@ -38,7 +38,10 @@ impl Broker {
 
     /// Creates topics that clients need. No request waits for that: clients ask again.
     pub(super) fn create_topics<'a>(&mut self, now: Now, names: impl Iterator<Item = &'a str>) {
-        let topics: Vec<_> = names.map(|name| auto_created_topic(name, &self.settings, self.config.voters.len())).collect();
+        // The first controllers count before they have registered.
+        let members = self.members(crate::ids::LogId::CONTROLLER);
+        let brokers = || members.map_or(1, |all| all.brokers().filter(|id| self.cluster().takes_replicas(*id)).count().max(1));
+        let topics: Vec<_> = names.map(|name| auto_created_topic(name, &self.settings, brokers())).collect();
         if !topics.is_empty() {
             let asked = ControllerRequest::CreateTopics { topics, validate_only: false, timeout_ms: AUTO_CREATE_MS };
             self.local.controller.submit(now, asked, Some(Asker::TopicsNeeded));

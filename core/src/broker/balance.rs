@@ -40,12 +40,12 @@ impl Broker {
     /// next check.
     fn go_on_with_election(&mut self, now: Now, reply: ReplyTo, mut election: Election, out: &mut Outputs) {
         election.job.look_again(&self.local.view(now));
-        let waiting: Vec<LogId> = election.job.waiting().collect();
+        let waiting: Vec<(LogId, BrokerId)> = election.job.waiting().collect();
         if waiting.is_empty() || now.monotonic >= election.end {
             return reply.answer(&election.job.respond(), out);
         }
         if election.looks.is_multiple_of(ASK_LOOKS) {
-            self.ask_for_preferred(now, &waiting);
+            self.ask_for_leaders(now, &waiting, election.job.is_unclean);
         }
         election.looks += 1;
         let deadline = Some(election.end.min(now.monotonic.plus_ms(LOOK_MS)));
@@ -59,18 +59,23 @@ impl Broker {
         }
     }
 
-    /// Asks the leaders of these logs to hand over, this broker included.
-    fn ask_for_preferred(&mut self, now: Now, logs: &[LogId]) {
-        let mut others: BTreeMap<BrokerId, BytesMut> = BTreeMap::new();
-        for log_id in logs {
-            match self.local.leaders.get(*log_id).and_then(|known| known.leader) {
-                Some(leader) if leader == self.config.broker => self.hand_to_preferred(now, *log_id),
-                Some(leader) => others.entry(leader).or_default().put_u64_le(log_id.0),
-                None => {}
+    /// Asks the leaders of these logs to hand over, this broker included. In unclean elections, asks the new leaders.
+    fn ask_for_leaders(&mut self, now: Now, logs: &[(LogId, BrokerId)], is_unclean: bool) {
+        let mut messages: BTreeMap<BrokerId, BytesMut> = BTreeMap::new();
+        for (log_id, wanted) in logs {
+            if let Some(to) =
+                if is_unclean { Some(*wanted) } else { self.local.leaders.get(*log_id).and_then(|known| known.leader) }
+            {
+                messages.entry(to).or_default().put_u64_le(log_id.0);
             }
         }
-        for (leader, body) in others {
-            self.local.replicas.send(leader, MessageKind::Elections, body.freeze());
+        for (to, body) in messages {
+            match (to == self.config.broker, is_unclean) {
+                (true, true) => self.unclean_message(now, body.freeze()),
+                (true, false) => self.elect_message(now, body.freeze()),
+                (false, true) => self.local.replicas.send(to, MessageKind::UncleanElections, body.freeze()),
+                (false, false) => self.local.replicas.send(to, MessageKind::Elections, body.freeze()),
+            }
         }
     }
 
@@ -93,9 +98,7 @@ impl Broker {
     }
 
     fn preferred_of(&self, log_id: LogId) -> Option<BrokerId> {
-        let cluster = self.local.controller.state();
-        let (topic, number) = cluster.partition_of(log_id)?;
-        cluster.topic_by_id(topic)?.partition(number)?.replicas.first().copied()
+        self.cluster().place_of(log_id)?.2.replicas.first().copied()
     }
 
     /// When to balance leaders next; `None` if `auto.leader.rebalance.enable` is off.

@@ -10,7 +10,7 @@
 //! With `min.compaction.lag.ms`, or while a transaction is open, the leader first appends an entry that is only a border. When the
 //! border is old enough and all transactions before it have ended, it has the records before it compacted.
 //!
-//! A broker of an earlier version does not know these entries and could not replicate the log. So the leader first asks the other
+//! A broker of an earlier version does not know these entries and could not replicate the log. So at level 0 the leader asks the other
 //! replicas. Messages: u8 = 0 is the question, 1 the answer; the answer ends with a version, u8 = 1. Any version knows the entry.
 //!
 //! Source: Kafka `LogCleanerManager.grabFilthiestCompactedLog`, KIP-354.
@@ -137,7 +137,7 @@ impl Broker {
         };
         decided.extend(self.local.partitions.iter().filter_map(look));
         for (log_id, command, voters) in decided {
-            let others = voters.into_iter().filter(|voter| *voter != self.config.broker);
+            let others = voters.into_iter().filter(|voter| *voter != self.config.broker && self.cluster().level() == 0);
             let unknown: Vec<BrokerId> = others.filter(|voter| !self.compactions.able.contains(voter)).collect();
             if unknown.is_empty() {
                 // If this broker has lost the leadership, the next leader looks for itself.

@@ -1,6 +1,6 @@
 //! [`BrokerConfig`]: the settings with which a broker starts. Also the views of a broker for checkers and the shell.
 
-use crate::controller::ListenerEndpoint;
+use crate::controller::{ListenerEndpoint, Profile};
 use crate::ids::BrokerId;
 use crate::mutant::Mutant;
 use crate::raft::{LogView, RaftSettings};
@@ -13,10 +13,10 @@ pub struct BrokerConfig {
     pub cluster_id: String,
     /// This broker.
     pub broker: BrokerId,
-    /// Voters of the controller log, ascending; in this version all brokers of the cluster.
+    /// The controllers that start a new cluster, ascending. A broker that is none of them joins a running cluster.
     pub voters: Vec<BrokerId>,
-    /// Listeners for clients, with what clients of each are told to connect to; at least one, no name twice. Their places are the
-    /// [`ListenerId`](crate::ids::ListenerId)s of requests.
+    /// Listeners for clients, with what clients of each are told to connect to; no name twice. Their places are the
+    /// [`ListenerId`](crate::ids::ListenerId)s of requests. The next number is the controllers' listener.
     pub listeners: Vec<ListenerEndpoint>,
     /// Rack, if any.
     pub rack: Option<String>,
@@ -26,8 +26,40 @@ pub struct BrokerConfig {
     pub raft: RaftSettings,
     /// Kafka broker settings given by the operator: name, value; validated by `config`.
     pub settings: Vec<(String, String)>,
+    /// Its roles, and its address for other brokers.
+    pub profile: Profile,
+    /// How the cluster looks after its replicas.
+    pub upkeep: Upkeep,
     /// The active deliberate bug.
     pub mutant: Mutant,
+}
+
+/// Ottla's own settings for the replicas of a cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Upkeep {
+    /// `ottla.isr.shrink.enable`.
+    pub shrinks: bool,
+    /// `ottla.balancer`.
+    pub balancer: Balancer,
+    /// `ottla.balancer.bytes.per.second`.
+    pub balancer_rate: u64,
+}
+
+impl Default for Upkeep {
+    fn default() -> Self {
+        Upkeep { shrinks: true, balancer: Balancer::Off, balancer_rate: 50_000_000 }
+    }
+}
+
+/// What the balancer does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Balancer {
+    /// Nothing.
+    Off,
+    /// It logs the moves that it would make.
+    Suggest,
+    /// It moves replicas.
+    On,
 }
 
 /// When the broker wants a [`crate::input::Input::Tick`], and why.

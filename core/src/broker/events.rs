@@ -1,14 +1,20 @@
 //! Handles the events of logs and changes of the cluster: acknowledges batches, wakes fetches, makes and removes replicas.
 
 use super::Broker;
+use super::notices::listed;
 use super::told::Told;
 use crate::controller::{ClusterChange, ControllerOutput};
+use crate::error::Fatal;
 use crate::ids::{LogId, Term, TopicPartition};
+use crate::log::Members;
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::partition::{Partition, Producers};
 use crate::raft::{LogEvent, MessageKind, NewReplica, Proposal, RaftGroup, RaftSettings, quorum_of};
 use crate::time::Now;
+
+/// Milliseconds after which a new leader tells the brokers without a replica. Elections of many logs share one message.
+const NEW_LEADER_NEWS_MS: u64 = 5;
 
 /// Bytes of the controller's log between two snapshots of a state with so many bytes: no more is written for snapshots than twice
 /// the log.
@@ -20,6 +26,8 @@ impl Broker {
     /// Handles one event of a log. Events of a log come in order.
     pub(super) fn log_event(&mut self, now: Now, log_id: LogId, event: LogEvent, out: &mut Outputs) {
         match event {
+            // An earlier event of this pass has removed the replica.
+            _ if self.local.replicas.is_removing(log_id) => {}
             LogEvent::Leadership { term, leader } => {
                 self.observe_leadership(now, log_id);
                 self.tell_controller(now, log_id);
@@ -29,6 +37,9 @@ impl Broker {
                 }
                 self.leader_changes += u64::from(leader.is_some());
                 self.elections_won += u64::from(is_ours);
+                if is_ours {
+                    self.spread_at = self.spread_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
+                }
                 self.note_leader(log_id, leader, term);
                 self.lose_earlier(now, log_id, term, is_ours, out);
                 self.verification.leadership_changed(log_id);
@@ -160,9 +171,66 @@ impl Broker {
         let is_gone =
             |log_id: &LogId| *log_id != LogId::CONTROLLER && *log_id < state.next_log() && state.partition_of(*log_id).is_none();
         self.local.replicas.remove_unrecorded(is_gone, out);
-        let gone: Vec<LogId> = self.local.replicas.groups().map(RaftGroup::id).filter(is_gone).collect();
+        let gone: Vec<LogId> =
+            self.local.replicas.groups().map(RaftGroup::id).chain(self.local.replicas.left()).filter(is_gone).collect();
         for log_id in gone {
             self.cluster_change(now, ClusterChange::ReplicaRemoved { log_id }, out);
+        }
+    }
+
+    /// Gives a replica new members. Removes it if they have another replica on this broker, which begins with an empty log.
+    fn change_members(&mut self, now: Now, log_id: LogId, members: &Members, out: &mut Outputs) {
+        let Some(raft) = self.local.replicas.group(log_id).filter(|raft| raft.members().epoch < members.epoch) else { return };
+        let (me, before, label, end) = (self.config.broker, raft.members(), self.label(log_id), raft.log().log_end());
+        if log_id != LogId::CONTROLLER && before.since(me) != members.since(me) {
+            self.notices.warn(format!(
+                "{label} went on without this broker, which replaces its records before offset {end} with the leader's"
+            ));
+            return self.remove_replica(now, log_id, out);
+        }
+        if !before.voters().eq(members.voters()) {
+            let (old, new) = (listed(before.voters()), listed(members.voters()));
+            if members.depends_on(me) && members.pending.is_none() && members.term > raft.term() && raft.is_open() {
+                self.notices.warn(format!(
+                    "unclean election: {label} loses the records from offset {end} on, which brokers {old} may have"
+                ));
+            } else if members.voters().eq([me]) && members.list.len() > 1 {
+                self.notices.warn(format!("only this broker is in sync for {label} now; its voters were brokers {old}"));
+            } else if raft.is_leader() || members.depends_on(me) {
+                self.notices.tell(format!("the voters of {label} change from brokers {old} to {new}"));
+            }
+        }
+        if raft.is_leader() && members.list.len() > before.list.len() {
+            // A new learner needs its throttle before it answers.
+            self.members_at = now.monotonic;
+        }
+        self.local.replicas.set_members(now, log_id, members);
+    }
+
+    /// Removes a replica, because its topic is deleted or its partition goes on without it.
+    fn remove_replica(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
+        self.wake(log_id);
+        self.lose_partition(now, log_id, out);
+        self.verification.leadership_changed(log_id);
+        if self.cluster().partition_of(log_id).is_some() {
+            self.local.replicas.leave(log_id, out);
+        } else {
+            self.local.replicas.remove(log_id, out);
+        }
+        self.look_at_coordinator(now, log_id, out);
+        self.look_at_deletions(now, out);
+        // The replica's own term may be above the leader's, and would hide its news.
+        if self.local.leaders.get(log_id).is_some_and(|known| known.leader.is_none_or(|leader| leader == self.config.broker)) {
+            self.local.leaders.remove(log_id);
+        }
+    }
+
+    /// Creates the replicas that waited for the deletion of an earlier one.
+    pub(super) fn create_postponed(&mut self, now: Now, out: &mut Outputs) {
+        for log_id in core::mem::take(&mut self.postponed) {
+            if let Some(change) = self.local.controller.assigned(log_id, None) {
+                self.cluster_change(now, change, out);
+            }
         }
     }
 
@@ -173,42 +241,81 @@ impl Broker {
                 topic,
                 partition,
                 label,
-                voters,
+                members,
+                factor,
                 preferred,
                 is_forgotten,
                 earlier_epoch_max,
                 settings,
             } => {
+                self.change_members(now, log_id, &members, out);
+                if self.local.replicas.is_removing(log_id) {
+                    self.postponed.insert(log_id);
+                }
                 let begins_at_zero = self.config.mutant.is(Mutant::RecreatedAtEpochZero);
                 let term = if begins_at_zero { Term::BIRTH } else { earlier_epoch_max.term() };
-                let replica = NewReplica { log_id, label: label.clone(), voters: voters.clone(), term };
+                let replica = NewReplica { log_id, label: label.clone(), members, term };
                 if is_forgotten {
                     self.local.replicas.create_forgotten(replica, out);
                 } else {
                     self.local.replicas.create(replica, preferred, out);
+                }
+                if self.local.replicas.group(log_id).is_none() {
+                    return;
                 }
                 let segment_bytes = u64::try_from(settings.segment_bytes).unwrap_or(u64::MAX);
                 self.local.replicas.set_segment_bytes(log_id, segment_bytes);
                 self.local.replicas.set_segment_ms(log_id, settings.segment_ms);
                 let place = TopicPartition { topic, partition };
                 let rules = self.local.partitions.producer_rules();
-                let partition = self.local.partitions.add(Partition::new(place, log_id, label, voters, *settings, rules));
+                let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, *settings, rules));
+                partition.factor = factor;
                 let rule = partition.rules().codec_rule();
                 self.note_codec(topic, rule);
             }
             ClusterChange::ReplicaRemoved { log_id } => {
-                self.wake(log_id);
-                self.lose_partition(now, log_id, out);
-                self.verification.leadership_changed(log_id);
-                self.local.replicas.remove(log_id, out);
-                self.look_at_coordinator(now, log_id, out);
-                self.look_at_deletions(now, out);
+                self.remove_replica(now, log_id, out);
                 self.local.leaders.remove(log_id);
             }
+            ClusterChange::ReplicaElsewhere { log_id, epoch } => {
+                // After a start, the broker applies commands again that are older than its replicas.
+                if self.members(log_id).is_some_and(|members| members.epoch < epoch) {
+                    self.notices
+                        .tell(format!("{} has moved to other brokers: this broker deletes its replica", self.label(log_id)));
+                    self.remove_replica(now, log_id, out);
+                }
+                self.local.replicas.remove_unrecorded(|other| *other == log_id, out);
+            }
+            ClusterChange::ControllersChanged(members) => {
+                let me = self.config.broker;
+                if self.config.voters == [me] && members.pending.is_none() && !members.depends_on(me) {
+                    self.notices.warn(
+                        "with an empty data folder, this broker would start a second cluster: name the other controllers in \
+                         controller.quorum.bootstrap.servers, and remove controller.quorum.voters if you set it"
+                            .into(),
+                    );
+                }
+                self.change_members(now, LogId::CONTROLLER, &members, out);
+            }
+            ClusterChange::Finalized => {
+                let level = self.cluster().level();
+                if level > self.config.profile.level_max {
+                    out.push(Output::Halt(Fatal::Unusable(format!(
+                        "the cluster has finalized level {level}; upgrade this broker"
+                    ))));
+                }
+                self.local.replicas.finalize(level);
+                self.joining.has_news = true;
+            }
+            ClusterChange::ProfilesChanged => self.joining.has_news = true,
             ClusterChange::TopicDeleted { topic, logs } => {
                 self.codecs.forget(topic);
                 for log_id in logs {
                     self.local.leaders.remove(log_id);
+                    if self.members(log_id).is_none() {
+                        // Forgets a replica that has moved away.
+                        self.local.replicas.remove(log_id, out);
+                    }
                 }
             }
             ClusterChange::SettingsChanged { log_id, settings } => {

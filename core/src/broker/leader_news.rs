@@ -55,7 +55,7 @@ impl Broker {
             news = self.local.leaders.full(self.config.broker);
         }
         if let Some(news) = news {
-            for peer in self.config.voters.iter().filter(|peer| **peer != self.config.broker) {
+            for peer in &self.peers_up {
                 self.local.replicas.send(*peer, MessageKind::Leaders, news.clone());
             }
         }

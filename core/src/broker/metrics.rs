@@ -211,10 +211,10 @@ impl ReplicaMetrics {
             log_end: log.log_end(),
             bytes: log.bytes(),
             segments: log.segments(),
-            replicas: here.voters.len(),
+            replicas: here.factor,
             in_sync: if is_leader { in_sync } else { 0 },
             is_leader,
-            is_under_replicated: is_leader && in_sync < here.voters.len(),
+            is_under_replicated: is_leader && in_sync < here.factor,
             is_under_min_in_sync: is_leader && in_sync < here.replicas_min(),
         }
     }

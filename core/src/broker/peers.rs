@@ -33,8 +33,11 @@ impl Broker {
                 Some(MessageKind::Verification) => self.verification_message(now, from, message.body, out),
                 Some(MessageKind::Markers) => self.markers_message(now, from, message.body, out),
                 Some(MessageKind::Compaction) => self.compaction_message(from, &message.body),
+                Some(MessageKind::Joining) => _ = self.joining_message(now, from, message.body, out),
+                Some(MessageKind::Sizes) => self.sizes_message(message.body),
+                Some(MessageKind::UncleanElections) => self.unclean_message(now, message.body),
                 // Raft has taken its own; others are of a later version, and nothing here depends on them.
-                Some(MessageKind::Copy | MessageKind::Recall) | None => {}
+                Some(MessageKind::Copy | MessageKind::Recall | MessageKind::Members) | None => {}
             }
         }
     }

@@ -114,6 +114,9 @@ impl Recovery {
             directory: u128::from(replicas.folder()),
             seed: self.config.seed,
             settings: self.settings.clone(),
+            profile: self.config.profile.clone(),
+            voters: replicas.group(LogId::CONTROLLER).map_or_else(|| self.config.voters.clone(), |raft| raft.voters()),
+            mutant: self.config.mutant,
         };
         let mut controller = Controller::new(now, controller);
         for partition in replicas.groups().filter(|raft| raft.id() != LogId::CONTROLLER) {
@@ -136,7 +139,13 @@ impl Recovery {
                 controller,
                 partitions: Partitions::new(producer_rules(&self.settings, self.config.mutant)),
                 leaders: LeaderTable::default(),
-                listeners: self.config.listeners.iter().map(|listener| listener.name.clone()).collect(),
+                listeners: self
+                    .config
+                    .listeners
+                    .iter()
+                    .map(|listener| listener.name.clone())
+                    .chain([crate::api::CONTROLLER_LISTENER.to_owned()])
+                    .collect(),
             },
             sessions: FetchSessions::new(
                 self.settings.number(SESSION_SLOTS).and_then(|slots| usize::try_from(slots).ok()).unwrap_or(0),
@@ -162,6 +171,11 @@ impl Recovery {
             spread_at: now.monotonic,
             repeat_at: now.monotonic,
             balance_at: now.monotonic.plus_ms(BALANCE_FIRST_MS),
+            members_at: now.monotonic,
+            postponed: BTreeSet::new(),
+            joining: Default::default(),
+            balancing: Default::default(),
+            notices: Default::default(),
             peers_up: std::collections::BTreeSet::new(),
             stopping: Stopping::default(),
             elections_won: 0,

@@ -37,6 +37,11 @@ impl Broker {
         let ClientRequest { header, listener, address, volume, ask } = request;
         let (version, correlation_id) = (header.api_version, header.correlation_id);
         let reply = ReplyTo { connection, number, version, correlation_id, listener };
+        let is_for_controllers = matches!(ask, Ask::ApiVersions(_) | Ask::AtOnce(_) | Ask::Controller(_) | Ask::ElectLeaders(_));
+        if usize::from(listener.0) == self.config.listeners.len() && !is_for_controllers {
+            let reason = "this is a controller's listener; producers and consumers use the addresses in advertised.listeners";
+            return out.push(crate::output::Output::Close { connection, number, reason });
+        }
         match ask {
             Ask::Produce { request, batches } if request.transactional_id.is_some() => {
                 self.produce_in_transaction(now, reply, header.client_id, request, batches, out);
@@ -47,7 +52,7 @@ impl Broker {
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
             Ask::ListOffsets(request) => self.list_offsets(now, reply, request, out),
             Ask::Metadata(request) => self.metadata(now, reply, request, out),
-            Ask::ApiVersions(request) => api_versions::answer(&request, reply, out),
+            Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), reply, out),
             Ask::FindCoordinator(request) => self.find_coordinator(now, reply, &request, out),
             Ask::DeleteRecords(request) => self.delete_records(now, reply, request, out),
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),

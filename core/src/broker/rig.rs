@@ -374,7 +374,7 @@ impl Rig {
                         computed.push(compaction);
                     }
                     Output::Codecs(news) => self.codecs.learn(news),
-                    Output::ClusterBegun(_) => {}
+                    Output::ClusterBegun(_) | Output::Peers(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("halted: {why}"),
                     Output::Stopped => self.is_stopped = true,
@@ -471,6 +471,8 @@ fn config(settings: &[(&str, &str)], raft: RaftSettings) -> BrokerConfig {
         voters: vec![BrokerId(1)],
         listeners: ListenerEndpoint::alone("localhost", 9092),
         rack: None,
+        profile: Default::default(),
+        upkeep: Default::default(),
         seed: 7,
         raft,
         settings: settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),

@@ -65,6 +65,11 @@ pub struct RefusedTopic {
 }
 
 impl Broker {
+    /// Takes the sentences about members and moves.
+    pub fn take_notices(&mut self) -> super::Notices {
+        core::mem::take(&mut self.notices)
+    }
+
     /// The status at the end of a round.
     #[must_use]
     pub fn status(&self) -> Status {

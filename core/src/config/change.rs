@@ -192,9 +192,9 @@ fn check_broker(kind: ConfigKind, values: Values) -> Result<Values, ChangeFault>
         let sentence = "Cannot update these configs at default cluster level, broker id must be specified";
         refuse_all(sentence, &is_about_listeners)?;
     }
-    refuse_all(dynamically, &|name| is_about_listeners(name) || READ_AT_START.contains(&name))?;
+    refuse_all(dynamically, &|name| is_about_listeners(name) || READ_AT_START.contains(&name) || name.starts_with("ottla."))?;
     // Unknown names are stored, as in Kafka, where a plug-in might know them.
-    let kept = values.into_iter().map(|(name, value)| match broker_setting(&name) {
+    let kept = values.into_iter().map(|(name, value)| match broker_setting(&name).or(named(&super::THROTTLE_SETTINGS, &name)) {
         Some(setting) => Ok((name, setting.check(&value)?)),
         None => Ok((name, value)),
     });
@@ -357,6 +357,10 @@ mod tests {
         check(one, &[], &[("log.cleaner.threads", set("2"))], Ok(&[("log.cleaner.threads", "2")]));
         check(one, &[], &[("no.such.key", set("5"))], Ok(&[("no.such.key", "5")]));
         check(one, &[], &[("node.id", Edit::Delete)], Ok(&[]));
+        let sentence = "Invalid value 10KB for configuration leader.replication.throttled.rate: Not a number of type LONG";
+        check(all, &[], &[("leader.replication.throttled.rate", set("10KB"))], Err(request(sentence)));
+        let sentence = "Cannot update these configs dynamically: [ottla.balancer]";
+        check(all, &[], &[("ottla.balancer", set("on"))], Err(request(sentence)));
         let sentence = "Cannot update these configs dynamically: [node.id, num.partitions]";
         check(one, &[], &[("num.partitions", set("3")), ("node.id", set("1"))], Err(request(sentence)));
         let sentence = "Cannot update these configs at default cluster level, broker id must be specified: [listeners]";

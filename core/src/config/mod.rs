@@ -21,7 +21,7 @@ pub use change::{Change, ChangeFault, ConfigKind, Edit, changed, check_sizes, va
 pub use effective::{
     BrokerLayers, Effective, Source, Synonym, Values, broker_value, cluster_values, resource_value, topic_value,
 };
-pub use other_tables::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS};
+pub use other_tables::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, THROTTLE_SETTINGS};
 pub use setting::{Kind, Setting};
 pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
 pub use topic_table::TOPIC_SETTINGS;

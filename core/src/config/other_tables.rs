@@ -1,10 +1,10 @@
-//! Kafka's settings of groups and of client metrics subscriptions, in the order in which a Kafka broker lists them.
+//! Kafka's settings of groups, of throttles and of client metrics subscriptions, in the order in which a Kafka broker lists them.
 //!
 //! Described and kept for the sake of tools; this broker takes no metrics, so those of subscriptions have no effect.
 //!
 //! Source: DescribeConfigs of Apache Kafka 4.3.1.
 
-use super::setting::Kind::{Boolean, Int, List, Text};
+use super::setting::Kind::{Boolean, Int, List, Long, Text};
 use super::setting::{Setting, rw};
 
 const ISOLATION: &[&str] = &["read_committed", "read_uncommitted"];
@@ -29,6 +29,13 @@ pub static GROUP_SETTINGS: [Setting; 17] = [
     rw("streams.session.timeout.ms", Int, "45000").at_least(1).synonym("group.streams.session.timeout.ms"),
     rw("share.partition.max.record.locks", Int, "2000").at_least(100).synonym("group.share.partition.max.record.locks"),
     rw("streams.num.standby.replicas", Int, "0").at_least(0).synonym("group.streams.num.standby.replicas"),
+];
+
+/// The rates of throttled replicas. A broker lists them only while they are set.
+#[rustfmt::skip]
+pub static THROTTLE_SETTINGS: [Setting; 2] = [
+    rw("leader.replication.throttled.rate", Long, "9223372036854775807").at_least(0).used("Bytes per second that a broker sends to throttled replicas."),
+    rw("follower.replication.throttled.rate", Long, "9223372036854775807").at_least(0).used("Bytes per second that the throttled replicas of a broker receive."),
 ];
 
 /// Settings of a client metrics subscription.

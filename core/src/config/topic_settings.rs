@@ -15,6 +15,8 @@ pub struct TopicSettings {
     pub max_message_bytes: i32,
     /// `min.insync.replicas`.
     pub min_insync_replicas: i32,
+    /// `unclean.leader.election.enable`.
+    pub unclean_leader_election: bool,
     /// `segment.bytes`.
     pub segment_bytes: i32,
     /// `segment.ms`.
@@ -83,6 +85,11 @@ pub enum TimestampType {
 }
 
 impl TopicSettings {
+    /// The list of throttled leaders. It may be long, so the broker reads it from the topic and does not copy it to each partition.
+    pub const THROTTLED_LEADERS: &str = "leader.replication.throttled.replicas";
+    /// The same for followers.
+    pub const THROTTLED_FOLLOWERS: &str = "follower.replication.throttled.replicas";
+
     /// The settings of a topic with these overrides on this broker.
     #[must_use]
     pub fn resolve(broker: BrokerLayers<'_>, overrides: &Values) -> TopicSettings {
@@ -98,6 +105,7 @@ impl TopicSettings {
         TopicSettings {
             max_message_bytes: int("max.message.bytes"),
             min_insync_replicas: int("min.insync.replicas"),
+            unclean_leader_election: text("unclean.leader.election.enable").eq_ignore_ascii_case("true"),
             segment_bytes: int("segment.bytes"),
             segment_ms: long("segment.ms"),
             retention_bytes: long("retention.bytes"),

@@ -14,20 +14,22 @@
 //!
 //! Source: Kafka's `BrokerLifecycleManager`, `ForwardingManager`, `RPCProducerIdManager` for the roles.
 
+mod changes;
+
 use super::command::{Command, ListenerEndpoint, Registration, RequestId};
-use super::config_resource::ConfigResource;
-use super::lead::{Lead, LeadOutput};
+use super::lead::{Founding, Lead, LeadOutput};
 use super::message::Message;
 use super::output::{ClusterChange, ControllerOutput};
+use super::plan_voters::VoterRequest;
+use super::profile::Profile;
 use super::questions::Questions;
 use super::recovered::RecoveredState;
 use super::request::{ControllerRequest, ControllerResponse};
 use super::state::{Change, ClusterState, TopicState};
 use crate::config::{BrokerLayers, BrokerSettings, TopicSettings};
-use crate::ids::{BrokerId, Index, LeaderEpoch, LogId, Term};
-use crate::limits::{
-    ADMIN_REQUEST_BYTES_MAX, ADMIN_REQUESTS_BYTES_MAX, CONTROLLER_REQUESTS_MAX, GROUP_LABEL_BYTES_MAX, LEADER_EPOCHS_AHEAD,
-};
+use crate::ids::{BrokerId, Index, LeaderEpoch, Term};
+use crate::limits::{ADMIN_REQUEST_BYTES_MAX, ADMIN_REQUESTS_BYTES_MAX, CONTROLLER_REQUESTS_MAX, LEADER_EPOCHS_AHEAD};
+use crate::mutant::Mutant;
 use crate::partition::Asker;
 use crate::protocol::ErrorCode;
 use crate::raft::Quorum;
@@ -54,6 +56,12 @@ pub struct ControllerConfig {
     pub seed: u64,
     /// This broker's settings.
     pub settings: BrokerSettings,
+    /// Its roles and abilities.
+    pub profile: Profile,
+    /// The voters of the controller's log. They matter at level 0, where they never change.
+    pub voters: Vec<BrokerId>,
+    /// The active deliberate bug.
+    pub mutant: Mutant,
 }
 
 /// A revision of the controller's state, see [`Controller::revision`].
@@ -70,6 +78,8 @@ pub struct Controller {
     seed: u64,
     settings: BrokerSettings,
     registration: Registration,
+    profile: Profile,
+    founding: Founding,
     state: ClusterState,
     applied: Index,
     leader: Option<BrokerId>,
@@ -114,6 +124,8 @@ impl Controller {
                 directory: config.directory,
                 epoch_max: LeaderEpoch(2 * LEADER_EPOCHS_AHEAD - 1),
             },
+            founding: Founding { voters: config.voters, level: config.profile.level_max, mutant: config.mutant },
+            profile: config.profile,
             state: ClusterState::default(),
             applied: Index(0),
             leader: None,
@@ -205,14 +217,52 @@ impl Controller {
             }
             Some(Message::Response { id, index, response }) => self.answered(now, id, index, response),
             Some(Message::NotLeader { id }) => self.asked.repeat_soon(now.monotonic, id),
-            Some(Message::Heartbeat(registration)) if registration.id == from => {
-                if let Some(lead) = &mut self.lead {
-                    lead.heartbeat(now.monotonic, &registration);
-                }
-                self.drain_lead(now);
-            }
-            Some(Message::Heartbeat(_)) | None => {}
+            Some(message) => self.tell_lead(now, from, &message),
+            None => {}
         }
+    }
+
+    /// Gives the leader a message that gets no answer, if this broker leads.
+    fn tell_lead(&mut self, now: Now, from: BrokerId, message: &Message) {
+        let Some(lead) = &mut self.lead else { return };
+        match message {
+            Message::Heartbeat(own) if own.id == from => lead.heartbeat(now.monotonic, own, None),
+            Message::FullHeartbeat(own, profile) if own.id == from => lead.heartbeat(now.monotonic, own, Some(profile)),
+            Message::Voters { directory, requests } => lead.change_voters(from, *directory, requests),
+            Message::Heartbeat(_)
+            | Message::FullHeartbeat(..)
+            | Message::Request { .. }
+            | Message::Response { .. }
+            | Message::NotLeader { .. } => {}
+        }
+        self.drain_lead(now);
+    }
+
+    /// Sends such a message to a leader, which may be this broker.
+    fn tell(&mut self, now: Now, leader: BrokerId, message: &Message) {
+        if leader == self.registration.id { self.tell_lead(now, leader, message) } else { self.send(leader, message) }
+    }
+
+    /// Asks the leader for other voters of some logs. The request may get lost.
+    pub fn change_voters(&mut self, now: Now, requests: Vec<VoterRequest>) {
+        if let Some(leader) = self.leader {
+            self.tell(now, leader, &Message::Voters { directory: self.registration.directory, requests });
+        }
+    }
+
+    /// Sends a heartbeat to a leader.
+    pub fn introduce(&mut self, now: Now, leader: BrokerId) {
+        if self.state.level() == 0 {
+            self.tell(now, leader, &Message::Heartbeat(self.registration.clone()));
+        }
+        if self.profile.level_max > 0 {
+            self.tell(now, leader, &Message::FullHeartbeat(self.registration.clone(), self.profile.clone()));
+        }
+    }
+
+    /// The next heartbeat says whether the disk has room for records.
+    pub fn set_disk_full(&mut self, is_full: bool) {
+        self.profile.is_full = is_full;
     }
 
     /// Who leads log 0, as far as this broker knows. `serving`: this broker leads and has committed an entry of its own term.
@@ -225,7 +275,15 @@ impl Controller {
         let is_new = (leader, term) != (self.leader, self.term) || (is_mine && self.lead.is_none());
         (self.leader, self.term) = (leader, term);
         if is_mine && self.lead.is_none() {
-            self.lead = Some(Lead::new(now.monotonic, self.registration.id, term, self.seed, self.settings.clone(), &self.state));
+            self.lead = Some(Lead::new(
+                now.monotonic,
+                self.registration.id,
+                term,
+                self.seed,
+                self.settings.clone(),
+                self.founding.clone(),
+                &self.state,
+            ));
         }
         if is_new {
             self.heartbeat(now);
@@ -386,12 +444,8 @@ impl Controller {
 
     fn heartbeat(&mut self, now: Now) {
         self.next_heartbeat = now.monotonic.plus_ms(self.settings.broker_heartbeat_interval_ms);
-        if let Some(lead) = &mut self.lead {
-            lead.heartbeat(now.monotonic, &self.registration);
-            self.drain_lead(now);
-        } else if let Some(leader) = self.leader.filter(|leader| *leader != self.registration.id) {
-            let message = Message::Heartbeat(self.registration.clone());
-            self.send(leader, &message);
+        if let Some(leader) = self.leader {
+            self.introduce(now, leader);
         }
     }
 
@@ -454,83 +508,6 @@ impl Controller {
         }
     }
 
-    fn translate(&self, change: Change, changes: &mut Vec<ClusterChange>) {
-        let me = self.registration.id;
-        match change {
-            Change::Ignored | Change::Quiet => {}
-            Change::Begun(birth) => changes.push(ClusterChange::ClusterBegun(birth)),
-            Change::Broker(broker) => {
-                changes.push(ClusterChange::BrokerChanged { broker });
-                changes.extend(self.lost_epoch_max().filter(|_| broker == me).map(|epoch| ClusterChange::LostEpochMax { epoch }));
-            }
-            Change::TopicCreated(id) => {
-                let topic = self.state.topic_by_id(id).expect("it was just created");
-                self.assign_replicas(topic, 0, changes);
-            }
-            Change::PartitionsAdded { topic, first } => {
-                let topic = self.state.topic_by_id(topic).expect("it was just grown");
-                self.assign_replicas(topic, first, changes);
-            }
-            Change::TopicConfigs(id) => {
-                self.tell_settings(self.state.topic_by_id(id).expect("it was just changed"), changes);
-            }
-            Change::Configs(ConfigResource::Broker(broker)) if broker != me => {}
-            Change::Configs(ConfigResource::Broker(_) | ConfigResource::AllBrokers) => {
-                for topic in self.state.topics() {
-                    self.tell_settings(topic, changes);
-                }
-            }
-            Change::Configs(ConfigResource::ClientMetrics(_) | ConfigResource::Group(_)) => {}
-            Change::TopicDeleted(topic) => {
-                let own = topic.partitions.iter().filter(|partition| partition.replicas.contains(&me));
-                changes.extend(own.map(|partition| ClusterChange::ReplicaRemoved { log_id: partition.log_id }));
-                let logs = topic.partitions.iter().map(|partition| partition.log_id).collect();
-                changes.push(ClusterChange::TopicDeleted { topic: topic.id, logs });
-            }
-        }
-    }
-
-    /// Reports the settings of a topic for each of its replicas on this broker, because they may have changed.
-    fn tell_settings(&self, topic: &TopicState, changes: &mut Vec<ClusterChange>) {
-        let mut own = topic.partitions.iter().filter(|partition| partition.replicas.contains(&self.registration.id)).peekable();
-        if own.peek().is_some() {
-            let settings = Box::new(self.topic_settings(topic));
-            changes.extend(own.map(|p| ClusterChange::SettingsChanged { log_id: p.log_id, settings: settings.clone() }));
-        }
-    }
-
-    /// The highest leader epoch in the data folders that this broker lost; `None` until the controller knows of the present one.
-    fn lost_epoch_max(&self) -> Option<LeaderEpoch> {
-        let known = self.state.broker(self.registration.id)?;
-        (known.registration.directory == self.registration.directory).then_some(known.lost_epoch_max)
-    }
-
-    /// The partitions from `first` on are new.
-    fn assign_replicas(&self, topic: &TopicState, first: usize, changes: &mut Vec<ClusterChange>) {
-        let me = self.registration.id;
-        let settings = self.topic_settings(topic);
-        // An older partition may have had its replica in a data folder that this broker lost.
-        let registered = self.state.broker(me).filter(|broker| broker.registration.directory == self.registration.directory);
-        let logs_from = registered.map_or(LogId(u64::MAX), |broker| broker.logs_from);
-        for (number, partition) in (0..).zip(&topic.partitions).skip(first).filter(|(_, p)| p.replicas.contains(&me)) {
-            let mut voters = partition.replicas.clone();
-            voters.sort();
-            changes.push(ClusterChange::ReplicaAssigned {
-                log_id: partition.log_id,
-                topic: topic.id,
-                partition: number,
-                label: label(&topic.name, number),
-                voters,
-                preferred: partition.replicas.first() == Some(&me),
-                is_forgotten: partition.log_id < logs_from,
-                earlier_epoch_max: topic.earlier_epoch_max,
-                settings: Box::new(settings.clone()),
-            });
-        }
-        let logs = topic.partitions.iter().skip(first).map(|partition| partition.log_id).collect();
-        changes.push(ClusterChange::PartitionsCreated { logs });
-    }
-
     fn send(&mut self, to: BrokerId, message: &Message) {
         self.out.push(ControllerOutput::Send { to, message: message.encode() });
     }
@@ -538,13 +515,6 @@ impl Controller {
     fn done(&mut self, asker: Option<Asker>, response: ControllerResponse) {
         self.out.extend(asker.map(|asker| ControllerOutput::Done { asker, response }));
     }
-}
-
-fn label(topic: &str, partition: i32) -> String {
-    let number = partition.to_string();
-    let room = GROUP_LABEL_BYTES_MAX - number.len() - 1;
-    // Topic names are ASCII, so any byte is a place to cut.
-    format!("{}-{number}", &topic[..topic.len().min(room)])
 }
 
 #[cfg(test)]

@@ -11,15 +11,19 @@
 
 use super::command::{Command, ProposalId, Registration, RequestId};
 use super::plan_alter::plan_alter;
+use super::plan_cluster::{is_controller_changed, plan_controller, plan_unregister};
 use super::plan_create::plan_create;
 use super::plan_delete::plan_delete;
 use super::plan_grow::plan_grow;
 use super::plan_reassign::plan_reassign;
+use super::plan_voters::{VoterRequest, plan_voters};
+use super::profile::Profile;
 use super::request::{ControllerRequest, ControllerResponse, Refusal, TopicDeletion, TopicRef};
 use super::state::{Change, ClusterState};
 use crate::config::BrokerSettings;
-use crate::ids::{BrokerId, ClusterBirth, Term, TopicId};
+use crate::ids::{BrokerId, ClusterBirth, LogId, Term, TopicId};
 use crate::limits::PRODUCER_ID_BLOCK;
+use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::random::{keyed, keyed_uuid};
 use crate::time::Instant;
@@ -53,6 +57,16 @@ pub(super) enum LeadOutput {
     },
 }
 
+/// What a leader needs to begin a cluster.
+#[derive(Clone, Debug)]
+pub(super) struct Founding {
+    /// The voters with which the controller's log began.
+    pub voters: Vec<BrokerId>,
+    /// The level of a new cluster.
+    pub level: u16,
+    pub mutant: Mutant,
+}
+
 #[derive(Debug)]
 pub(super) struct Lead {
     me: BrokerId,
@@ -64,6 +78,9 @@ pub(super) struct Lead {
     next_number: u64,
     waiting: Vec<Waiting>,
     heard: BTreeMap<BrokerId, Instant>,
+    /// The highest level that each process knows, with the incarnation that said so.
+    levels: BTreeMap<BrokerId, (u64, u16)>,
+    founding: Founding,
     out: Vec<LeadOutput>,
 }
 
@@ -84,7 +101,15 @@ struct Waiting {
 }
 
 impl Lead {
-    pub(super) fn new(now: Instant, me: BrokerId, term: Term, seed: u64, settings: BrokerSettings, state: &ClusterState) -> Lead {
+    pub(super) fn new(
+        now: Instant,
+        me: BrokerId,
+        term: Term,
+        seed: u64,
+        settings: BrokerSettings,
+        founding: Founding,
+        state: &ClusterState,
+    ) -> Lead {
         let mut lead = Lead {
             me,
             term,
@@ -95,12 +120,15 @@ impl Lead {
             next_number: 0,
             waiting: Vec::new(),
             heard: state.brokers().map(|broker| (broker.registration.id, now)).collect(),
+            levels: BTreeMap::new(),
+            founding,
             out: Vec::new(),
         };
         // The cluster is new, or an earlier version without birth numbers made its log.
         let begin = Command::BeginCluster(ClusterBirth(keyed(seed, &[BIRTH, term.0]).max(1)));
-        if lead.shadow.apply(&begin) != Change::Ignored {
-            lead.propose(begin);
+        lead.propose_if_legal(begin);
+        if state.brokers().next().is_none() {
+            lead.propose_if_legal(Command::Finalize { level: lead.founding.level, voters: lead.founding.voters.clone() });
         }
         lead
     }
@@ -150,6 +178,20 @@ impl Lead {
                 let (verdicts, commands) = plan_reassign(&mut self.shadow, topics, *allow_factor_change);
                 (ControllerResponse::Reassign(verdicts), commands)
             }
+            ControllerRequest::SetController { broker, is_voter, timeout_ms: _ } => {
+                let refusal = self.carry_out(plan_controller(&self.shadow, *broker, *is_voter));
+                if refusal.is_none() && !is_controller_changed(&self.shadow, *broker, *is_voter) {
+                    // The leadership may move on the way, so the broker asks until the change is settled.
+                    return self.out.push(LeadOutput::NotLeader { to: from, id });
+                }
+                (ControllerResponse::Verdict(refusal), Vec::new())
+            }
+            ControllerRequest::Unregister(broker) => {
+                (ControllerResponse::Verdict(self.carry_out(plan_unregister(&self.shadow, *broker))), Vec::new())
+            }
+            ControllerRequest::Finalize { level, validate_only } => {
+                (ControllerResponse::Verdict(self.carry_out(self.plan_finalize(*level, *validate_only))), Vec::new())
+            }
             ControllerRequest::DescribeQuorum => {
                 self.out.push(LeadOutput::DescribeQuorum { to: from, id });
                 return;
@@ -174,13 +216,55 @@ impl Lead {
         }
     }
 
-    /// A broker has sent a heartbeat. Registers the broker if its registration has changed.
-    pub(super) fn heartbeat(&mut self, now: Instant, registration: &Registration) {
-        self.heard.insert(registration.id, now);
-        let is_known = self.shadow.broker(registration.id).is_some_and(|b| !b.is_fenced && b.registration == *registration);
-        let command = Command::RegisterBroker(registration.clone());
-        if !is_known && self.shadow.apply(&command) != Change::Ignored {
-            self.propose(command);
+    fn carry_out(&mut self, plan: Result<Vec<Command>, Refusal>) -> Option<Refusal> {
+        plan.map(|commands| commands.into_iter().for_each(|command| _ = self.propose_if_legal(command))).err()
+    }
+
+    /// Raises the level if all processes run, and know it.
+    fn plan_finalize(&self, level: u16, validate_only: bool) -> Result<Vec<Command>, Refusal> {
+        let (state, voters) = (&self.shadow, &self.founding.voters);
+        let knows = |broker: &BrokerId| {
+            let incarnation = state.broker(*broker).filter(|known| !known.is_fenced).map(|known| known.registration.incarnation);
+            self.levels.get(broker).is_some_and(|(said_by, known)| Some(*said_by) == incarnation && *known >= level)
+        };
+        let first = voters.iter().copied().filter(|_| state.level() == 0);
+        let behind = state.brokers().map(|broker| broker.registration.id).chain(first).find(|broker| !knows(broker));
+        if let Some(broker) = behind.filter(|_| level > state.level() && !self.founding.mutant.is(Mutant::FinalizedTooEarly)) {
+            let message = format!("Broker {broker} does not run a release that knows level {level}. Upgrade and start it first.");
+            return Err(Refusal::new(ErrorCode::InvalidUpdateVersion, message));
+        }
+        Ok(if validate_only { Vec::new() } else { vec![Command::Finalize { level, voters: voters.clone() }] })
+    }
+
+    /// The replicas in a data folder of a broker ask for other voters.
+    pub(super) fn change_voters(&mut self, from: BrokerId, directory: u128, requests: &[VoterRequest]) {
+        if self.shadow.broker(from).is_some_and(|broker| broker.registration.directory == directory) {
+            self.propose_if_legal(plan_voters(&self.shadow, from, requests, self.founding.mutant));
+        }
+    }
+
+    /// A broker has sent a heartbeat. Registers the broker if its registration has changed. A new one becomes a learner of the
+    /// controller's log.
+    pub(super) fn heartbeat(&mut self, now: Instant, registration: &Registration, profile: Option<&Profile>) {
+        let (id, level) = (registration.id, self.shadow.level());
+        let is_welcome = match profile {
+            _ if level == 0 => self.founding.voters.contains(&id),
+            Some(profile) if profile.level_max >= level && !self.shadow.is_unregistered(id, registration.directory) => {
+                self.shadow.profile(id) == Some(profile) || self.propose_if_legal(Command::SetProfile(id, profile.clone()))
+            }
+            Some(_) | None => false,
+        };
+        if !is_welcome {
+            return;
+        }
+        self.heard.insert(id, now);
+        self.levels.extend(profile.map(|profile| (id, (registration.incarnation, profile.level_max))));
+        if !self.shadow.broker(id).is_some_and(|known| !known.is_fenced && known.registration == *registration) {
+            self.propose_if_legal(Command::RegisterBroker(registration.clone()));
+        }
+        if let Some(mut next) = self.shadow.next_assignment(LogId::CONTROLLER).filter(|next| next.members.get(id).is_none()) {
+            next.add_learner(id, self.shadow.folder_of(id));
+            self.propose_if_legal(Command::Assign(vec![(LogId::CONTROLLER, next)]));
         }
     }
 
@@ -248,6 +332,14 @@ impl Lead {
         }
         assert_eq!(expect, self.shadow, "the shadow is the applied state and what is in flight");
         assert!(self.in_flight.iter().map(|e| e.number).is_sorted(), "proposals keep their order");
+    }
+
+    fn propose_if_legal(&mut self, command: Command) -> bool {
+        let is_legal = self.shadow.apply(&command) != Change::Ignored;
+        if is_legal {
+            self.propose(command);
+        }
+        is_legal
     }
 
     fn propose(&mut self, command: Command) {

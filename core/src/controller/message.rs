@@ -14,12 +14,16 @@
 //! kind 2 response        id (u64, u64), applied index u64, response
 //! kind 3 not the leader  id (u64, u64)
 //! kind 4 heartbeat       registration
+//! kind 5 heartbeat       registration, profile. At level 0 a broker sends both kinds, because its leader may not know this one
+//! kind 6 voters          directory u128, list of requests (see `plan_voters.rs`)
 //! ```
 //!
 //! `request_bytes.rs` has the bytes of requests and responses.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 use super::command::{Registration, RequestId};
+use super::plan_voters::VoterRequest;
+use super::profile::Profile;
 use super::request::{ControllerRequest, ControllerResponse};
 use crate::ids::Index;
 use bytes::Bytes;
@@ -37,6 +41,10 @@ pub(super) enum Message {
     NotLeader { id: RequestId },
     /// The registration of a live broker.
     Heartbeat(Registration),
+    /// The same with its profile.
+    FullHeartbeat(Registration, Profile),
+    /// The replicas in this data folder ask for other voters.
+    Voters { directory: u128, requests: Vec<VoterRequest> },
 }
 
 impl Message {
@@ -58,6 +66,16 @@ impl Message {
             Message::NotLeader { id } => {
                 out.u8(3);
                 id.write(&mut out);
+            }
+            Message::FullHeartbeat(registration, profile) => {
+                out.u8(5);
+                registration.write(&mut out);
+                profile.write(&mut out);
+            }
+            Message::Voters { directory, requests } => {
+                out.u8(6);
+                out.u128(*directory);
+                out.list(requests, VoterRequest::write);
             }
             Message::Heartbeat(registration) => {
                 out.u8(4);
@@ -81,6 +99,8 @@ impl Message {
             }
             3 => Message::NotLeader { id: RequestId::read(input)? },
             4 => Message::Heartbeat(Registration::read(input)?),
+            5 => Message::FullHeartbeat(Registration::read(input)?, Profile::read(input)?),
+            6 => Message::Voters { directory: input.u128()?, requests: input.list(17, VoterRequest::read)? },
             _ => return None,
         };
         input.end()?;

@@ -5,7 +5,7 @@
 //! The controller knows no sockets, no versions of Kafka's protocol, and no raft: it hands out [`ControllerOutput`], and the
 //! broker calls [`Controller::apply`] with committed commands.
 //!
-//! The controller does not choose the leaders of partitions. Each partition's own raft group elects one
+//! The controller chooses a leader only in an unclean election. Otherwise each partition's own raft group elects one
 //! (`partition::LeaderTable`).
 //!
 //! # To add a change of the cluster
@@ -15,6 +15,8 @@
 //! 2. `plan_<change>.rs`: what the leader decides, and the commands that follow; one arm in `lead.rs` calls it.
 //! 3. Only if no command says it yet, `command.rs`: a [`Command`] with a new number; `state.rs`: what it changes.
 
+mod assignment;
+pub mod balancer;
 mod bytes_io;
 mod command;
 mod config_resource;
@@ -27,10 +29,13 @@ mod message;
 mod output;
 mod placement;
 mod plan_alter;
+mod plan_cluster;
 mod plan_create;
 mod plan_delete;
 mod plan_grow;
 mod plan_reassign;
+mod plan_voters;
+mod profile;
 mod questions;
 mod recovered;
 mod request;
@@ -40,12 +45,16 @@ mod state;
 pub(crate) mod testing;
 mod topic_name;
 
+pub use assignment::Assignment;
 pub use command::{Command, ListenerEndpoint, NewPartition, ProposalId, Registration, RequestId};
 pub use config_resource::ConfigResource;
 pub use controller::{Controller, ControllerConfig, ControllerRevision};
 pub(crate) use internal_topics::replicas_setting;
 pub use internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, auto_created_topic, is_internal_topic};
 pub use output::{ClusterChange, ControllerOutput};
+pub use plan_cluster::not_finalized;
+pub use plan_voters::VoterRequest;
+pub use profile::{LEVEL_FEATURE, LEVEL_MAX, Profile};
 pub use recovered::RecoveredState;
 pub use request::{
     ConfigChange, ConfigTarget, ControllerRequest, ControllerResponse, CreatedTopic, Growth, NewTopic, Reassignment, Refusal,

@@ -4,6 +4,7 @@ use super::command::RequestId;
 use super::request::ControllerResponse;
 use crate::config::TopicSettings;
 use crate::ids::{BrokerId, ClusterBirth, LeaderEpoch, LogId, TopicId};
+use crate::log::Members;
 use crate::partition::Asker;
 use bytes::Bytes;
 
@@ -38,7 +39,7 @@ pub enum ControllerOutput {
 /// A change of the cluster that the rest of the broker must know.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ClusterChange {
-    /// This broker is a replica of a new partition: create its log.
+    /// This broker has a replica of a partition: create its log, or give it these members.
     ReplicaAssigned {
         /// The log.
         log_id: LogId,
@@ -48,11 +49,13 @@ pub enum ClusterChange {
         partition: i32,
         /// For people and folder names: `<topic>-<partition>`, at most 200 bytes.
         label: String,
-        /// All replicas, ascending.
-        voters: Vec<BrokerId>,
+        /// All replicas.
+        members: Members,
+        /// The replication factor.
+        factor: usize,
         /// Whether this broker is the preferred leader: it elects itself at once.
         preferred: bool,
-        /// Whether the partition is older than this broker's data folder. Then the broker may have acknowledged records in a
+        /// Whether the replica is older than this broker's data folder. Then the broker may have acknowledged records in a
         /// folder that it lost.
         is_forgotten: bool,
         /// No leader of an earlier topic with this name had an epoch above this one. The first leader begins above it.
@@ -72,6 +75,19 @@ pub enum ClusterChange {
         /// The log.
         log_id: LogId,
     },
+    /// A partition has new members, and this broker is none of them: remove its log if it has one.
+    ReplicaElsewhere {
+        /// The log.
+        log_id: LogId,
+        /// The epoch of these members.
+        epoch: u64,
+    },
+    /// The controller's log has new members.
+    ControllersChanged(Members),
+    /// The cluster has a higher level.
+    Finalized,
+    /// A process has joined or left, or has another profile.
+    ProfilesChanged,
     /// Partitions were created, with their topic or later.
     PartitionsCreated {
         /// Their logs, whether or not they have a replica here.

@@ -3,7 +3,7 @@
 //! The choice depends on the log id alone, which grows by one with every partition of the cluster. So leaders go round over all
 //! brokers, and the next topic continues where the last one ended. After each round the followers are one broker further from
 //! their leader: when a broker fails, its load spreads over the others. Two replicas share a rack only if there are too few
-//! racks. The placement ignores load and disk space.
+//! racks. A broker with a full disk gets a replica only if there are too few others, and a cordoned one never.
 //!
 //! A client may also choose the brokers. This file checks its lists.
 //!
@@ -11,7 +11,7 @@
 //! lists.
 
 use super::request::Refusal;
-use super::state::ClusterState;
+use super::state::{BrokerState, ClusterState};
 use crate::ids::{BrokerId, LogId};
 use crate::protocol::ErrorCode;
 use std::collections::BTreeSet;
@@ -48,20 +48,27 @@ pub(super) fn place(log_id: LogId, count: usize, live: &[Candidate], fenced: &[C
     chosen.into_iter().map(|candidate| candidate.id).collect()
 }
 
-/// All registered brokers: the live ones and the fenced ones.
+/// The brokers that take replicas: the live ones with room, and the others.
 pub(super) fn candidates(state: &ClusterState) -> (Vec<Candidate>, Vec<Candidate>) {
     let (mut live, mut fenced) = (Vec::new(), Vec::new());
-    for broker in state.brokers() {
+    let is_full = |broker: &BrokerState| state.profile(broker.registration.id).is_some_and(|profile| profile.is_full);
+    let is_room = open_brokers(state).any(|broker| !broker.is_fenced && !is_full(broker));
+    for broker in open_brokers(state) {
         let candidate = Candidate { id: broker.registration.id, rack: broker.registration.rack.clone() };
-        if broker.is_fenced { &mut fenced } else { &mut live }.push(candidate);
+        if broker.is_fenced || is_room && is_full(broker) { &mut fenced } else { &mut live }.push(candidate);
     }
+    fenced.sort_by_key(|candidate| !state.is_live(candidate.id));
     (live, fenced)
+}
+
+fn open_brokers(state: &ClusterState) -> impl Iterator<Item = &BrokerState> {
+    state.brokers().filter(|broker| state.takes_replicas(broker.registration.id))
 }
 
 /// Whether there are brokers for `factor` replicas, and enough of them live.
 pub(super) fn check_reachable(state: &ClusterState, factor: usize) -> Result<(), Refusal> {
     let bad_factor = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
-    let (registered, live) = (state.brokers().count(), state.live_brokers().count());
+    let (registered, live) = (open_brokers(state).count(), open_brokers(state).filter(|broker| !broker.is_fenced).count());
     if registered < factor {
         return bad_factor(format!(
             "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot be reached \
@@ -79,16 +86,21 @@ pub(super) fn check_reachable(state: &ClusterState, factor: usize) -> Result<(),
     Ok(())
 }
 
-/// Whether a client's list names brokers that there are, each once.
-pub(super) fn check_list(state: &ClusterState, replicas: &[BrokerId]) -> Result<(), Refusal> {
+/// Whether a client's list names brokers that there are, each once. Those in `present` have a replica already.
+pub(super) fn check_list(state: &ClusterState, replicas: &[BrokerId], present: &[BrokerId]) -> Result<(), Refusal> {
     let bad = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
     if replicas.is_empty() {
         return bad("The manual partition assignment includes an empty replica list.".into());
     }
     let mut seen = BTreeSet::new();
     for broker in replicas {
-        if state.broker(*broker).is_none() {
+        if state.broker(*broker).is_none() || !state.is_broker(*broker) {
             return bad(format!("The manual partition assignment includes broker {broker}, but no such broker is registered."));
+        }
+        if !state.takes_replicas(*broker) && !present.contains(broker) {
+            return bad(format!(
+                "The manual partition assignment includes broker {broker}, but all its log directories are cordoned."
+            ));
         }
         if !seen.insert(broker) {
             return bad(format!("The manual partition assignment includes the broker {broker} more than once."));
@@ -104,7 +116,7 @@ pub(super) fn check_replicas(
     replicas: &[BrokerId],
     factor: Option<usize>,
 ) -> Result<(), Refusal> {
-    check_list(state, replicas)?;
+    check_list(state, replicas, &[])?;
     let bad = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
     if let Some(factor) = factor.filter(|factor| *factor != replicas.len()) {
         return bad(format!(

@@ -59,8 +59,9 @@ pub(super) fn plan_grow(
     (growths, commands)
 }
 
-fn factor_of(topic: &TopicState) -> usize {
-    topic.partitions.first().map_or(1, |partition| partition.replicas.len())
+/// A partition that moves counts with its target.
+fn factor_of(state: &ClusterState, topic: &TopicState) -> usize {
+    topic.partitions.first().and_then(|partition| state.assignment(partition.log_id)).map_or(1, |first| first.target.len())
 }
 
 /// How many partitions the topic still needs; 0 if an earlier copy of this request has added them.
@@ -85,7 +86,7 @@ fn check(state: &ClusterState, growth: &Growth, origin: RequestId) -> Result<usi
         return invalid(format!("The number of partitions of {name} can't change: clients find their coordinator by it."));
     }
     check_room(state)?;
-    let (added, factor) = (asked - now, factor_of(topic));
+    let (added, factor) = (asked - now, factor_of(state, topic));
     match &growth.assignments {
         None => check_reachable(state, factor)?,
         Some(lists) if lists.len() != added => {
@@ -110,7 +111,7 @@ fn command_for(state: &ClusterState, growth: &Growth, added: usize, origin: Requ
         Some(lists) => logs.zip(lists.clone()).map(|(log_id, replicas)| NewPartition { log_id, replicas }).collect(),
         None => {
             let (live, fenced) = candidates(state);
-            let factor = factor_of(topic);
+            let factor = factor_of(state, topic);
             logs.take(added).map(|log_id| NewPartition { log_id, replicas: place(log_id, factor, &live, &fenced) }).collect()
         }
     };

@@ -1,20 +1,21 @@
-//! Plans AlterPartitionReassignments: a command for each topic whose replicas get another order, and a refusal for each other
-//! partition.
+//! Plans AlterPartitionReassignments: sets the target of each partition, or refuses it. `assignment.rs` says how replicas then move.
 //!
-//! The replicas of a partition are the voters of its raft group, and these never change. So a client can give the same brokers
-//! another order, with the preferred leader first, and the new order applies at once. The leader refuses other brokers. No
-//! reassignment is ever under way, so a client can't cancel one.
+//! Another order of the same brokers applies at once. At level 0, that is the only change.
 //!
 //! Source: Kafka `ReplicationControlManager.alterPartitionReassignments`, KIP-455, KIP-860; the cases are named in golden
-//! `reassign-*`. A repeated request succeeds, because the replicas have their order already.
+//! `reassign-*`. A repeated request succeeds, because the partition has that target already.
 
+use super::assignment::Assignment;
 use super::command::Command;
 use super::placement::check_list;
-use super::request::{Reassignment, Refusal};
+use super::plan_cluster::not_finalized;
+use super::request::{Reassignment, Refusal, check_room};
 use super::state::{Change, ClusterState, TopicState};
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, LogId};
 use crate::limits::PARTITIONS_PER_REQUEST_MAX;
+use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
+use std::collections::BTreeMap;
 
 /// Returns the refusal of each partition, in order, and the commands, and applies them to `state`.
 pub(super) fn plan_reassign(
@@ -25,7 +26,7 @@ pub(super) fn plan_reassign(
     let (mut verdicts, mut commands) = (Vec::new(), Vec::new());
     for asked in topics {
         let topic = state.topic(&asked.name);
-        let mut orders = Vec::new();
+        let mut changed = BTreeMap::new();
         for (number, target) in &asked.targets {
             let verdict = match topic {
                 // Without a message: the answer would repeat it for millions of partitions.
@@ -33,13 +34,16 @@ pub(super) fn plan_reassign(
                 None => Err(unknown(format!("Unable to find a topic named {}.", asked.name))),
                 Some(topic) => check(state, topic, *number, target.as_deref(), allow_factor_change),
             };
-            orders.extend(verdict.as_ref().ok().and_then(|order| *order).map(|order| (*number, order.to_vec())));
-            verdicts.push(verdict.err());
+            verdicts.push(verdict.as_ref().err().cloned());
+            changed.extend(verdict.ok().flatten().map(|next| (*number, next)));
         }
-        if let Some(id) = topic.map(|topic| topic.id).filter(|_| !orders.is_empty()) {
-            let command = Command::OrderReplicas { id, orders };
-            let change = state.apply(&command);
-            assert_eq!(change, Change::Quiet, "it was checked: {command:?}");
+        let Some(id) = topic.map(|topic| topic.id).filter(|_| !changed.is_empty()) else { continue };
+        let command = if state.level() == 0 {
+            Command::OrderReplicas { id, orders: changed.into_iter().map(|(number, (_, next))| (number, next.target)).collect() }
+        } else {
+            Command::Assign(changed.into_values().collect())
+        };
+        if state.apply(&command) != Change::Ignored {
             commands.push(command);
         }
     }
@@ -50,30 +54,43 @@ fn unknown(message: String) -> Refusal {
     Refusal::new(ErrorCode::UnknownTopicOrPartition, message)
 }
 
-/// The order the replicas of a partition shall have; `None` if they have it.
-fn check<'a>(
+/// The next assignment of a partition; `None` if it has that target.
+fn check(
     state: &ClusterState,
     topic: &TopicState,
     number: i32,
-    target: Option<&'a [BrokerId]>,
+    target: Option<&[BrokerId]>,
     allow_factor_change: bool,
-) -> Result<Option<&'a [BrokerId]>, Refusal> {
+) -> Result<Option<(LogId, Assignment)>, Refusal> {
     let name = &topic.name;
     let partition = topic.partition(number).ok_or_else(|| unknown(format!("Unable to find partition {name}:{number}.")))?;
-    let target = target.ok_or_else(|| Refusal::new(ErrorCode::NoReassignmentInProgress, ""))?;
-    check_list(state, target)?;
-    let (now, asked) = (partition.replicas.len(), target.len());
-    if now != asked && !allow_factor_change {
-        let message = format!("The replication factor is changed from {now} to {asked}");
-        return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+    let mut next = state.next_assignment(partition.log_id).expect("the partition exists");
+    let target = match target {
+        Some(target) => {
+            check_list(state, target, &partition.replicas)?;
+            let (now, asked) = (next.target.len(), target.len());
+            if now != asked && !allow_factor_change {
+                let message = format!("The replication factor is changed from {now} to {asked}");
+                return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+            }
+            target.to_vec()
+        }
+        None if next.is_moving() => next.origin.clone(),
+        None => return Err(Refusal::new(ErrorCode::NoReassignmentInProgress, "")),
+    };
+    if state.level() == 0 && !partition.is_order(&target) {
+        return Err(not_finalized(ErrorCode::InvalidReplicaAssignment));
     }
-    if !partition.is_order(target) {
-        let stay: Vec<String> = partition.replicas.iter().map(|broker| broker.0.to_string()).collect();
-        let message =
-            format!("Replicas can not be moved to other brokers yet: {name}-{number} stays on {}, in any order.", stay.join(","));
-        return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+    if target == next.target {
+        return Ok(None);
     }
-    Ok((partition.replicas != target).then_some(target))
+    for broker in target.iter().filter(|broker| !partition.replicas.contains(broker)) {
+        check_room(state)?;
+        next.add_learner(*broker, state.folder_of(*broker));
+    }
+    next.target = target;
+    next.tidy(partition.log_id, Mutant::None);
+    Ok(Some((partition.log_id, next)))
 }
 
 #[cfg(test)]
@@ -81,7 +98,7 @@ mod tests {
     use super::super::command::{NewPartition, RequestId};
     use super::super::testing::{registration, state_of};
     use super::*;
-    use crate::ids::{LogId, TopicId};
+    use crate::ids::TopicId;
 
     /// Four brokers; topic `a` has two partitions on 1, 2 and 3.
     fn state() -> ClusterState {
@@ -132,8 +149,8 @@ mod tests {
     }
 
     #[test]
-    fn replicas_do_not_move() {
-        let sentence = "39 Replicas can not be moved to other brokers yet: a-0 stays on 1,2,3, in any order.";
+    fn replicas_do_not_move_before_the_upgrade_is_finalized() {
+        let sentence = &format!("39 {}", not_finalized(ErrorCode::None).message);
         check_one("a", 0, Some(&[1, 2, 4]), true, sentence);
         check_one("a", 0, Some(&[1, 2]), true, sentence);
         check_one("a", 0, Some(&[1, 2, 3, 4]), true, sentence);

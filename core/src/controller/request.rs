@@ -15,7 +15,7 @@ use crate::raft::Quorum;
 
 /// For requests that have no timeout of their own: Kafka's default of a client's `request.timeout.ms`.
 const REQUEST_TIMEOUT_MS: u64 = 30_000;
-/// The same for a look at the quorum, which needs no commit.
+/// The same for a look at the quorum, which needs no commit, and for a request that a leader of the previous release ignores.
 const QUORUM_TIMEOUT_MS: u64 = 5_000;
 /// What a client reads beside the error code.
 const LATE: &str = "The controller did not decide in time.";
@@ -55,7 +55,7 @@ pub enum ControllerRequest {
         /// The client's timeout.
         timeout_ms: i32,
     },
-    /// Gives the replicas of partitions another order; each succeeds or fails on its own.
+    /// Moves the replicas of partitions; each succeeds or fails on its own.
     Reassign {
         /// In the order of the request.
         topics: Vec<Reassignment>,
@@ -68,6 +68,24 @@ pub enum ControllerRequest {
     AllocateProducerIds,
     /// The progress of the voters of the controller's log.
     DescribeQuorum,
+    /// Adds or removes a voter of the controller's log. The response comes when the change is settled.
+    SetController {
+        /// The process.
+        broker: BrokerId,
+        /// Whether it should vote.
+        is_voter: bool,
+        /// The client's timeout.
+        timeout_ms: i32,
+    },
+    /// Removes a broker for good.
+    Unregister(BrokerId),
+    /// Raises the level of the cluster.
+    Finalize {
+        /// The new level.
+        level: u16,
+        /// Check the request and change nothing.
+        validate_only: bool,
+    },
 }
 
 /// A change of the settings of one resource.
@@ -139,9 +157,12 @@ impl ControllerRequest {
             ControllerRequest::CreateTopics { timeout_ms, .. }
             | ControllerRequest::DeleteTopics { timeout_ms, .. }
             | ControllerRequest::CreatePartitions { timeout_ms, .. }
+            | ControllerRequest::SetController { timeout_ms, .. }
             | ControllerRequest::Reassign { timeout_ms, .. } => u64::try_from(*timeout_ms).unwrap_or(0).max(1),
-            ControllerRequest::AlterConfigs { .. } | ControllerRequest::AllocateProducerIds => REQUEST_TIMEOUT_MS,
-            ControllerRequest::DescribeQuorum => QUORUM_TIMEOUT_MS,
+            ControllerRequest::AlterConfigs { .. }
+            | ControllerRequest::AllocateProducerIds
+            | ControllerRequest::Unregister(_) => REQUEST_TIMEOUT_MS,
+            ControllerRequest::DescribeQuorum | ControllerRequest::Finalize { .. } => QUORUM_TIMEOUT_MS,
         }
     }
 }
@@ -168,12 +189,20 @@ pub enum ControllerResponse {
     },
     /// As the leader of the controller's log sees it.
     Quorum(Quorum),
+    /// The refusal of a request that asks for one change.
+    Verdict(Option<Refusal>),
     /// The controller decided nothing, and the error stands for every item of the request. REQUEST_TIMED_OUT: it has no leader,
     /// or no majority in time. INVALID_REQUEST: the request has more than [`ADMIN_REQUEST_BYTES_MAX`].
     Failed(ErrorCode),
 }
 
 impl ControllerResponse {
+    /// The refusal of a request that asks for one change.
+    #[must_use]
+    pub fn verdict(self) -> Option<Refusal> {
+        if let ControllerResponse::Verdict(refusal) = self { refusal } else { Some(self.failure()) }
+    }
+
     /// The error for every item of a request, if this is no response of the request's own kind.
     #[must_use]
     pub fn failure(&self) -> Refusal {

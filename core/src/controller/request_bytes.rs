@@ -3,11 +3,12 @@
 //! ```text
 //! request:  u8 1 CreateTopics (list topics, validate only bool), 2 DeleteTopics (list), 3 AllocateProducerIds,
 //!           4 AlterConfigs (list changes, validate only bool), 5 CreatePartitions (list growths, validate only bool),
-//!           6 DescribeQuorum, 7 Reassign (list reassignments, allow factor change bool)
+//!           6 DescribeQuorum, 7 Reassign (list reassignments, allow factor change bool),
+//!           8 SetController (broker i32, is voter bool), 9 Unregister (broker i32), 10 Finalize (level u16, validate only bool)
 //! response: u8 1 CreateTopics (list), 2 DeleteTopics (list), 3 ProducerIds (first i64, length i32), 4 Failed (i16),
 //!           5 AlterConfigs (list option refusal), 6 CreatePartitions (list (name text, option refusal)),
 //!           7 Quorum (leader i32, epoch i32, high watermark i64, list (broker i32, log end i64, heard i64, caught up i64)),
-//!           8 Reassign (list option refusal)
+//!           8 Reassign (list option refusal), 9 Verdict (option refusal)
 //! change:   u8 1 topic (name text) or 2 other (see ConfigResource); u8 1 replace (list (name text, value text))
 //!           or 2 edits (list (name text, u8 1 set (value text) 2 delete 3 append (items text) 4 subtract (items text)))
 //! growth:   name text, count i32, assignments option list list i32
@@ -49,6 +50,20 @@ impl ControllerRequest {
             }
             ControllerRequest::AllocateProducerIds => out.u8(3),
             ControllerRequest::DescribeQuorum => out.u8(6),
+            ControllerRequest::SetController { broker, is_voter, timeout_ms: _ } => {
+                out.u8(8);
+                out.i32(broker.0);
+                out.bool(*is_voter);
+            }
+            ControllerRequest::Unregister(broker) => {
+                out.u8(9);
+                out.i32(broker.0);
+            }
+            ControllerRequest::Finalize { level, validate_only } => {
+                out.u8(10);
+                out.u16(*level);
+                out.bool(*validate_only);
+            }
             ControllerRequest::AlterConfigs { changes, validate_only } => {
                 out.u8(4);
                 out.list(changes, write_config_change);
@@ -86,6 +101,9 @@ impl ControllerRequest {
                 let (topics, allow_factor_change) = (input.list(6, read_reassignment)?, input.bool()?);
                 ControllerRequest::Reassign { topics, allow_factor_change, timeout_ms }
             }
+            8 => ControllerRequest::SetController { broker: BrokerId(input.i32()?), is_voter: input.bool()?, timeout_ms },
+            9 => ControllerRequest::Unregister(BrokerId(input.i32()?)),
+            10 => ControllerRequest::Finalize { level: input.u16()?, validate_only: input.bool()? },
             _ => return None,
         })
     }
@@ -135,6 +153,10 @@ impl ControllerResponse {
                 out.u8(8);
                 out.list(verdicts, |out, refusal| out.option(refusal.as_ref(), write_refusal));
             }
+            ControllerResponse::Verdict(refusal) => {
+                out.u8(9);
+                out.option(refusal.as_ref(), write_refusal);
+            }
             ControllerResponse::Quorum(quorum) => {
                 out.u8(7);
                 write_quorum(out, quorum);
@@ -173,6 +195,7 @@ impl ControllerResponse {
                 (first >= 0 && length > 0).then_some(ControllerResponse::ProducerIds { first, length })
             }
             4 => Some(ControllerResponse::Failed(ErrorCode::from_code(input.i16()?)?)),
+            9 => Some(ControllerResponse::Verdict(input.option(read_refusal)?)),
             7 => Some(ControllerResponse::Quorum(read_quorum(input)?)),
             5 => Some(ControllerResponse::AlterConfigs(input.list(1, |input| input.option(read_refusal))?)),
             8 => Some(ControllerResponse::Reassign(input.list(1, |input| input.option(read_refusal))?)),

@@ -14,6 +14,7 @@
 mod bytes;
 mod deleted_epochs;
 mod difference;
+mod elastic;
 mod epochs;
 mod invariants;
 
@@ -25,6 +26,7 @@ use crate::ids::{BrokerId, ClusterBirth, LeaderEpoch, LogId, TopicId};
 use crate::limits::{CLUSTER_STATE_BYTES_MAX, CONFIG_RESOURCES_MAX, DELETED_TOPICS_REMEMBERED};
 use core::ops::Bound;
 use deleted_epochs::DeletedEpochs;
+use elastic::Elastic;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Brokers, topics, partitions and counters, equal on every broker that applied the same commands.
@@ -40,6 +42,7 @@ pub struct ClusterState {
     next_producer_id: i64,
     deleted: VecDeque<DeletedTopic>,
     deleted_epochs: DeletedEpochs,
+    elastic: Elastic,
     /// Without empty entries.
     configs: BTreeMap<ConfigResource, Values>,
     /// About the bytes of all topics and settings in a snapshot.
@@ -111,6 +114,12 @@ pub(super) enum Change {
     Begun(ClusterBirth),
     /// A broker's entry changed.
     Broker(BrokerId),
+    /// The cluster has a higher level.
+    Finalized,
+    /// A profile is new, changed or gone.
+    Profiles,
+    /// These logs have other assignments.
+    Assigned(Vec<LogId>),
     /// There is a new topic.
     TopicCreated(TopicId),
     /// A topic has more partitions.
@@ -161,6 +170,7 @@ impl Default for ClusterState {
             deleted: VecDeque::new(),
             deleted_epochs: DeletedEpochs::default(),
             configs: BTreeMap::new(),
+            elastic: Elastic::default(),
             bytes: 0,
         }
     }
@@ -293,6 +303,10 @@ impl ClusterState {
             Command::AddPartitions { id, partitions, origin } => self.grow(*id, partitions, *origin),
             Command::OrderReplicas { id, orders } => self.order_replicas(*id, orders),
             Command::BeginCluster(birth) => self.begin(*birth),
+            Command::Finalize { level, voters } => self.finalize(*level, voters),
+            Command::SetProfile(broker, profile) => self.set_profile(*broker, profile),
+            Command::Assign(assignments) => self.assign(assignments),
+            Command::UnregisterBroker(broker) => self.unregister(*broker),
         }
     }
 
@@ -370,10 +384,12 @@ impl ClusterState {
         Change::PartitionsAdded { topic: id, first }
     }
 
-    /// Only the order changes: a raft group keeps its voters for life.
+    /// Only for partitions whose members have never changed.
     fn order_replicas(&mut self, id: TopicId, orders: &[(i32, Vec<BrokerId>)]) -> Change {
         let Some(topic) = self.names.get(&id).and_then(|name| self.topics.get_mut(name)) else { return Change::Ignored };
-        let is_legal = orders.iter().all(|(number, order)| topic.partition(*number).is_some_and(|p| p.is_order(order)));
+        let is_legal = orders.iter().all(|(number, order)| {
+            topic.partition(*number).is_some_and(|p| p.is_order(order) && !self.elastic.assignments.contains_key(&p.log_id))
+        });
         if orders.is_empty() || !is_legal {
             return Change::Ignored;
         }
@@ -437,6 +453,7 @@ impl ClusterState {
         self.bytes -= bytes::of_topic(&topic);
         for partition in &topic.partitions {
             self.logs.remove(&partition.log_id);
+            self.bytes -= self.elastic.assignments.remove(&partition.log_id).as_ref().map_or(0, bytes::of_assignment);
         }
         self.deleted_epochs.remember(&name, self.epoch_max_of(&topic));
         self.deleted.push_back(DeletedTopic { name, id, deleted_by: origin });

@@ -124,7 +124,7 @@ impl Manifest {
     pub(crate) fn to_meta(&self) -> LogMeta {
         LogMeta {
             label: "a copy".to_owned(),
-            voters: Vec::new(),
+            members: super::Members::first(&[]),
             term: self.term,
             vote: None,
             durable: self.last,

@@ -12,19 +12,21 @@
 use super::archive_list::ArchiveList;
 use super::log_start::LogStart;
 use super::manifest::{FILES_MAX, FileRange};
+use super::members::Members;
 use super::promises::{Position, Promises};
 use crate::ids::{BrokerId, ClusterBirth, Index, LogId, Term};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A record of the meta log. Little-endian: kind u8, then the fields in the order of their declaration. Ids are u64 or i32;
-/// strings and lists begin with a u16 count. Kinds 17 to 19 are free.
+/// strings and lists begin with a u16 count. Kinds from 22 on are free.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum MetaRecord {
     /// Kind 1: this broker got a replica. Kind 9, with `is_asking`: the replica may have existed before the broker lost its disk.
     /// That is one record and not two, because a crash may keep only half of a round. Kind 14: the same in a later term than
-    /// [`Term::BIRTH`], with the term (u64) and a u8 for `is_asking` before the label.
-    Created { log_id: LogId, label: String, voters: Vec<BrokerId>, is_asking: bool, term: Term },
+    /// [`Term::BIRTH`], with the term (u64) and a u8 for `is_asking` before the label. These three list the voters. Kind 17 is kind
+    /// 14 for members that have changed (see `members`).
+    Created { log_id: LogId, label: String, members: Members, is_asking: bool, term: Term },
     /// Kind 2: the replica is in `term` and voted for `vote` (-1: for none).
     Vote { log_id: LogId, term: Term, vote: Option<BrokerId> },
     /// Kind 3: entries up to `durable` are fsynced, and those up to `commit` are committed. Written lazily.
@@ -53,6 +55,12 @@ pub(crate) enum MetaRecord {
     Forgotten { logs: Vec<LogId> },
     /// Kind 20: the birth number of the cluster that this data folder belongs to.
     Cluster { birth: ClusterBirth },
+    /// Kind 18: the log has other members.
+    Members { log_id: LogId, members: Members },
+    /// Kind 19: the replica that began in the epoch `since` was removed, but its partition goes on.
+    Left { log_id: LogId, since: u64 },
+    /// Kind 21: the cluster has finalized this level (u64), so that earlier versions refuse the folder.
+    Level { level: u16 },
 }
 
 /// A copied log that replaces another one.
@@ -76,7 +84,7 @@ pub(crate) struct Install {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LogMeta {
     pub label: String,
-    pub voters: Vec<BrokerId>,
+    pub members: Members,
     pub term: Term,
     pub vote: Option<BrokerId>,
     pub durable: Index,
@@ -104,6 +112,11 @@ pub(crate) struct MetaState {
     /// Removed logs. Startup may apply the command that created such a log again, and must not create it. The broker forgets them
     /// when a snapshot of the cluster's state includes the removal (see `Replicas::forget_removed`), so their number is bounded.
     pub removed: BTreeSet<LogId>,
+    /// Partitions whose replica has left this broker, with the epoch in which it had begun. Startup must not create that replica
+    /// again either. An entry ends with its topic, or when the broker gets a new replica.
+    pub left: BTreeMap<LogId, u64>,
+    /// The level that the cluster has finalized.
+    pub level: u16,
     /// The random id of this data folder. 0 if the folder is older than such ids.
     pub folder: u64,
     /// The birth number of the cluster. 0 until the controller's log has told it.
@@ -111,13 +124,18 @@ pub(crate) struct MetaState {
 }
 
 impl MetaState {
+    /// Whether the broker had a replica of this log and has removed it.
+    pub(crate) fn is_removed(&self, log_id: LogId) -> bool {
+        self.removed.contains(&log_id) || self.left.contains_key(&log_id)
+    }
+
     /// Applies a record. A record of an unknown log belongs to a removed one.
     pub(crate) fn apply(&mut self, record: &MetaRecord) {
         match record {
-            MetaRecord::Created { log_id, label, voters, is_asking, term } => {
+            MetaRecord::Created { log_id, label, members, is_asking, term } => {
                 let meta = LogMeta {
                     label: label.clone(),
-                    voters: voters.clone(),
+                    members: members.clone(),
                     term: *term,
                     vote: None,
                     durable: Index::BIRTH,
@@ -131,9 +149,23 @@ impl MetaState {
                     born_with: Vec::new(),
                 };
                 self.logs.entry(*log_id).or_insert(meta);
+                self.left.remove(log_id);
+            }
+            MetaRecord::Members { log_id, members } => {
+                if let Some(meta) = self.logs.get_mut(log_id) {
+                    meta.members.clone_from(members);
+                    if members.term > meta.term {
+                        (meta.term, meta.vote) = (members.term, None);
+                    }
+                }
+            }
+            MetaRecord::Left { log_id, since } => {
+                self.logs.remove(log_id);
+                self.left.insert(*log_id, *since);
             }
             MetaRecord::Removed { log_id } => {
                 self.logs.remove(log_id);
+                self.left.remove(log_id);
                 self.removed.insert(*log_id);
             }
             MetaRecord::Vote { log_id, term, vote } => {
@@ -203,6 +235,7 @@ impl MetaState {
                 }
             }
             MetaRecord::Cluster { birth } => self.cluster = *birth,
+            MetaRecord::Level { level } => self.level = *level,
         }
     }
 
@@ -215,12 +248,16 @@ impl MetaState {
         if self.cluster != ClusterBirth(0) {
             records.push(MetaRecord::Cluster { birth: self.cluster });
         }
+        if self.level > 0 {
+            records.push(MetaRecord::Level { level: self.level });
+        }
+        records.extend(self.left.iter().map(|(log_id, since)| MetaRecord::Left { log_id: *log_id, since: *since }));
         records.extend(self.removed.iter().map(|log_id| MetaRecord::Removed { log_id: *log_id }));
         for (log_id, meta) in &self.logs {
             let log_id = *log_id;
             let is_asking = meta.promises == Promises::Unknown;
-            let (label, voters) = (meta.label.clone(), meta.voters.clone());
-            records.push(MetaRecord::Created { log_id, label, voters, is_asking, term: Term::BIRTH });
+            let (label, members) = (meta.label.clone(), meta.members.clone());
+            records.push(MetaRecord::Created { log_id, label, members, is_asking, term: Term::BIRTH });
             if let Promises::Bounded(_) = meta.promises {
                 records.push(MetaRecord::Promises { log_id, promises: meta.promises });
             }
@@ -269,24 +306,36 @@ fn broker(value: i32) -> Option<BrokerId> {
     (value >= 0).then_some(BrokerId(value))
 }
 
+fn first_members(input: &mut Bytes) -> Option<Members> {
+    let mut voters = Vec::new();
+    for _ in 0..input.try_get_u16_le().ok()? {
+        voters.push(broker(input.try_get_i32_le().ok()?)?);
+    }
+    Some(Members::first(&voters))
+}
+
 impl MetaRecord {
     pub(crate) fn encode(&self, out: &mut BytesMut) {
         match self {
-            MetaRecord::Created { log_id, label, voters, is_asking, term } => {
+            MetaRecord::Created { log_id, label, members, is_asking, term } => {
                 out.put_u8(match (*term > Term::BIRTH, *is_asking) {
+                    _ if members.epoch > 0 => 17,
                     (true, _) => 14,
                     (false, true) => 9,
                     (false, false) => 1,
                 });
                 out.put_u64_le(log_id.0);
-                if *term > Term::BIRTH {
+                if *term > Term::BIRTH || members.epoch > 0 {
                     out.put_u64_le(term.0);
                     out.put_u8(u8::from(*is_asking));
                 }
                 put_len(out, label.len());
                 out.put_slice(label.as_bytes());
-                put_len(out, voters.len());
-                for voter in voters {
+                if members.epoch > 0 {
+                    return members.encode(out);
+                }
+                put_len(out, members.list.len());
+                for voter in members.brokers() {
                     out.put_i32_le(voter.0);
                 }
             }
@@ -367,6 +416,20 @@ impl MetaRecord {
                     out.put_u64_le(log_id.0);
                 }
             }
+            MetaRecord::Members { log_id, members } => {
+                out.put_u8(18);
+                out.put_u64_le(log_id.0);
+                members.encode(out);
+            }
+            MetaRecord::Left { log_id, since } => {
+                out.put_u8(19);
+                out.put_u64_le(log_id.0);
+                out.put_u64_le(*since);
+            }
+            MetaRecord::Level { level } => {
+                out.put_u8(21);
+                out.put_u64_le(u64::from(*level));
+            }
             MetaRecord::Cluster { birth } => {
                 out.put_u8(20);
                 out.put_u64_le(birth.0);
@@ -380,9 +443,9 @@ impl MetaRecord {
         let kind = input.try_get_u8().ok()?;
         let log_id = LogId(input.try_get_u64_le().ok()?);
         let record = match kind {
-            1 | 9 | 14 => {
+            1 | 9 | 14 | 17 => {
                 let (term, is_asking) = match kind {
-                    14 => (Term(input.try_get_u64_le().ok()?), input.try_get_u8().ok()? != 0),
+                    14 | 17 => (Term(input.try_get_u64_le().ok()?), input.try_get_u8().ok()? != 0),
                     _ => (Term::BIRTH, kind == 9),
                 };
                 let length = usize::from(input.try_get_u16_le().ok()?);
@@ -390,12 +453,8 @@ impl MetaRecord {
                     return None;
                 }
                 let label = String::from_utf8(input.split_to(length).to_vec()).ok()?;
-                let count = usize::from(input.try_get_u16_le().ok()?);
-                let mut voters = Vec::new();
-                for _ in 0..count {
-                    voters.push(broker(input.try_get_i32_le().ok()?)?);
-                }
-                MetaRecord::Created { log_id, label, voters, is_asking, term }
+                let members = if kind == 17 { Members::decode(input)? } else { first_members(input)? };
+                MetaRecord::Created { log_id, label, members, is_asking, term }
             }
             2 => {
                 let term = Term(input.try_get_u64_le().ok()?);
@@ -466,6 +525,9 @@ impl MetaRecord {
                 }
                 MetaRecord::Forgotten { logs }
             }
+            18 => MetaRecord::Members { log_id, members: Members::decode(input)? },
+            19 => MetaRecord::Left { log_id, since: input.try_get_u64_le().ok()? },
+            21 => MetaRecord::Level { level: u16::try_from(log_id.0).ok()? },
             20 => MetaRecord::Cluster { birth: ClusterBirth(log_id.0) },
             _ => return None,
         };
@@ -474,114 +536,5 @@ impl MetaRecord {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::ids::Offset;
-
-    const LOG: LogId = LogId(7);
-
-    fn start(offset: i64, index: u64) -> LogStart {
-        LogStart { offset: Offset(offset), index: Index(index), base_offset: Offset(offset), term: Term(2), chain: 5 }
-    }
-
-    /// The state after these records were encoded, decoded and applied.
-    fn folded(records: &[MetaRecord]) -> MetaState {
-        let mut state = MetaState::default();
-        for record in records {
-            let mut bytes = BytesMut::new();
-            record.encode(&mut bytes);
-            let bytes = bytes.freeze();
-            for length in 0..bytes.len() {
-                assert_ne!(MetaRecord::decode(bytes.slice(..length)).as_ref(), Some(record), "cut to {length}");
-            }
-            state.apply(&MetaRecord::decode(bytes).expect("it was just made"));
-        }
-        state
-    }
-
-    #[test]
-    fn a_checkpoint_during_an_install_is_complete() {
-        let range = FileRange { base_offset: Offset(30), base_index: Index(40), length: 1000, chain: 5, is_archived: false };
-        let archived = FileRange { base_offset: Offset(3), is_archived: true, ..range };
-        let archive = ArchiveList { files: vec![archived], epochs: vec![(Term(2), Index(2), Offset(0))] };
-        let first = LogStart { offset: Offset(3), ..start(30, 40) };
-        let install = Install {
-            number: 4,
-            start: first,
-            last: Index(70),
-            producers: Some(Index(70)),
-            files: vec![range],
-            archive: archive.clone(),
-        };
-        let records = [
-            MetaRecord::Created {
-                log_id: LOG,
-                label: "orders-0".to_owned(),
-                voters: vec![BrokerId(0), BrokerId(1)],
-                is_asking: false,
-                term: Term::BIRTH,
-            },
-            MetaRecord::Vote { log_id: LOG, term: Term(3), vote: Some(BrokerId(1)) },
-            MetaRecord::TruncationOpened { log_id: LOG, number: 3, from: Index(20) },
-            MetaRecord::InstallOpened { log_id: LOG, install },
-            MetaRecord::TruncationOpened { log_id: LOG, number: 5, from: Index(72) },
-            MetaRecord::Mark { log_id: LOG, durable: Index(71), commit: Index(71) },
-            MetaRecord::Started {
-                log_id: LOG,
-                start: LogStart { offset: Offset(4), ..first },
-                commit: Index(71),
-                producers: Some(Index(71)),
-                archive: archive.clone(),
-            },
-        ];
-        let state = folded(&records);
-        assert_eq!(state.logs[&LOG].truncations, [(5, Index(72))], "an install ends earlier truncations");
-        assert_eq!(folded(&state.checkpoint()), state);
-        let mut closed = state.clone();
-        closed.apply(&MetaRecord::TruncationClosed { log_id: LOG, number: 4 });
-        let log = &closed.logs[&LOG];
-        assert_eq!((&log.install, log.start.offset, &log.archive), (&None, Offset(4), &archive));
-        assert_eq!(folded(&closed.checkpoint()), closed);
-        let (producers, archive) = (None, ArchiveList::default());
-        closed.apply(&MetaRecord::Started { log_id: LOG, start: start(35, 40), commit: Index(71), producers, archive });
-        assert!(closed.logs[&LOG].archive.is_empty(), "consumers begin after the archive");
-        assert_eq!(folded(&closed.checkpoint()), closed);
-    }
-
-    #[test]
-    fn a_removed_log_may_be_forgotten() {
-        let removed = |id| MetaRecord::Removed { log_id: LogId(id) };
-        let logs = vec![LogId(7), LogId(9)];
-        let state = folded(&[removed(7), removed(8), removed(9), MetaRecord::Forgotten { logs }]);
-        assert_eq!(state.removed, BTreeSet::from([LogId(8)]));
-        assert_eq!(folded(&state.checkpoint()), state);
-    }
-
-    #[test]
-    fn a_checkpoint_keeps_which_promises_are_known() {
-        let created = MetaRecord::Created {
-            log_id: LOG,
-            label: "orders-0".to_owned(),
-            voters: vec![BrokerId(0)],
-            is_asking: true,
-            term: Term(9),
-        };
-        let mut records = vec![MetaRecord::Folder { id: 99 }, MetaRecord::Cluster { birth: ClusterBirth(66) }, created];
-        let floor = Position { term: Term(3), index: Index(9) };
-        let born = MetaRecord::Born { log_id: LOG, with: vec![(BrokerId(1), 55)] };
-        let steps = [
-            (None, Promises::Unknown),
-            (Some(MetaRecord::Promises { log_id: LOG, promises: Promises::Bounded(floor) }), Promises::Bounded(floor)),
-            (Some(MetaRecord::Promises { log_id: LOG, promises: Promises::Known }), Promises::Known),
-            (Some(MetaRecord::Promises { log_id: LOG, promises: Promises::Unknown }), Promises::Unknown),
-            (Some(born), Promises::Known),
-        ];
-        for (record, promises) in steps {
-            records.extend(record);
-            let state = folded(&records);
-            assert_eq!((state.folder, state.cluster, state.logs[&LOG].promises), (99, ClusterBirth(66), promises));
-            assert_eq!(folded(&state.checkpoint()), state);
-        }
-        assert_eq!(folded(&records).logs[&LOG].born_with, [(BrokerId(1), 55)]);
-    }
-}
+#[path = "meta_state_tests.rs"]
+mod tests;

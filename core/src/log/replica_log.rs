@@ -386,6 +386,11 @@ impl ReplicaLog {
         self.tail.check(self.written_index);
     }
 
+    /// Sets the budget of the entries in memory, and returns their bytes.
+    pub(crate) fn limit_tail(&mut self, bytes_max: usize) -> usize {
+        self.tail.limit(bytes_max, self.written_index)
+    }
+
     /// Whether the entry `low` is in memory.
     pub(crate) fn has_in_tail(&self, low: Index) -> bool {
         low >= self.tail.first()

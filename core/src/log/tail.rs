@@ -36,6 +36,13 @@ impl Tail {
         self.bytes_max
     }
 
+    /// Sets the budget, and returns the bytes that stay in memory.
+    pub(crate) fn limit(&mut self, bytes_max: usize, written: Index) -> usize {
+        self.bytes_max = bytes_max;
+        self.evict(written);
+        self.bytes
+    }
+
     /// Index of the first entry. If the run is empty, that of the next one.
     pub(crate) fn first(&self) -> Index {
         Index(self.first)

@@ -8,9 +8,9 @@
 
 use super::{AckQueue, Asker, Producers, Round, Traffic};
 use crate::config::{CompressionType, TimestampType, TopicSettings};
-use crate::ids::{BrokerId, LogId, Offset, Term, TopicId, TopicPartition};
+use crate::ids::{LogId, Offset, Term, TopicId, TopicPartition};
 use crate::limits::ROUND_PROPOSE_BYTES_MAX;
-use crate::log::{ProducerRules, ProducerTable};
+use crate::log::{Members, ProducerRules, ProducerTable, majority};
 use crate::mutant::Mutant;
 use crate::raft::{Proposed, RaftGroup};
 use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
@@ -49,8 +49,8 @@ pub struct Partition {
     pub partition: i32,
     /// For people: `<topic>-<partition>`.
     pub label: String,
-    /// All replicas, ascending.
-    pub voters: Vec<BrokerId>,
+    /// The replication factor.
+    pub factor: usize,
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
     /// Parked fetches, by request.
@@ -70,7 +70,7 @@ impl Partition {
         place: TopicPartition,
         log_id: LogId,
         label: String,
-        voters: Vec<BrokerId>,
+        factor: usize,
         settings: TopicSettings,
         producers: ProducerRules,
     ) -> Self {
@@ -79,7 +79,7 @@ impl Partition {
             topic: place.topic,
             partition: place.partition,
             label,
-            voters,
+            factor,
             acks: AckQueue::default(),
             fetchers: BTreeSet::new(),
             traffic: Traffic::default(),
@@ -185,13 +185,13 @@ impl Partition {
     /// are: min.insync.replicas above the number of replicas does not block, as in Kafka.
     #[must_use]
     pub fn replicas_min(&self) -> usize {
-        usize::try_from(self.settings.min_insync_replicas).unwrap_or(1).clamp(1, self.voters.len().max(1))
+        usize::try_from(self.settings.min_insync_replicas).unwrap_or(1).clamp(1, self.factor.max(1))
     }
 
     /// Whether a commit alone is not enough for acks=all because min.insync.replicas is above a majority.
     #[must_use]
-    pub fn wants_more_than_quorum(&self) -> bool {
-        self.replicas_min() > self.voters.len() / 2 + 1
+    pub fn wants_more_than_quorum(&self, members: &Members) -> bool {
+        self.replicas_min() > majority(members.settled_voters().count())
     }
 }
 
@@ -232,8 +232,7 @@ mod tests {
     fn one_proposal_carries_so_much_and_a_larger_batch_alone() {
         let place = TopicPartition { topic: TopicId(1), partition: 0 };
         let rules = ProducerRules { expiration_ms: 1, producers_max: 1, mutant: Mutant::None };
-        let mut partition =
-            Partition::new(place, LogId(1), "orders-0".to_string(), vec![BrokerId(1)], TopicSettings::default(), rules);
+        let mut partition = Partition::new(place, LogId(1), "orders-0".to_string(), 1, TopicSettings::default(), rules);
         let collect = |partition: &mut Partition, bytes: usize| {
             let mut batch = BatchBuilder::new();
             batch.push(0, None, Some(&vec![b'x'; bytes]));

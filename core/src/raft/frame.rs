@@ -28,6 +28,9 @@
 //! - A snapshot has its manifest (`log/manifest.rs`). `index` and `log term` are those of its last entry.
 //! - Other messages have none.
 //!
+//! The sender's epoch of the members is in `reject hint` of messages about votes, and in `commit term` of all others. In a leader's
+//! messages, `reject hint` is the epoch in which the receiving replica began (`group/membership.rs`).
+//!
 //! Sender and receiver are those of the connection.
 
 use super::ControlMessage;

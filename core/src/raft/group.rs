@@ -23,6 +23,8 @@ mod copying;
 mod drive;
 mod events;
 mod lending;
+mod membership;
+mod next_change;
 mod probing;
 mod promises;
 mod ready;
@@ -32,10 +34,12 @@ mod start;
 mod vacancy;
 
 pub use events::{LogEvent, LogView, Proposal, ProposeError, Proposed, Role};
+pub use next_change::{Goal, NextChange, VoterChange};
 
 use self::compacting::Compacting;
 use self::copying::Copies;
 use self::lending::Lending;
+use self::membership::Membership;
 use self::side_files::SideFiles;
 use self::start::{StartDue, Starting};
 use self::vacancy::Vacancy;
@@ -48,10 +52,11 @@ use super::lag::Lag;
 use super::outbox::Outbox;
 use super::pipeline::Pipeline;
 use super::storage::Store;
+use super::throttle::Throttle;
 use crate::disk::FileName;
 use crate::ids::{BrokerId, DiskId, Index, LogId, Offset, Term};
 use crate::log::{
-    CatchUpPlan, CompactCommand, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
+    CatchUpPlan, CompactCommand, Members, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
 };
 use crate::output::Outputs;
 use crate::time::{Instant, Now};
@@ -74,6 +79,7 @@ pub(crate) struct Round<'a> {
     /// Groups that this broker is copying from their leaders.
     pub copies: &'a mut BTreeSet<LogId>,
     pub cleaner: &'a mut Cleaner,
+    pub throttle: &'a mut Throttle,
     pub events: &'a mut Vec<(LogId, LogEvent)>,
 }
 
@@ -83,7 +89,7 @@ pub(crate) struct Start {
     pub term: Term,
     pub vote: Option<BrokerId>,
     pub commit: Index,
-    pub voters: Vec<BrokerId>,
+    pub members: Members,
     pub starts: VecDeque<(Index, StartCommand)>,
     pub compacts: VecDeque<(Index, CompactCommand)>,
     pub commands: VecDeque<(Index, Bytes)>,
@@ -137,7 +143,8 @@ struct Shown {
 pub struct RaftGroup {
     id: LogId,
     me: BrokerId,
-    voters: Vec<BrokerId>,
+    members: Members,
+    membership: Membership,
     raw: RawNode<Store>,
     pipeline: Pipeline,
     tickets: VecDeque<Ticket>,
@@ -166,6 +173,8 @@ pub struct RaftGroup {
     pending: Option<Pending>,
     /// Term and vote as recorded in the meta log.
     recorded: (u64, u64),
+    /// The round of the meta log that has them.
+    recorded_in: u64,
     /// Durable index and commit index as recorded in the meta log.
     marked: (Index, Index),
     truncations: u64,
@@ -220,13 +229,12 @@ fn role_of(state: StateRole) -> Role {
 }
 
 impl RaftGroup {
-    pub(crate) fn new(id: LogId, config: &ReplicasConfig, logger: &slog::Logger, start: Start) -> RaftGroup {
+    pub(crate) fn new(id: LogId, config: &ReplicasConfig, logger: &slog::Logger, folder: u64, start: Start) -> RaftGroup {
         let last = start.log.last_index();
         let (term, vote) = (start.term, start.vote);
         assert!(last == Index::BIRTH || start.log.last_term() <= term, "no entry is newer than the term");
         let commit = start.commit.clamp(Index::BIRTH, last);
         let vote = vote.map_or(0, BrokerId::peer);
-        let peers = start.voters.iter().map(|voter| voter.peer()).collect();
         let high_watermark = start.log.offset_end_at(commit);
         let next_offset = start.log.log_end();
         let raft_config = raft::Config {
@@ -246,7 +254,7 @@ impl RaftGroup {
             max_committed_size_per_ready: 256 * 1024,
             ..raft::Config::default()
         };
-        let store = Store::new(start.log, term, vote, commit, peers);
+        let store = Store::new(start.log, term, vote, commit, &start.members);
         let raw = RawNode::new(&raft_config, store, logger).expect("the settings were checked when they came in");
         let mut group = RaftGroup {
             id,
@@ -255,7 +263,7 @@ impl RaftGroup {
             tickets: VecDeque::new(),
             starts: start.starts,
             starting: VecDeque::new(),
-            compacting: Compacting::new(start.compacts),
+            compacting: Compacting::new(start.compacts, start.members.since(config.broker).unwrap_or(0)),
             unused: Vec::new(),
             start_due: None,
             producers_file: start.producers_file,
@@ -269,6 +277,7 @@ impl RaftGroup {
             next_offset,
             pending: None,
             recorded: (start.term.0, start.vote.map_or(0, BrokerId::peer)),
+            recorded_in: 0,
             marked: (Index::BIRTH, Index::BIRTH),
             truncations: start.truncations.iter().copied().max().unwrap_or(0),
             truncations_found: start.truncations,
@@ -294,12 +303,15 @@ impl RaftGroup {
             events: Vec::new(),
             is_dirty: false,
             counted: 0,
-            voters: start.voters,
+            members: start.members,
+            membership: Membership::default(),
             raw,
         };
         group.truncations_closed = group.truncations;
         group.events.extend(start.producers.map(|producers| LogEvent::Producers(Box::new(producers))));
         group.events.extend(start.produced.into_iter().map(LogEvent::Replicated));
+        group.membership.folder = folder;
+        group.list_contacts();
         group.impose_timeout(config);
         group
     }
@@ -351,13 +363,13 @@ impl RaftGroup {
     /// All voters, ascending.
     #[must_use]
     pub fn voters(&self) -> Vec<BrokerId> {
-        self.voters.clone()
+        self.members.voters().collect()
     }
 
-    /// Whether there are other voters.
+    /// Whether there are other replicas.
     #[must_use]
     pub fn has_followers(&self) -> bool {
-        self.voters.len() > 1
+        self.members.list.len() > 1
     }
 
     /// Index of the last entry, including those proposed in this round.
@@ -378,10 +390,15 @@ impl RaftGroup {
     pub fn in_sync(&self, now: Now, lag_ms_max: u64) -> Vec<BrokerId> {
         let mut in_sync = vec![self.me];
         if self.is_leader() {
-            in_sync.extend(self.lag.in_sync(now.monotonic, lag_ms_max));
+            in_sync.extend(self.followers_in_sync(now, lag_ms_max));
         }
         in_sync.sort_unstable();
         in_sync
+    }
+
+    /// A new voter counts when the change is settled: before that, the log can't go on with it alone.
+    fn followers_in_sync(&self, now: Now, lag_ms_max: u64) -> impl Iterator<Item = BrokerId> {
+        self.lag.in_sync(now.monotonic, lag_ms_max).filter(|follower| self.members.is_settled_voter(*follower))
     }
 
     /// Leader only: whether [`RaftGroup::in_sync`] would return `known`. The broker asks this of every group many times a second.
@@ -389,20 +406,20 @@ impl RaftGroup {
     pub fn is_in_sync_as(&self, now: Now, lag_ms_max: u64, known: &[BrokerId]) -> bool {
         let mut count = 1;
         let mut are_known = known.contains(&self.me);
-        for follower in self.lag.in_sync(now.monotonic, lag_ms_max) {
+        for follower in self.followers_in_sync(now, lag_ms_max) {
             count += 1;
             are_known &= known.contains(&follower);
         }
         are_known && count == known.len()
     }
 
-    /// Leader only: how many voters, including this one, have the entry `index` on disk.
+    /// Leader only: how many replicas, including this one, have the entry `index` on disk.
     #[must_use]
     pub fn replicas_holding(&self, index: Index) -> usize {
         self.raw.raft.prs().iter().filter(|(_, progress)| progress.matched >= index.0).count()
     }
 
-    /// Leader only: the last entry that each voter has on disk, as far as the leader knows.
+    /// Leader only: the last entry that each replica has on disk, as far as the leader knows.
     pub fn positions(&self) -> impl Iterator<Item = (BrokerId, Index)> {
         let known = self.raw.raft.prs().iter().map(|(peer, progress)| (BrokerId::from_peer(*peer), Index(progress.matched)));
         known.filter_map(|(broker, matched)| Some((broker?, matched)))
@@ -446,6 +463,7 @@ impl RaftGroup {
         let commit = Index(raft.raft_log.committed).max(self.shown_commit);
         LogView {
             log_id: self.id,
+            members_epoch: self.members.epoch,
             term: self.term(),
             vote: BrokerId::from_peer(raft.vote),
             role: self.role(),

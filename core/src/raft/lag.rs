@@ -7,6 +7,7 @@
 //! Does not know raft. The group tells it what followers answer.
 
 use crate::ids::{BrokerId, Index};
+use crate::log::Members;
 use crate::time::Instant;
 
 /// A follower that fell out of sync, or was away for longer than this, is in sync again when it lags by at most this time.
@@ -40,6 +41,17 @@ impl Lag {
             caught_up_at: now,
             is_behind: false,
         }));
+    }
+
+    /// The log has other members. New learners have to catch up first.
+    pub(crate) fn members_changed(&mut self, me: BrokerId, before: &Members, after: &Members, now: Instant) {
+        let is_demoted = |broker| before.is_voter(broker) && !after.is_voter(broker);
+        self.followers.retain(|Follower { broker, .. }| before.since(*broker) == after.since(*broker) && !is_demoted(*broker));
+        for broker in after.brokers().filter(|broker| *broker != me) {
+            if self.follower(broker).is_none() {
+                self.followers.push(Follower { broker, heard_at: now, mark: None, caught_up_at: now, is_behind: true });
+            }
+        }
     }
 
     fn follower(&mut self, broker: BrokerId) -> Option<&mut Follower> {

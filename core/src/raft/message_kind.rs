@@ -21,6 +21,14 @@ pub enum MessageKind {
     Verification = 8,
     /// Whether a broker knows Compact entries.
     Compaction = 9,
+    /// The members of a log.
+    Members = 10,
+    /// Questions of a broker that looks for the controller.
+    Joining = 11,
+    /// The sizes of partitions, for the balancer.
+    Sizes = 12,
+    /// Unclean elections that a client asks for.
+    UncleanElections = 13,
 }
 
 impl MessageKind {
@@ -33,9 +41,26 @@ impl MessageKind {
     /// The kind of a received message. `None` for a kind of a later version; the broker ignores it.
     #[must_use]
     pub fn of(number: u8) -> Option<MessageKind> {
-        use MessageKind::{Compaction, Controller, Copy, Elections, GroupLag, Leaders, Markers, Recall, Verification};
-        [Controller, Leaders, Elections, Copy, Recall, GroupLag, Markers, Verification, Compaction]
-            .into_iter()
-            .find(|kind| kind.number() == number)
+        use MessageKind::{
+            Compaction, Controller, Copy, Elections, GroupLag, Joining, Leaders, Markers, Members, Recall, Sizes,
+            UncleanElections, Verification,
+        };
+        [
+            Controller,
+            Leaders,
+            Elections,
+            Copy,
+            Recall,
+            GroupLag,
+            Markers,
+            Verification,
+            Compaction,
+            Members,
+            Joining,
+            Sizes,
+            UncleanElections,
+        ]
+        .into_iter()
+        .find(|kind| kind.number() == number)
     }
 }

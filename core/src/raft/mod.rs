@@ -8,6 +8,7 @@
 //! | `replicas` | the engine: all groups, the meta log, disk operations, frames to other brokers |
 //! | `group` | one raft group |
 //! | `cleaner` | how much the compactions of all groups may use |
+//! | `throttle`, `tail_budget` | how fast learners may copy; how many entries all logs keep in memory |
 //! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which operation belongs to whom |
 //! | `frame`, `outbox`, `intake` | messages between brokers, and how much memory they may take |
 //! | `lag`, `quorum` | which followers are in sync, and what DescribeQuorum shows |
@@ -33,14 +34,17 @@ mod recovery;
 mod replicas;
 mod settings;
 mod storage;
+mod tail_budget;
 mod term_repair;
 #[cfg(test)]
 mod tests;
+mod throttle;
 pub use cleaner::CleanerLimits;
-pub use group::{LogEvent, LogView, Proposal, ProposeError, Proposed, RaftGroup, Role};
+pub use group::{Goal, LogEvent, LogView, NextChange, Proposal, ProposeError, Proposed, RaftGroup, Role, VoterChange};
 pub use message_kind::MessageKind;
 pub use quorum::{Quorum, Voter, quorum_of};
 pub use recovery::{RecoveryStep, ReplicasRecovery};
 pub use replicas::{ControlMessage, Dropped, NewReplica, ReadDone, Recalling, Replicas};
 pub use settings::{RaftSettings, ReplicasConfig};
 pub use term_repair::{RepairedTerm, RepairedTerms, TermRepair};
+pub use throttle::Rates;

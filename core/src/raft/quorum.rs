@@ -17,7 +17,7 @@ pub struct Quorum {
     pub epoch: LeaderEpoch,
     /// Committed entries end before this position.
     pub high_watermark: i64,
-    /// All voters, ascending by broker.
+    /// All replicas, also learners, ascending by broker.
     pub voters: Vec<Voter>,
 }
 

@@ -4,6 +4,7 @@
 //! Binary form, little-endian, one message for many groups: kind u8, folder u64, life u64, count u16, then `count` times
 //! - kind 1 `Ask`: group u64, round u32, last index u64, and a u8 that is 1 if the replica takes no part in raft yet, else 0.
 //!   `folder` is the id of the asker's data folder, `life` a random number that identifies the asker's start;
+//! - kind 3: the same with the epoch of the asker's members, u64, after each question. Used if one of them is not 0;
 //! - kind 2 `Tell`: group u64, round u32, answer u8, term u64, term and index u64 of the last entry. The answers are 1 = knows
 //!   nothing, 2 = knows nothing but heard that the group has a past, 3 = knows term and log end, 4 = the same, and the asker's
 //!   replica is new. `folder` is that of the answering broker, `life` is the one of the question. After `count` follows a u64
@@ -24,6 +25,8 @@ pub(crate) struct Ask {
     pub last: Index,
     /// Whether the asker's replica takes no part in raft yet.
     pub is_mute: bool,
+    /// The epoch of the asker's members.
+    pub epoch: u64,
 }
 
 /// The answer of another replica of the group.
@@ -64,7 +67,9 @@ impl RecallMessage {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = BytesMut::new();
         let (kind, folder, life, count) = match self {
-            RecallMessage::Ask { folder, life, asked } => (1, folder, life, asked.len()),
+            RecallMessage::Ask { folder, life, asked } => {
+                (if asked.iter().any(|ask| ask.epoch > 0) { 3 } else { 1 }, folder, life, asked.len())
+            }
             RecallMessage::Tell { folder, life, told, .. } => (2, folder, life, told.len()),
         };
         assert!(count <= RECALL_ITEMS_MAX, "a message of {count} items");
@@ -79,6 +84,9 @@ impl RecallMessage {
                     out.put_u32_le(ask.round);
                     out.put_u64_le(ask.last.0);
                     out.put_u8(u8::from(ask.is_mute));
+                    if kind == 3 {
+                        out.put_u64_le(ask.epoch);
+                    }
                 }
             }
             RecallMessage::Tell { teller, told, .. } => {
@@ -114,13 +122,15 @@ impl RecallMessage {
             return None;
         }
         let message = match kind {
-            1 => {
+            1 | 3 => {
                 let mut asked = Vec::with_capacity(count);
                 for _ in 0..count {
                     let log_id = LogId(input.try_get_u64_le().ok()?);
                     let round = input.try_get_u32_le().ok()?;
                     let last = Index(number(input, NUMBER_MAX)?);
-                    asked.push(Ask { log_id, round, last, is_mute: input.try_get_u8().ok()? == 1 });
+                    let is_mute = input.try_get_u8().ok()? == 1;
+                    let epoch = if kind == 3 { input.try_get_u64_le().ok()? } else { 0 };
+                    asked.push(Ask { log_id, round, last, is_mute, epoch });
                 }
                 RecallMessage::Ask { folder, life, asked }
             }
@@ -162,7 +172,7 @@ mod tests {
 
     #[test]
     fn messages_give_themselves_back_and_nonsense_does_not() {
-        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true };
+        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true, epoch: 0 };
         let last = Position { term: Term(4), index: Index(88) };
         let tell = |told| Tell { log_id: LogId(7), round: 3, told };
         let told = vec![
@@ -172,7 +182,7 @@ mod tests {
             tell(Told::Something { term: Term(4), last, is_birth: true }),
         ];
         for message in [
-            RecallMessage::Ask { folder: 1, life: 2, asked: vec![ask, Ask { is_mute: false, ..ask }] },
+            RecallMessage::Ask { folder: 1, life: 2, asked: vec![ask, Ask { is_mute: false, epoch: 0, ..ask }] },
             RecallMessage::Tell { folder: 1, life: 2, teller: 3, told },
         ] {
             let bytes = message.encode();
@@ -196,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_message_of_too_many_items_is_dropped() {
-        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true };
+        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true, epoch: 0 };
         let asked = vec![ask; RECALL_ITEMS_MAX];
         let bytes = RecallMessage::Ask { folder: 1, life: 2, asked }.encode();
         assert!(RecallMessage::decode(bytes.clone()).is_some());

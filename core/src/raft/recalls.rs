@@ -12,7 +12,7 @@
 //!   the lost replica voted in no term above the highest one in the answers, `T`. The replica continues in `T` as if it had voted
 //!   for itself.
 //! - *Entries.* For each entry that the lost replica had acknowledged, one of three things holds at that moment. The entry was
-//!   committed, so another voter has it on disk (a majority has at least two). Or its leader still led and had it in memory. Or
+//!   committed, so another voter has it on disk (unless it was the only voter). Or its leader still led and had it in memory. Or
 //!   no leader can count the acknowledgement any more. Logs only move forward in Raft's order, so the entry does not lie after
 //!   the highest log end in the answers, the *floor*. A candidate whose log reaches the floor has the entry: by log matching if
 //!   its last term is that of the floor, and because its leader was elected under the same rule if its last term is later.
@@ -28,6 +28,11 @@
 //!
 //! Frames that a broker sent before a restart never arrive after those that it sent later (`net/src/peer.rs`). So no
 //! acknowledgement and no vote request of the lost replica reaches a voter that has answered.
+//!
+//! **Members that change.** The replica asks the voters before and after the pending change, and these answer only if they have
+//! the same members. New members begin the rounds again. A partition's replica also waits until its broker has the controller's log
+//! up to the registration of the new folder, so it knows all members that the lost replica knew. If it was the only voter, no
+//! learner can replace it, and the partition waits for an unclean election.
 //!
 //! **New clusters.** Every empty disk gets a replica of the controller's group, also in a cluster that starts for the first time.
 //! At first none of them may vote. Such a replica is *born*, with all rights, when all other voters know nothing either. After
@@ -78,6 +83,8 @@ struct Inquiry {
     has_past: bool,
     /// Whether the questions have begun.
     is_asked: bool,
+    /// The epoch of the members.
+    epoch: u64,
 }
 
 /// All open questions of this broker.
@@ -117,7 +124,7 @@ impl Recalls {
     pub(super) fn begin(&mut self, log_id: LogId, others: Vec<BrokerId>, is_mute: bool) {
         let begins_at = if is_mute { self.began_at } else { self.began_at.plus_ms(RECALL_AGAIN_MS) };
         let answers = BTreeMap::new();
-        let inquiry = Inquiry { others, round: 1, answers, lives: None, begins_at, has_past: false, is_asked: false };
+        let inquiry = Inquiry { others, round: 1, answers, lives: None, begins_at, has_past: false, is_asked: false, epoch: 0 };
         self.inquiries.insert(log_id, inquiry);
     }
 
@@ -135,6 +142,15 @@ impl Recalls {
         if let Some(inquiry) = self.inquiries.get_mut(&log_id) {
             inquiry.begins_at = now.plus_ms(RECALL_AGAIN_MS);
             inquiry.lives = None;
+            inquiry.next_round();
+        }
+    }
+
+    /// Starts over with the questions about a group whose members have changed.
+    pub(super) fn members_changed(&mut self, log_id: LogId, others: Vec<BrokerId>, epoch: u64) {
+        if let Some(inquiry) = self.inquiries.get_mut(&log_id) {
+            self.urgent.extend(others.iter().map(|other| (*other, log_id)));
+            (inquiry.others, inquiry.epoch, inquiry.has_past, inquiry.lives) = (others, epoch, true, None);
             inquiry.next_round();
         }
     }
@@ -199,7 +215,7 @@ impl Recalls {
         for (to, log_id) in core::mem::take(&mut self.urgent) {
             let Some(inquiry) = self.inquiries.get(&log_id).filter(|inquiry| inquiry.begins_at <= now) else { continue };
             let Some((is_mute, last)) = replica(log_id) else { continue };
-            asked.entry(to).or_default().push(Ask { log_id, round: inquiry.round, last, is_mute });
+            asked.entry(to).or_default().push(Ask { log_id, round: inquiry.round, last, is_mute, epoch: inquiry.epoch });
         }
         let mut messages = Vec::new();
         for (to, asked) in asked {

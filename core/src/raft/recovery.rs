@@ -13,7 +13,7 @@ use super::{NewReplica, Replicas, ReplicasConfig};
 use crate::disk::{DiskAction, FileName, Inventory};
 use crate::error::Fatal;
 use crate::ids::{LogId, Term};
-use crate::log::{ControllerRecord, LogScan, MetaFault, MetaLog, MetaState, ScanStep, Scanned, read_meta_file};
+use crate::log::{ControllerRecord, LogScan, Members, MetaFault, MetaLog, MetaState, ScanStep, Scanned, read_meta_file};
 use crate::output::Outputs;
 use crate::random::keyed;
 use crate::time::Now;
@@ -173,7 +173,7 @@ impl ReplicasRecovery {
     }
 
     fn begin_logs(&mut self) {
-        let is_known = |log_id: LogId| self.state.logs.contains_key(&log_id) || self.state.removed.contains(&log_id);
+        let is_known = |log_id: LogId| self.state.logs.contains_key(&log_id) || self.state.is_removed(log_id);
         let stranger = self
             .inventory
             .files
@@ -249,7 +249,7 @@ impl ReplicasRecovery {
         let meta = MetaLog::new(self.state.clone(), newest + 1, old, self.config.seed, self.config.raft.meta_bytes_max);
         let mut replicas = Replicas::new(now, self.config.clone(), meta);
         for log_id in &self.inventory.logs {
-            if self.state.removed.contains(log_id) {
+            if self.state.is_removed(*log_id) {
                 replicas.remove_folder(*log_id, out);
             } else if !self.state.logs.contains_key(log_id) {
                 replicas.found_unrecorded(*log_id);
@@ -274,7 +274,7 @@ impl ReplicasRecovery {
                 term: meta.term,
                 vote: meta.vote,
                 commit: meta.commit,
-                voters: meta.voters.clone(),
+                members: meta.members.clone(),
                 starts: scanned.starts,
                 compacts: scanned.compacts,
                 commands: scanned.commands,
@@ -295,11 +295,11 @@ impl ReplicasRecovery {
             };
             replicas.add(log_id, start);
         }
-        if self.state.logs.is_empty() && self.state.removed.is_empty() {
-            let (label, voters) = ("__cluster_metadata-0".to_owned(), self.config.voters.clone());
-            let controller = NewReplica { log_id: LogId::CONTROLLER, label, voters, term: Term::BIRTH };
+        // A broker that is none of the first voters gets its replica when it has joined.
+        if self.state.logs.is_empty() && self.state.removed.is_empty() && self.config.voters.contains(&self.config.broker) {
+            let controller = NewReplica::of_controller(Members::first(&self.config.voters));
             // The disk of a new cluster is empty, and so is a lost disk. Only the other brokers know which it is.
-            if controller.voters == [self.config.broker] {
+            if self.config.voters == [self.config.broker] {
                 replicas.create(controller, true, out);
             } else {
                 replicas.create_forgotten(controller, out);

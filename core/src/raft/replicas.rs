@@ -9,10 +9,13 @@
 //! unread.
 
 mod cleaning;
+mod completing;
 mod connections;
 mod making;
+mod members;
 mod recalling;
 mod removing;
+mod throttling;
 
 pub use making::NewReplica;
 pub use recalling::Recalling;
@@ -26,13 +29,15 @@ use super::group::{Round, Start};
 use super::intake::Intake;
 use super::outbox::Outbox;
 use super::recalls::Recalls;
+use super::tail_budget::TailBudget;
+use super::throttle::{Held, Throttle};
 use super::{LogEvent, LogView, Proposal, ProposeError, Proposed, RaftGroup, ReplicasConfig};
-use crate::disk::{DiskAction, DiskDone, DiskStage, FileName};
+use crate::disk::{DiskAction, FileName};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, Index, LogId, Term};
 use crate::log::{MetaLog, MetaRecord, ProducerTable, Promises};
 use crate::mutant::Mutant;
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
 use crate::raft::MessageKind;
 use crate::random::keyed;
 use crate::time::{Instant, Now};
@@ -92,6 +97,8 @@ pub struct Replicas {
     /// Followers that lost their leader, by the time at which they ask for pre-votes.
     candidates: BTreeSet<(Instant, LogId)>,
     cleaner: Cleaner,
+    throttle: Throttle,
+    tails: TailBudget,
     meta: MetaLog,
     disk: DiskQueue,
     outbox: Outbox,
@@ -112,6 +119,8 @@ impl Replicas {
         Replicas {
             recalls: Recalls::new(keyed(config.seed, &key), now.monotonic),
             recalling: Recalling::default(),
+            throttle: Throttle::default(),
+            tails: TailBudget::new(config.raft.tail_bytes_max),
             lost_term: None,
             config,
             logger: slog::Logger::root(slog::Discard, slog::o!()),
@@ -138,9 +147,9 @@ impl Replicas {
     /// Adds a group. It takes part after its disk operations and its round of the meta log are complete.
     pub(crate) fn add(&mut self, id: LogId, start: Start) {
         self.waiting.push_back((start.round, id));
-        self.begin_recall(id, &start);
-        let log_id = RaftGroup::new(id, &self.config, &self.logger, start);
-        let before = self.groups.insert(id, log_id);
+        let group = RaftGroup::new(id, &self.config, &self.logger, self.folder(), start);
+        self.begin_recall(&group);
+        let before = self.groups.insert(id, group);
         assert!(before.is_none(), "a group is added once: {id}");
         self.touch(id);
     }
@@ -268,7 +277,13 @@ impl Replicas {
                 PeerMessage::Other(message) if message.kind == MessageKind::Recall.number() => {
                     self.recall_message(now, from, message.body)
                 }
+                PeerMessage::Other(message) if message.kind == MessageKind::Members.number() => {
+                    self.members_message(now, from, message.body)
+                }
                 PeerMessage::Other(message) => others.push(message),
+                PeerMessage::Raft(id, message) if self.is_throttled(id, from) && Held::is_answer(&message) => {
+                    self.throttle.hold(id, from, Held::Answer(Box::new(message)));
+                }
                 PeerMessage::Raft(id, message) => {
                     let Some(group) = self.groups.get_mut(&id) else {
                         self.dropped.unknown_log += 1;
@@ -292,6 +307,9 @@ impl Replicas {
             self.dropped.frames += 1;
             return;
         };
+        if matches!(message, CopyMessage::Ask { .. }) && self.is_throttled(name.log_id, from) {
+            return self.throttle.hold(name.log_id, from, Held::Ask(name, message));
+        }
         let Some(group) = self.groups.get_mut(&name.log_id) else {
             self.dropped.unknown_log += 1;
             return;
@@ -317,146 +335,6 @@ impl Replicas {
         }
     }
 
-    /// Handles the progress of a disk operation. The host reports all operations here. A failed operation stops the broker.
-    pub fn disk_done(&mut self, _now: Now, done: DiskDone, out: &mut Outputs) -> Option<ReadDone> {
-        match done.stage {
-            DiskStage::Failed(what) => {
-                out.push(Output::Halt(Fatal::Disk(what)));
-                None
-            }
-            DiskStage::Written => {
-                if let Some(Owner::Append(id)) = self.disk.owner(done.id)
-                    && let Some(group) = self.groups.get_mut(&id)
-                {
-                    group.append_written(done.id);
-                    self.touch(id);
-                }
-                None
-            }
-            DiskStage::Durable => {
-                self.durable(done.id, out);
-                None
-            }
-            DiskStage::Read(data) => self.read_done(done.id, data, out),
-        }
-    }
-
-    fn durable(&mut self, id: crate::ids::DiskId, out: &mut Outputs) {
-        match self.disk.take(id) {
-            Some(Owner::Append(log_id)) => match self.groups.get_mut(&log_id) {
-                Some(replica) => {
-                    replica.append_durable(id);
-                    self.touch(log_id);
-                }
-                None => self.operation_of_removed(log_id, out),
-            },
-            Some(Owner::Group(log_id)) => match self.groups.get_mut(&log_id) {
-                Some(replica) => {
-                    replica.operation_done();
-                    self.touch(log_id);
-                }
-                None => self.operation_of_removed(log_id, out),
-            },
-            Some(Owner::Removal(log_id)) => match self.groups.get_mut(&log_id) {
-                Some(replica) => {
-                    replica.removal_done(id);
-                    self.touch(log_id);
-                }
-                None => self.operation_of_removed(log_id, out),
-            },
-            Some(Owner::Copy(log_id)) => self.copy_done(log_id, id, None, out),
-            Some(Owner::SideFile(log_id)) => match self.groups.get_mut(&log_id) {
-                Some(replica) => {
-                    replica.side_file_done(id);
-                    self.touch(log_id);
-                }
-                None => self.operation_of_removed(log_id, out),
-            },
-            Some(Owner::Meta) => {
-                if self.meta.durable(id) {
-                    self.meta_durable(out);
-                }
-            }
-            Some(Owner::Folder(log_id)) => _ = self.removing.remove(&log_id),
-            Some(Owner::Client { .. } | Owner::Loan { .. } | Owner::Unawaited) | None => {}
-        }
-    }
-
-    fn copy_done(&mut self, log_id: LogId, id: crate::ids::DiskId, read: Option<Bytes>, out: &mut Outputs) {
-        match self.groups.get_mut(&log_id) {
-            Some(replica) => {
-                replica.copy_done(id, read);
-                self.touch(log_id);
-            }
-            None => self.operation_of_removed(log_id, out),
-        }
-    }
-
-    fn meta_durable(&mut self, out: &mut Outputs) {
-        let durable = self.meta.round_durable();
-        while self.waiting.front().is_some_and(|(round, _)| *round <= durable) {
-            let (_, log_id) = self.waiting.pop_front().expect("looked at above");
-            self.touch(log_id);
-        }
-        let files = self.meta.take_old_files();
-        if !files.is_empty() {
-            self.disk.issue(Owner::Unawaited, DiskAction::Remove { files }, out);
-        }
-        let removing: Vec<LogId> = self.removing.keys().copied().collect();
-        for log_id in removing {
-            self.remove_files(log_id, out);
-        }
-    }
-
-    fn read_done(&mut self, id: crate::ids::DiskId, data: Bytes, out: &mut Outputs) -> Option<ReadDone> {
-        match self.disk.take(id) {
-            Some(Owner::Client { log_id, token }) => {
-                if let Some(log_id) = log_id {
-                    match self.groups.get_mut(&log_id) {
-                        Some(replica) => {
-                            replica.read_done(id);
-                            self.touch(log_id);
-                        }
-                        None => self.operation_of_removed(log_id, out),
-                    }
-                }
-                Some(ReadDone { token, data })
-            }
-            Some(Owner::Group(log_id)) => {
-                match self.groups.get_mut(&log_id) {
-                    Some(replica) => {
-                        if let Err(what) = replica.catch_up_read_done(&self.config, id, &data) {
-                            out.push(Output::Halt(Fatal::Corrupt(what)));
-                        }
-                        self.touch(log_id);
-                    }
-                    None => self.operation_of_removed(log_id, out),
-                }
-                None
-            }
-            Some(Owner::Copy(log_id)) => {
-                self.copy_done(log_id, id, Some(data), out);
-                None
-            }
-            Some(Owner::Loan { log_id, to }) => {
-                match self.groups.get_mut(&log_id) {
-                    Some(replica) => {
-                        if let Some(part) = replica.part_read(id, to, data) {
-                            self.outbox.bulk(to, MessageKind::Copy.number(), part);
-                        }
-                        self.touch(log_id);
-                    }
-                    None => self.operation_of_removed(log_id, out),
-                }
-                None
-            }
-            Some(
-                Owner::Append(_) | Owner::SideFile(_) | Owner::Removal(_) | Owner::Folder(_) | Owner::Meta | Owner::Unawaited,
-            )
-            | None => None,
-        }
-    }
-
     fn touch(&mut self, id: LogId) {
         if let Some(group) = self.groups.get_mut(&id)
             && !group.is_dirty
@@ -477,6 +355,9 @@ impl Replicas {
             self.next_tick = Instant(self.next_tick.0 + step_us);
             let phase = self.phase;
             self.phase = (phase + 1) % phases;
+            if phase == 0 {
+                self.tails.adjust();
+            }
             for (id, group) in &mut self.groups {
                 if id.0 % phases != phase {
                     continue;
@@ -486,6 +367,7 @@ impl Replicas {
                     self.dirty.push(*id);
                 }
                 group.mark(&mut self.meta);
+                self.tails.count(group.limit_tail(self.tails.share()));
             }
         }
         if self.next_tick <= now.monotonic {
@@ -495,6 +377,7 @@ impl Replicas {
             self.touch(log_id);
         }
         self.wake_candidates(now);
+        self.release_throttled(now);
         self.tick_recalls(now);
         if self.next_lazy <= now.monotonic {
             self.next_lazy = now.monotonic.plus_ms(LAZY_MS_MAX);
@@ -527,6 +410,7 @@ impl Replicas {
                 waiting: &mut self.waiting,
                 copies: &mut self.copies,
                 cleaner: &mut self.cleaner,
+                throttle: &mut self.throttle,
                 events: &mut events,
             });
             if let Some(at) = group.asks_at(now.monotonic) {
@@ -562,6 +446,7 @@ impl Replicas {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let next = self.candidates.first().map_or(self.next_tick, |(at, _)| self.next_tick.min(*at));
+        let next = self.throttle.next_deadline().map_or(next, |at| at.min(next));
         Some(self.cleaner.next_deadline().map_or(next, |at| at.min(next)))
     }
 

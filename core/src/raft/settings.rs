@@ -13,7 +13,7 @@ pub struct RaftSettings {
     pub tick_ms: u64,
     /// The groups are spread over so many parts of a tick. Group g gets its tick in part `g mod tick_phases`.
     pub tick_phases: u64,
-    /// Ticks without a leader before an election; the timeout is drawn from `[n, 2n)`.
+    /// Ticks without a leader before an election; each replica draws a few more.
     pub election_ticks: usize,
     /// Ticks between heartbeats.
     pub heartbeat_ticks: usize,
@@ -41,7 +41,7 @@ impl Default for RaftSettings {
         RaftSettings {
             tick_ms: 100,
             tick_phases: 5,
-            election_ticks: 10,
+            election_ticks: 9,
             heartbeat_ticks: 2,
             pre_vote: true,
             check_quorum: true,
@@ -60,7 +60,7 @@ impl Default for RaftSettings {
 pub struct ReplicasConfig {
     /// This broker.
     pub broker: BrokerId,
-    /// Voters of the controller group, ascending.
+    /// The voters with which the controller's log began, ascending. Empty if this broker does not know them.
     pub voters: Vec<BrokerId>,
     /// Seed for all random numbers until the next restart.
     pub seed: u64,

@@ -1,16 +1,16 @@
 //! [`raft::Storage`] on top of a [`ReplicaLog`].
 //!
 //! Raft looks only at size and kind of committed entries. So callers that can't wait get *stubs*: index and term without payload.
-//! That is safe because the group took everything it needs when it appended the entry, and the members of a group never change in
-//! this version.
+//! That is safe because the group took everything it needs when it appended the entry, and no entry changes raft's members
+//! (see `group/membership.rs`).
 //!
 //! Followers that lag behind the entries in memory are served from the disk. The first request is noted in `wanted` and answered
 //! with "not yet". Raft asks again when the range was read. Snapshots work the same way (`group/lending.rs`).
 //!
 //! Entry 1 in term 1 is a dummy with which every group is born.
 
-use crate::ids::{Index, Term};
-use crate::log::ReplicaLog;
+use crate::ids::{BrokerId, Index, Term};
+use crate::log::{Members, ReplicaLog};
 use bytes::Bytes;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
@@ -40,15 +40,19 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// `voters` are raft peer ids.
-    pub(crate) fn new(log: ReplicaLog, term: Term, vote: u64, commit: Index, voters: Vec<u64>) -> Store {
+    pub(crate) fn new(log: ReplicaLog, term: Term, vote: u64, commit: Index, members: &Members) -> Store {
         let mut hard_state = HardState::default();
         hard_state.term = term.0;
         hard_state.vote = vote;
         hard_state.commit = commit.0;
-        let mut conf_state = ConfState::default();
-        conf_state.voters = voters;
-        Store { log, catchup: RefCell::default(), hard_state, conf_state }
+        let mut store = Store { log, catchup: RefCell::default(), hard_state, conf_state: ConfState::default() };
+        store.set_members(members);
+        store
+    }
+
+    pub(crate) fn set_members(&mut self, members: &Members) {
+        self.conf_state.voters = members.voters().map(BrokerId::peer).collect();
+        self.conf_state.learners = members.learners().map(BrokerId::peer).collect();
     }
 
     /// The members, in the form that raft's snapshots need.

@@ -11,7 +11,7 @@
 //! | kind | number | payload |
 //! |---|---|---|
 //! | no-op | 0x4f00 | empty: raft's first entry of a term |
-//! | membership | 0x4f01 | raft's ConfChangeV2 |
+//! | membership | 0x4f01 | raft's ConfChangeV2; reserved, and never written |
 //! | command | 0x4f02 | a command of the controller |
 //! | log start | 0x4f03 | the new log start offset: i64 (see `log/log_start.rs`) |
 //! | compact | 0x4f04 | how far the log is compacted (see `log/compact_command.rs`) |
@@ -32,7 +32,7 @@ const KEY_VERSION: i16 = 0;
 pub enum PrivateKind {
     /// The first entry of a term, which proves leadership.
     Noop,
-    /// A change of the log's voters.
+    /// Reserved. The controller changes the voters, and no broker writes this record.
     ConfChange,
     /// A command of a replicated state machine.
     Command,

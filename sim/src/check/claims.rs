@@ -11,6 +11,7 @@ use ottla_core::ids::{Index, LogId, Offset, Term};
 /// The last claims of a running broker about one log.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Said {
+    pub(super) members_epoch: u64,
     term: Term,
     commit: Index,
     high_watermark: Offset,
@@ -31,11 +32,12 @@ impl Watch {
         let mut seen = std::mem::take(&mut self.nodes[node].seen);
         let mut is_proved = true;
         for (place, view) in views.iter().enumerate() {
-            if seen.get(place) == Some(view) {
+            if seen.get(place) == Some(view) || self.is_superseded(node, view)? {
                 continue;
             }
             let before = self.nodes[node].said.get(&view.log_id).copied().unwrap_or_default();
             let mut now = Said {
+                members_epoch: view.members_epoch,
                 term: view.term,
                 commit: view.commit,
                 high_watermark: view.high_watermark,
@@ -240,10 +242,10 @@ impl Watch {
         if truth.committed.len() > slot(commit) || self.removed.contains(&log_id) {
             return Ok(());
         }
-        let Some(voters) = self.nodes.iter().find_map(|n| n.meta.log(log_id)).map(|p| p.voters.clone()) else { return Ok(()) };
-        let holders: Vec<(usize, Term)> = voters
-            .iter()
-            .filter_map(|voter| usize::try_from(voter.0).ok().filter(|broker| *broker < self.nodes.len()))
+        if self.nodes.iter().all(|node| node.meta.log(log_id).is_none()) {
+            return Ok(());
+        }
+        let holders: Vec<(usize, Term)> = (0..self.nodes.len())
             .filter_map(|broker| {
                 let held_by = |mirror: &NodeMirror| {
                     let log = mirror.log(log_id).filter(|log| log.is_durable_through(commit))?;
@@ -252,24 +254,20 @@ impl Watch {
                 held_by(&self.nodes[broker].mirror).or_else(|| self.nodes[broker].lost.as_ref().and_then(held_by))
             })
             .collect();
-        let count = |term: Term| holders.iter().filter(|(_, other)| *other == term).count();
-        let best = holders.iter().copied().max_by_key(|(_, term)| count(*term));
-        let most = best.map_or(0, |(_, term)| count(term));
-        let quorum = voters.len() / 2 + 1;
         // The code below reads the log of this broker, so it must be one that still has its disk.
         let has_disk = |broker: usize| self.nodes[broker].mirror.log(log_id).is_some_and(|log| log.is_durable_through(commit));
-        let best = best.and_then(|(_, term)| holders.iter().copied().find(|(broker, other)| *other == term && has_disk(*broker)));
-        let Some((holder, _)) = best.filter(|_| most >= quorum) else {
+        let is_agreed = |term: Term| self.is_quorum(log_id, |broker| holders.contains(&(broker, term)));
+        let Some((holder, _)) = holders.iter().copied().find(|(broker, term)| has_disk(*broker) && is_agreed(*term)) else {
             return breach(
                 "I7",
                 format!(
-                    "A quorum has every committed entry on disk, but broker {node} committed index {commit} of log {log_id}, and only {most} of {} \
-                     voters have the same entry there.",
-                    voters.len()
+                    "A quorum has every committed entry on disk, but broker {node} committed index {commit} of log {log_id}, and only \
+                     these brokers have an entry there, in these terms: {holders:?}."
                 ),
             );
         };
         let Some(log) = self.nodes[holder].mirror.log(log_id) else { return Ok(()) };
+        let truth = self.truth.entry(log_id).or_default();
         while truth.committed.len() <= slot(commit) {
             let index = Index(u64::try_from(truth.committed.len()).expect("small") + 2);
             let Some((entry, _)) = log.entry(index) else { break };

@@ -2,11 +2,13 @@
 //!
 //! `core/src/log/meta_log.rs` draws the format: a 32-byte header with a salt, then frames of length, CRC, sequence, durable count
 //! and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3 (mark), 4 (removed), 5 and 6
-//! (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker knows its earlier promises).
+//! (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker knows its earlier promises),
+//! 17 and 18 (members), 19 (moved away).
 
 use crate::batch::crc32c;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{BrokerId, Index, LogId, Offset, Term};
+use ottla_core::log::Members;
 use ottla_core::random::keyed;
 use std::collections::BTreeMap;
 
@@ -19,6 +21,8 @@ pub(crate) struct Promised {
     pub(crate) vote: Option<BrokerId>,
     /// All voters.
     pub(crate) voters: Vec<BrokerId>,
+    /// The epoch of the members.
+    pub(crate) epoch: u64,
     /// The last recorded mark: entries up to here were durable, so damage there is not a torn tail.
     pub(crate) mark: Index,
     /// The commit index in the same record.
@@ -56,6 +60,17 @@ pub(crate) struct MetaMirror {
 
 const HEADER: usize = 32;
 const FRAME: usize = 24;
+
+impl Promised {
+    fn take(&mut self, mut bytes: &[u8]) -> Option<()> {
+        let members = Members::decode(&mut bytes).filter(|members| members.epoch >= self.epoch)?;
+        (self.epoch, self.voters) = (members.epoch, members.voters().collect());
+        if members.term > self.term {
+            (self.term, self.vote) = (members.term, None);
+        }
+        Some(())
+    }
+}
 
 impl MetaMirror {
     /// The durable promises for one log.
@@ -109,9 +124,9 @@ impl MetaMirror {
         let long = |from: usize| record.get(from..from + 8).map(|b| u64::from_le_bytes(b.try_into().expect("eight bytes")));
         let log_id = LogId(long(1)?);
         match record[0] {
-            1 | 9 | 14 => {
+            1 | 9 | 14 | 17 => {
                 let (term, is_forgetful, rest) = match record[0] {
-                    14 => (Term(long(9)?), *record.get(17)? != 0, record.get(18..)?),
+                    14 | 17 => (Term(long(9)?), *record.get(17)? != 0, record.get(18..)?),
                     kind => (Term::BIRTH, kind == 9, record.get(9..)?),
                 };
                 let label = usize::from(u16::from_le_bytes(rest.get(..2)?.try_into().ok()?));
@@ -119,6 +134,9 @@ impl MetaMirror {
                 let promised = self.logs.entry(log_id).or_default();
                 promised.term = promised.term.max(term);
                 promised.is_forgetful = is_forgetful;
+                if record[0] == 17 {
+                    return promised.take(rest.get(2 + label..)?);
+                }
                 promised.voters =
                     voters.chunks_exact(4).map(|b| BrokerId(i32::from_le_bytes(b.try_into().expect("four bytes")))).collect();
             }
@@ -138,7 +156,8 @@ impl MetaMirror {
                 let promised = self.logs.entry(log_id).or_default();
                 (promised.mark, promised.commit) = (mark, commit);
             }
-            4 => {
+            18 => self.logs.entry(log_id).or_default().take(record.get(9..)?)?,
+            4 | 19 => {
                 self.logs.remove(&log_id);
             }
             5 => {

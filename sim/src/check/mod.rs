@@ -24,6 +24,7 @@ pub(crate) mod installs;
 pub(crate) mod isolation;
 mod log_mirror;
 pub(crate) mod markers;
+mod members;
 pub(crate) mod meta_mirror;
 pub(crate) mod once;
 pub(crate) mod promises;

@@ -23,8 +23,6 @@ pub(crate) struct Asked {
     pub(crate) id: TopicId,
     /// Partition.
     pub(crate) partition: i32,
-    /// Number of replicas.
-    pub(crate) replicas: usize,
     /// CRC of the batch.
     pub(crate) crc: u32,
     /// Whether a client may delete the topic. Replicas may then be gone when the reply leaves.
@@ -131,12 +129,14 @@ pub(crate) fn check_reply(watch: &Watch, node: usize, disks: &[&SimDisk], note: 
             );
         }
         let holders = durable_holders(watch, disks, &label, Offset(answer.base_offset), batch.crc);
-        let (replicas, quorum) = (batch.replicas, batch.replicas / 2 + 1);
-        if holders.len() < quorum && !batch.is_mortal {
+        // An answer may leave after its replica has moved away.
+        let log_id =
+            (0..disks.len()).find_map(|at| watch.mirror(at).logs().find(|log_id| disks[at].label(*log_id) == Some(&label)));
+        if !batch.is_mortal && !log_id.is_some_and(|log_id| watch.is_quorum(log_id, |broker| holders.contains(&broker))) {
             return breach(
                 "I7",
                 format!(
-                    "A broker answers acks=all when {quorum} of {replicas} disks have the record, but broker {node} acknowledged offset {} of \
+                    "A broker answers acks=all when a majority of the voters has the record, but broker {node} acknowledged offset {} of \
                      {label}, and only brokers {holders:?} have it on disk.",
                     answer.base_offset
                 ),
@@ -168,6 +168,8 @@ struct RaftMessage {
     log_id: LogId,
     term: Term,
     index: Index,
+    /// The sender's epoch of the members.
+    epoch: u64,
 }
 
 const FRAME_HEADER: usize = 8;
@@ -176,6 +178,7 @@ const OTHER_HEADER: usize = 8;
 const APPEND_RESPONSE: u8 = 4;
 const VOTE: u8 = 5;
 const VOTE_RESPONSE: u8 = 6;
+const HEARTBEAT_RESPONSE: u8 = 9;
 const TIMEOUT_NOW: u8 = 14;
 const PRE_VOTE: u8 = 17;
 const PRE_VOTE_RESPONSE: u8 = 18;
@@ -197,6 +200,7 @@ fn messages(frame: &[u8]) -> impl Iterator<Item = RaftMessage> {
             log_id: LogId(long(8)),
             term: Term(long(16)),
             index: Index(long(24)),
+            epoch: long(if matches!(header[1], VOTE | VOTE_RESPONSE | PRE_VOTE | PRE_VOTE_RESPONSE) { 56 } else { 48 }),
         })
     })
 }
@@ -211,8 +215,12 @@ pub(crate) fn check_frame(watch: &mut Watch, node: usize, to: usize, frame: &[u8
         let RaftMessage { log_id, term, index, .. } = message;
         let (promised_term, promised_vote) = watch.promised(node, log_id).map_or((Term::default(), None), |p| (p.term, p.vote));
         let durable_term = watch.durable_term(node, log_id);
-        if message.kind == TIMEOUT_NOW {
-            watch.counters.handovers += 1;
+        match message.kind {
+            TIMEOUT_NOW => watch.counters.handovers += 1,
+            HEARTBEAT_RESPONSE if message.epoch > 0 => watch.confirmed(node, log_id, message.epoch)?,
+            VOTE => watch.vote_asked(node, to, log_id, term, message.epoch),
+            VOTE_RESPONSE if !message.is_rejected => watch.vote_granted(node, to, log_id, term)?,
+            _ => {}
         }
         if term > durable_term {
             return breach(
@@ -291,7 +299,7 @@ fn kind_name(kind: u8) -> String {
         VOTE_RESPONSE => "vote-response",
         7 => "snapshot",
         8 => "heartbeat",
-        9 => "heartbeat-response",
+        HEARTBEAT_RESPONSE => "heartbeat-response",
         TIMEOUT_NOW => "timeout-now",
         PRE_VOTE => "pre-vote",
         PRE_VOTE_RESPONSE => "pre-vote-response",
@@ -305,7 +313,7 @@ pub(crate) fn brief(frame: &[u8]) -> String {
     let mut text = format!("{} bytes", frame.len());
     for m in messages(frame) {
         let no = if m.is_rejected { " no" } else { "" };
-        text.push_str(&format!(" [{} g{} t{} i{}{no}]", kind_name(m.kind), m.log_id, m.term, m.index));
+        text.push_str(&format!(" [{} g{} t{} i{} e{}{no}]", kind_name(m.kind), m.log_id, m.term, m.index, m.epoch));
     }
     let headers = frame.get(4..8).map_or(0, |b| u32::from_le_bytes(b.try_into().expect("four bytes")));
     let payload = frame.get(FRAME_HEADER + usize::try_from(headers).unwrap_or(0)..).unwrap_or_default();

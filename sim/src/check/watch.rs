@@ -75,6 +75,17 @@ pub(super) struct WatchedNode {
 }
 
 impl WatchedNode {
+    /// Whether the broker has this entry on its disk, or had it on the disk that it lost.
+    pub(super) fn holds(&self, log_id: LogId, index: Index, entry: &EntrySeen) -> bool {
+        let held_by = |mirror: &NodeMirror| {
+            mirror.log(log_id).is_some_and(|log| {
+                let is_held = || log.entry(index).is_some_and(|(held, _)| same(&held, entry));
+                log.is_gone(index) || (log.is_durable_through(index) && is_held())
+            })
+        };
+        held_by(&self.mirror) || self.lost.as_ref().is_some_and(held_by)
+    }
+
     /// The process ended. Its claims do not bind the next one.
     pub(super) fn forget_life(&mut self) {
         self.said.clear();
@@ -96,6 +107,7 @@ pub(crate) struct Watch {
     pub(super) acknowledged: Acknowledged,
     /// The votes that brokers gave, by broker, log and term. They bind even after the loss of a disk.
     pub(super) votes: BTreeMap<(usize, LogId, Term), usize>,
+    pub(super) members: super::members::MembersSeen,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
     /// Logs whose leader moved its commit index in the last round, with its term.
@@ -114,6 +126,7 @@ impl Watch {
             compacted: BTreeSet::new(),
             acknowledged: Acknowledged::default(),
             votes: BTreeMap::new(),
+            members: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),
             counters: Counters::default(),
@@ -212,8 +225,13 @@ impl Watch {
     }
 
     /// A broker asked its disk to delete the folder of a log.
-    pub(crate) fn removing(&mut self, log_id: LogId) {
-        self.removed.insert(log_id);
+    pub(crate) fn removing(&mut self, node: usize, log_id: LogId) {
+        if !self.has_members(log_id) {
+            self.removed.insert(log_id);
+        } else if let Some(said) = self.nodes[node].said.get(&log_id).filter(|_| !self.removed.contains(&log_id)) {
+            self.members.left.insert((node, log_id), said.members_epoch);
+        }
+        self.votes.retain(|(voter, other, _), _| (*voter, *other) != (node, log_id));
     }
 
     /// The disk deleted the folder of a log.
@@ -363,17 +381,7 @@ impl Watch {
     /// is in the term of the commit or a later one, and all these leaders have it. Another voter may truncate its copy for a
     /// leader of an earlier term.
     fn has_quorum(&self, log_id: LogId, index: Index, entry: &EntrySeen) -> bool {
-        let Some(voters) = self.nodes.iter().find_map(|n| n.meta.log(log_id)).map(|p| &p.voters) else { return true };
-        let held_by = |mirror: &NodeMirror| {
-            mirror.log(log_id).is_some_and(|log| {
-                let is_held = || log.entry(index).is_some_and(|(held, _)| same(&held, entry));
-                log.is_gone(index) || (log.is_durable_through(index) && is_held())
-            })
-        };
-        let holds = |broker: &WatchedNode| held_by(&broker.mirror) || broker.lost.as_ref().is_some_and(held_by);
-        let holders =
-            voters.iter().filter_map(|voter| self.nodes.get(usize::try_from(voter.0).ok()?)).filter(|n| holds(n)).count();
-        holders > voters.len() / 2
+        self.is_quorum(log_id, |node| self.nodes.get(node).is_some_and(|node| node.holds(log_id, index, entry)))
     }
 
     /// The claims of a broker about its logs after its last round. May be empty.

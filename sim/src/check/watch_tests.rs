@@ -5,6 +5,7 @@ use super::*;
 
 fn view(term: u64, is_leader: bool, commit: u64, end: i64) -> LogSeen {
     LogSeen {
+        members_epoch: 0,
         log_id: LogId(3),
         term: Term(term),
         is_leader,

@@ -38,7 +38,10 @@ impl Watch {
         let watched = &mut self.nodes[node];
         let mut lost = std::mem::take(&mut watched.mirror);
         let meta = std::mem::take(&mut watched.meta);
-        for (log_id, _) in meta.logs().filter(|(log_id, promised)| *log_id != LogId::CONTROLLER && promised.voters.len() == 1) {
+        for (log_id, _) in meta
+            .logs()
+            .filter(|(log_id, promised)| *log_id != LogId::CONTROLLER && (promised.voters.len(), promised.epoch) == (1, 0))
+        {
             // No other broker has these records.
             lost.forget(log_id);
             if let Some(truth) = self.truth.get_mut(&log_id) {

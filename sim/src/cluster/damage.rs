@@ -33,6 +33,7 @@ impl Cluster {
 
     fn flip(&mut self, node: usize, (file, begin, end): Place, dice: &mut Draw) {
         let position = begin + 17 + dice.below(end - begin - 17);
+        self.trace.line(self.now, "!", &format!("a bit of byte {position} of {file:?} flips"));
         self.nodes[node].disk.damage(file, Damage::Flip { position, mask: 1 << dice.below(8) });
     }
 
@@ -78,6 +79,13 @@ impl Cluster {
         // Equal bytes are no damage: the empty entries of new leaders are often equal. A broker can't notice a difference in the
         // leader epoch only, because no checksum of Kafka's format covers it. Nor can it tell two entries without offsets apart, such
         // as commands of the controller, that have the same offset, length and epoch: a batch has no place for the index.
+        // It also accepts any batch with the right offset in place of the last marked entry, because a torn tail may follow there.
+        let last = other.log_id().and_then(|log_id| self.watch.mirror(node).log(log_id)?.place(self.provable_end(node, log_id)));
+        if last.is_some_and(|(file, begin, _)| (file, begin) == (other, at))
+            && written(other, at, at + 8).as_deref() == bytes.get(..8)
+        {
+            return;
+        }
         let is_unnoticed = |there: &Bytes| {
             let has_no_offset = BatchHeader::parse(&bytes).is_ok_and(|header| header.is_private());
             there.get(..12) == bytes.get(..12)
@@ -86,6 +94,7 @@ impl Cluster {
         if written(other, at, at + (end - begin)).as_ref().is_some_and(is_unnoticed) {
             return;
         }
+        self.trace.line(self.now, "!", &format!("bytes {begin}..{end} of {file:?} went to {at} of {other:?}"));
         let zeros = Bytes::from(vec![0; bytes.len()]);
         self.nodes[node].disk.damage(file, Damage::Foreign { position: begin, bytes: zeros });
         self.nodes[node].disk.damage(other, Damage::Foreign { position: at, bytes });

@@ -12,6 +12,7 @@ use crate::report::FailureKind;
 use crate::tally::CONNECTIONS;
 use bytes::{Bytes, BytesMut};
 use ottla_core::disk::{DiskAction, DiskDone, DiskStage, FileName};
+use ottla_core::error::Fatal;
 use ottla_core::ids::{BrokerId, DiskId};
 use ottla_core::input::Input;
 use ottla_core::limits::PEER_FRAME_BYTES_MAX;
@@ -57,7 +58,7 @@ impl Cluster {
                     self.counters.archived += 1;
                 }
                 if let DiskAction::RemoveLog { log_id } = &op.action {
-                    self.watch.removing(*log_id);
+                    self.watch.removing(node, *log_id);
                 }
                 let life = self.nodes[node].life;
                 for event in self.nodes[node].disk.submit(self.now, op) {
@@ -83,7 +84,15 @@ impl Cluster {
                 self.schedule(self.now + us, Event::Computed { node, life, compaction });
             }
             Output::Codecs(news) => self.nodes[node].codecs.learn(news),
-            Output::ClusterBegun(_) => {}
+            Output::ClusterBegun(_) | Output::Peers(_) => {}
+            Output::Halt(Fatal::Unregistered) => self.replace(node),
+            Output::Halt(Fatal::Unusable(what)) => {
+                self.fail(
+                    FailureKind::Safety,
+                    "I4",
+                    format!("A broker understands all that its cluster writes, but broker {node} stops: {what}."),
+                );
+            }
             Output::Halt(fatal) => {
                 self.counters.halts += 1;
                 self.trace.fault(self.now, format!("broker {node} halted: {fatal}"));

@@ -6,7 +6,7 @@ use crate::dice::{Stream, draw};
 use crate::disk::{CrashKind, SimDisk};
 use crate::panics::catch;
 use crate::report::FailureKind;
-use ottla_core::controller::ListenerEndpoint;
+use ottla_core::controller::{LEVEL_MAX, ListenerEndpoint, Profile};
 use ottla_core::disk::FileName;
 use ottla_core::ids::ConnectionId;
 use ottla_core::input::Input;
@@ -131,7 +131,9 @@ impl Cluster {
         BrokerConfig {
             cluster_id: "c2ltdWxhdGVkLWNsdXN0ZXI".to_string(),
             broker: broker_id(node),
-            voters: (0..self.shape.brokers).map(broker_id).collect(),
+            voters: (0..self.shape.founders).map(broker_id).filter(|_| !self.nodes[node].is_replaced).collect(),
+            profile: Profile { level_max: LEVEL_MAX - u16::from(self.is_outdated(node)), ..Profile::default() },
+            upkeep: self.shape.upkeep,
             listeners: ListenerEndpoint::alone(format!("broker-{node}"), 9092),
             rack: self.shape.racks.get(node).cloned(),
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),
@@ -139,6 +141,27 @@ impl Cluster {
             settings: self.shape.settings.clone(),
             mutant: self.shape.mutant,
         }
+    }
+
+    /// Whether a broker starts with the previous release.
+    pub(crate) fn is_outdated(&self, node: usize) -> bool {
+        self.shape.is_outdated && !self.nodes[node].is_upgraded
+    }
+
+    /// Restarts a broker with the present release.
+    pub(crate) fn upgrade(&mut self, node: usize) {
+        self.nodes[node].is_upgraded = true;
+        self.end(node, CrashKind::Kill, Some(5_000));
+    }
+
+    /// An unregistered broker has stopped. A new one with an empty disk takes its id.
+    pub(super) fn replace(&mut self, node: usize) {
+        self.trace.fault(self.now, format!("broker {node} is unregistered, and a new one takes its id"));
+        self.end(node, CrashKind::PowerCut, Some(20_000));
+        self.nodes[node].disk.wipe();
+        self.nodes[node].is_replaced = true;
+        self.watch.replaced(node);
+        self.counters.brokers_replaced += 1;
     }
 
     pub(super) fn look_at_disk(&mut self, node: usize) {

@@ -85,7 +85,8 @@ impl Cluster {
         }
         this.inbox = inputs;
         let views = std::mem::take(&mut self.views);
-        let verdict = self.watch.said(node, &views).and_then(|()| self.counts(node));
+        let decided = self.nodes[node].broker.as_ref().map_or(Ok(()), |broker| self.watch.decided(&views, broker.cluster()));
+        let verdict = decided.and_then(|()| self.watch.said(node, &views)).and_then(|()| self.counts(node));
         self.views = views;
         self.judge(verdict);
         self.perform(node);

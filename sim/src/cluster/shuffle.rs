@@ -31,6 +31,7 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
         | Output::Compact(_)
         | Output::Codecs(_)
         | Output::ClusterBegun(_)
+        | Output::Peers(_)
         | Output::Halt(_)
         | Output::Stopped => None,
     }

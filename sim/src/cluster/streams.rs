@@ -338,7 +338,6 @@ mod tests {
                     topic: "a".into(),
                     id,
                     partition: n,
-                    replicas: 3,
                     crc: batch::crc_of(batch),
                     is_mortal: false,
                     is_damaged: false,

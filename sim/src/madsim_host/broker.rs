@@ -49,6 +49,9 @@ pub(super) async fn broker(world: SharedWorld, node: usize) {
             raft: inner.shape.raft,
             settings: inner.shape.settings.clone(),
             mutant: inner.shape.mutant,
+            profile: ottla_core::controller::Profile { address: address(node, 9093).to_string(), ..Default::default() },
+            // The checks see only disks here, and could not follow changing voters.
+            upkeep: ottla_core::broker::Upkeep { shrinks: false, ..inner.shape.upkeep },
         };
         (config, inventory, life, brokers, verdict)
     };
@@ -97,6 +100,8 @@ pub(super) async fn broker(world: SharedWorld, node: usize) {
     let has_secret = world.lock().seed.is_multiple_of(2);
     let secret = if has_secret { Secret::new("the secret of this world").expect("long enough") } else { Secret::default() };
     let book = PeerBook {
+        address: address(node, 9093).to_string(),
+        bootstrap: Vec::new(),
         cluster_id: CLUSTER_ID.to_string(),
         broker: crate::cluster::broker_id(node),
         boot: draw(life, Stream::Broker, &[u64::try_from(node).expect("few"), 77]).next(),

@@ -115,7 +115,7 @@ impl SharedWorld {
         inner.trace.event(now, u64::try_from(node).expect("few"), 61);
         inner.trace.number(op.id.0);
         if let DiskAction::RemoveLog { log_id } = &op.action {
-            inner.watch.removing(*log_id);
+            inner.watch.removing(node, *log_id);
         }
         if inner.machines[node].life != life {
             return Vec::new();

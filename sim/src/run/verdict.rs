@@ -17,7 +17,10 @@ impl Run {
 
     pub(super) fn difference(&self) -> Option<String> {
         let disks: Vec<&SimDisk> = (0..self.cluster.shape.brokers).map(|node| self.cluster.disk(node)).collect();
-        log_difference(&disks).or_else(|| archive_difference(&disks)).or_else(|| self.left_behind())
+        self.unfinished_change()
+            .or_else(|| log_difference(&disks))
+            .or_else(|| archive_difference(&disks))
+            .or_else(|| self.left_behind())
     }
 
     /// Describes a replica of a deleted topic that a broker still has.

@@ -7,7 +7,7 @@ use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;
 use super::tree::File;
 use super::{Findings, Tree};
-use ottla_core::config::{BROKER_SETTINGS, TOPIC_SETTINGS};
+use ottla_core::config::{BROKER_SETTINGS, THROTTLE_SETTINGS, TOPIC_SETTINGS};
 use ottla_core::protocol::{ApiKey, ErrorCode};
 
 /// The table of settings that Kafka does not have.
@@ -30,7 +30,7 @@ pub fn unknown_names(tree: &Tree) -> Findings {
         tree.text(OWN_SETTINGS).into_iter().chain(tree.select(KAFKAS_TOOLS, ".rs").map(|file| file.text.as_str())).collect();
     let metrics = tree.text(METRICS).unwrap_or_default();
     let is_setting = |name: &str| {
-        BROKER_SETTINGS.iter().chain(&TOPIC_SETTINGS).any(|setting| setting.name == name)
+        BROKER_SETTINGS.iter().chain(&TOPIC_SETTINGS).chain(&THROTTLE_SETTINGS).any(|setting| setting.name == name)
             || CLIENT_SETTINGS.contains(&name)
             || own.iter().any(|text| text.contains(&format!("\"{name}\"")))
     };

@@ -1,9 +1,12 @@
 //! Controllers of one cluster around a log that a test drives by hand: what is proposed is committed when the test says so.
 
+use super::changes::label;
 use super::*;
 use crate::config::{Change, Edit};
+use crate::controller::ConfigResource;
 use crate::controller::{ConfigChange, ConfigTarget, Growth, NewTopic, Reassignment, TopicRef};
 use crate::ids::LogId;
+use crate::limits::GROUP_LABEL_BYTES_MAX;
 use crate::time::WallTime;
 use std::collections::BTreeMap;
 
@@ -48,8 +51,17 @@ impl Cluster {
         let seed = self.next_life;
         self.next_life += 1;
         let settings = BrokerSettings::default();
-        let config =
-            ControllerConfig { broker, endpoints: ListenerEndpoint::alone("h", 9092), rack: None, directory: 0, seed, settings };
+        let config = ControllerConfig {
+            profile: Profile { level_max: 0, ..Profile::default() },
+            voters: (0..10).map(BrokerId).collect(),
+            mutant: Mutant::None,
+            broker,
+            endpoints: ListenerEndpoint::alone("h", 9092),
+            rack: None,
+            directory: 0,
+            seed,
+            settings,
+        };
         let mut controller = Controller::new(self.now, config);
         controller.leadership(self.now, self.leader, self.term, false);
         self.nodes.insert(broker, controller);
@@ -182,7 +194,7 @@ fn code(response: Option<&ControllerResponse>) -> Option<i16> {
             list[0].as_ref().map_or(0, |refusal| refusal.code.code())
         }
         ControllerResponse::CreatePartitions(list) => list[0].refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
-        ControllerResponse::ProducerIds { .. } | ControllerResponse::Quorum(_) => 0,
+        ControllerResponse::ProducerIds { .. } | ControllerResponse::Quorum(_) | ControllerResponse::Verdict(_) => 0,
         ControllerResponse::Failed(_) => response?.failure().code.code(),
     })
 }
@@ -407,11 +419,16 @@ fn replicas_are_assigned_and_removed() {
     let shown: Vec<String> = changes
         .iter()
         .map(|change| match change {
-            ClusterChange::ReplicaAssigned { log_id, label, voters, preferred, .. } => {
+            ClusterChange::ReplicaAssigned { log_id, label, members, preferred, .. } => {
+                let voters: Vec<BrokerId> = members.voters().collect();
                 format!("{log_id} {label} {voters:?} preferred={preferred}")
             }
             ClusterChange::PartitionsCreated { .. } => "created".to_string(),
-            ClusterChange::ReplicaRemoved { .. }
+            ClusterChange::ReplicaElsewhere { .. }
+            | ClusterChange::ControllersChanged(_)
+            | ClusterChange::Finalized
+            | ClusterChange::ProfilesChanged
+            | ClusterChange::ReplicaRemoved { .. }
             | ClusterChange::SettingsChanged { .. }
             | ClusterChange::TopicDeleted { .. }
             | ClusterChange::ClusterBegun(_)

@@ -15,16 +15,20 @@
 //! part 5  settings: list of parts: resource, configs list
 //! part 6  epochs of deleted names: next number u64, forgotten epoch max i32, list of parts: number u64, name text,
 //!         epoch max i32
+//! part 7  from level 1 on: level u16, profiles list (broker i32, profile), assignments list (log u64, assignment),
+//!         unregistered list (broker i32, directory u128)
 //! ```
 //! The CRC-32C covers all parts. A later version may add fields at the end of a part, and parts at the end. It uses the default
 //! for a field that is missing. A reader refuses unknown fields: a broker that ignored them would differ from the others for
 //! ever.
 
+use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};
 use super::super::command::{Registration, RequestId, read_configs, read_replicas, write_configs, write_replicas};
 use super::super::config_resource::ConfigResource;
 use super::super::topic_name::collision_key;
 use super::deleted_epochs::DeletedEpochs;
+use super::elastic::Elastic;
 use super::{BrokerState, ClusterState, DeletedTopic, PartitionState, TopicState};
 use crate::config::{Values, values_bytes};
 use crate::ids::{ClusterBirth, LeaderEpoch, LogId, TopicId};
@@ -51,6 +55,7 @@ impl ClusterState {
             next_producer_id,
             deleted,
             deleted_epochs,
+            elastic,
             configs,
             bytes,
         } = self;
@@ -74,6 +79,9 @@ impl ClusterState {
             });
         });
         out.part(|out| deleted_epochs.write(out));
+        if elastic.level > 0 {
+            out.part(|out| elastic.write(out));
+        }
         let crc = crc32c(&out.0[HEADER_BYTES..]);
         out.0[4..HEADER_BYTES].copy_from_slice(&crc.to_le_bytes());
         Bytes::from(out.0)
@@ -98,6 +106,7 @@ impl ClusterState {
             input.list(4, |input| input.part(|input| Some((ConfigResource::read(input)?, values(read_configs(input)?)))))
         })?;
         let deleted_epochs = input.part(DeletedEpochs::read)?;
+        let elastic = if input.end().is_some() { Elastic::default() } else { input.part(Elastic::read)? };
         input.end()?;
         let mut state = ClusterState {
             birth,
@@ -106,6 +115,7 @@ impl ClusterState {
             next_producer_id,
             deleted: deleted.into(),
             deleted_epochs,
+            elastic,
             configs: configs.into_iter().collect(),
             ..ClusterState::default()
         };
@@ -126,6 +136,7 @@ impl ClusterState {
         self.topics
             .values()
             .map(of_topic)
+            .chain(self.changed_assignments().map(|(_, assignment)| of_assignment(assignment)))
             .chain(self.configs.iter().map(|(resource, settings)| of_resource(resource, settings)))
             .sum()
     }
@@ -140,6 +151,10 @@ pub(super) fn of_topic(topic: &TopicState) -> usize {
 
 pub(super) fn of_partitions(partitions: &[PartitionState]) -> usize {
     partitions.iter().map(|partition| 12 + 4 * partition.replicas.len()).sum()
+}
+
+pub(super) fn of_assignment(assignment: &Assignment) -> usize {
+    43 + 29 * assignment.members.list.len()
 }
 
 pub(super) fn of_resource(resource: &ConfigResource, settings: &Values) -> usize {

@@ -10,9 +10,18 @@ impl ClusterState {
         if self.birth != before.birth {
             changes.push(Change::Begun(self.birth));
         }
+        if self.level() != before.level() {
+            changes.push(Change::Finalized);
+        }
+        if self.elastic.profiles != before.elastic.profiles {
+            changes.push(Change::Profiles);
+        }
         // Deletions first: another topic may have the name now.
         let gone = before.topics.values().filter(|topic| !self.names.contains_key(&topic.id));
         changes.extend(gone.map(|topic| Change::TopicDeleted(Box::new(topic.clone()))));
+        // Before the brokers: a broker that sees its new data folder registered relies on the members of its replicas.
+        let assigned = self.elastic.assignments.iter().filter(|(log_id, now)| before.changed_assignment(**log_id) != Some(now));
+        changes.extend(assigned.map(|(log_id, _)| Change::Assigned(vec![*log_id])));
         let brokers = self.brokers.iter().filter(|(id, broker)| before.brokers.get(id) != Some(broker));
         changes.extend(brokers.map(|(id, _)| Change::Broker(*id)));
         let resources = self.configs.keys().chain(before.configs.keys().filter(|resource| !self.configs.contains_key(resource)));

@@ -32,7 +32,7 @@ impl ClusterState {
     }
 
     /// No leader of this topic has had an epoch above this one.
-    pub(super) fn epoch_max_of(&self, topic: &TopicState) -> LeaderEpoch {
+    pub(in crate::controller) fn epoch_max_of(&self, topic: &TopicState) -> LeaderEpoch {
         let replicas: BTreeSet<BrokerId> = topic.partitions.iter().flat_map(|p| p.replicas.iter().copied()).collect();
         let told = replicas.iter().filter_map(|id| self.brokers.get(id)).map(BrokerState::epoch_max).max();
         told.unwrap_or(LeaderEpoch::NONE).max(ahead_of(topic.earlier_epoch_max))

@@ -22,7 +22,7 @@ use crate::raft::disk_queue::Owner;
 use crate::random::keyed;
 use crate::time::Instant;
 use bytes::Bytes;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 /// Appends of a compaction that are on their way to the disk, about 1 MiB together.
 const APPENDS_MAX: usize = 16;
@@ -50,7 +50,9 @@ struct Job {
     /// Files that it reads. They stay until it ends.
     sources: Vec<FileName>,
     /// Appends that are not durable.
-    appends: BTreeSet<DiskId>,
+    appends: BTreeMap<DiskId, FileName>,
+    /// A step that reads or deletes a file of the pass before, and waits for the appends to it.
+    held: Option<CompactionStep>,
     /// The operation that it has completed or still performs: when it began, and its size.
     since: Instant,
     bytes: u64,
@@ -77,8 +79,9 @@ pub(super) struct Compacting {
 }
 
 impl Compacting {
-    pub(super) fn new(commands: VecDeque<(Index, CompactCommand)>) -> Compacting {
-        Compacting { commands, ..Compacting::default() }
+    pub(super) fn new(commands: VecDeque<(Index, CompactCommand)>, since: u64) -> Compacting {
+        // A compaction of an earlier replica on this broker may still come back from the host, so the numbers differ.
+        Compacting { commands, numbers: since << 32, ..Compacting::default() }
     }
 
     pub(super) fn appended(&mut self, index: Index, payload: &[u8]) {
@@ -169,7 +172,8 @@ impl RaftGroup {
             self.compacting.job = Some(Job {
                 number: needs.number,
                 sources: compaction.reads(),
-                appends: BTreeSet::new(),
+                held: None,
+                appends: BTreeMap::new(),
                 place: Place::Here(Box::new(compaction)),
                 since: round.now.monotonic,
                 bytes: 0,
@@ -195,7 +199,10 @@ impl RaftGroup {
             return false;
         }
         if job.is_abandoned {
-            let files = compaction.made();
+            let mut files = compaction.made();
+            if let Some(CompactionStep::Remove(earlier)) = job.held.take() {
+                files.extend(earlier);
+            }
             if files.is_empty() {
                 return self.end_compacting(round);
             }
@@ -208,7 +215,16 @@ impl RaftGroup {
             return false;
         }
         (job.since, job.bytes, job.next_at) = (now, 0, None);
-        let action = match compaction.poll() {
+        let step = job.held.take().unwrap_or_else(|| compaction.poll());
+        let is_used = |open: &FileName| {
+            matches!(&step, CompactionStep::Read { file, .. } if file == open)
+                || matches!(&step, CompactionStep::Remove(files) if files.contains(open))
+        };
+        if job.appends.values().any(is_used) {
+            job.held = Some(step);
+            return false;
+        }
+        let action = match step {
             CompactionStep::Read { file, position, length } => {
                 job.bytes = u64::from(length);
                 DiskAction::Read { file, position, length }
@@ -217,7 +233,7 @@ impl RaftGroup {
                 job.bytes = piece.data.iter().map(|data| data.len() as u64).sum();
                 let Piece { file, position, data, .. } = piece;
                 let action = DiskAction::Append { file, position, data, is_awaited: false };
-                job.appends.insert(round.disk.issue(Owner::Copy(self.id), action, round.out));
+                job.appends.insert(round.disk.issue(Owner::Copy(self.id), action, round.out), file);
                 return true;
             }
             CompactionStep::Remove(files) => DiskAction::Remove { files },
@@ -285,7 +301,7 @@ impl RaftGroup {
     /// A disk operation of the compaction is complete. `read` has the bytes of a read.
     pub(super) fn compaction_op_done(&mut self, id: DiskId, read: Option<Bytes>) {
         let Some(job) = &mut self.compacting.job else { return };
-        if job.appends.remove(&id) {
+        if job.appends.remove(&id).is_some() {
             return;
         }
         job.place = match core::mem::replace(&mut job.place, Place::Away) {

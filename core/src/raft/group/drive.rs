@@ -13,6 +13,9 @@ use crate::time::Instant;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
 
+/// Election timeouts differ by less than so many ticks. That keeps candidates apart, and bounds the wait for a frozen leader.
+const TIMEOUT_SPREAD_TICKS: u64 = 5;
+
 impl RaftGroup {
     pub(super) fn impose_timeout(&mut self, config: &ReplicasConfig) {
         let least = config.raft.election_ticks;
@@ -20,14 +23,15 @@ impl RaftGroup {
         let reasons = (raft.term, raft.state, self.retry);
         if self.imposed != (reasons, raft.randomized_election_timeout()) {
             let key = [self.id.0, raft.id, raft.term, raft.state as u64, self.retry];
-            let extra = keyed_below(config.seed, &key, least as u64);
+            let extra = keyed_below(config.seed, &key, TIMEOUT_SPREAD_TICKS.min(least as u64));
             raft.set_randomized_election_timeout(least + usize::try_from(extra).expect("below the election ticks"));
             self.imposed = (reasons, raft.randomized_election_timeout());
         }
     }
 
     pub(super) fn is_idle_on_disk(&self) -> bool {
-        self.tickets.is_empty()
+        // The only voter wins at once, so raft must have handed out all entries, too.
+        self.tickets.is_empty() && (self.raw.raft.raft_log.unstable.entries.is_empty() || !self.is_only_voter())
     }
 
     /// Index and offset of the next proposal. `None` if the group would refuse it.
@@ -85,7 +89,7 @@ impl RaftGroup {
 
     /// Handles a raft message of a peer. False if the replica dropped it.
     pub(crate) fn step(&mut self, config: &ReplicasConfig, now: Instant, from: BrokerId, mut message: Message) -> bool {
-        if !self.is_open || !self.voters.contains(&from) {
+        if !self.is_open || !self.check_epochs(config, from, &mut message) {
             return false;
         }
         let kind = message.get_msg_type();
@@ -144,7 +148,7 @@ impl RaftGroup {
         name: SnapshotName,
         message: CopyMessage,
     ) {
-        if !self.is_open || !self.voters.contains(&from) {
+        if !self.is_open || self.members.get(from).is_none() {
             return;
         }
         if self.is_leader() {
@@ -178,12 +182,15 @@ impl RaftGroup {
         }
         self.ticks += 1;
         let mut has_work = self.late.is_some() || self.copies.is_due(now) || self.lending.is_due(now) || self.compacting.is_due();
-        // The only voter of a group needs no heartbeats and no elections.
+        // The only replica of a log needs no heartbeats and no elections.
         if self.is_leader() && !self.has_followers() {
             return has_work;
         }
-        if self.promises != Promises::Known {
-            self.wait_without_running(config);
+        if !self.is_leader() && !self.may_lead() {
+            has_work |= self.wait_without_running(config) | self.stand_in(config);
+        } else if !self.is_leader() && self.is_only_voter() {
+            // It elects itself in a visit.
+            has_work = true;
         } else if self.is_leader() || self.is_idle_on_disk() {
             let was_leader = self.is_leader();
             has_work |= self.raw.tick();
@@ -208,19 +215,27 @@ impl RaftGroup {
         has_work
     }
 
+    fn may_lead(&self) -> bool {
+        self.promises == Promises::Known && self.members.is_voter(self.me) && !self.is_in_wrong_folder()
+    }
+
     /// Runs for leader now, if the replica may.
     pub(super) fn campaign(&mut self, config: &ReplicasConfig) -> bool {
-        if !self.is_open || self.is_leader() || !self.is_idle_on_disk() || self.promises != Promises::Known {
+        if !self.is_open || self.is_leader() || !self.is_idle_on_disk() || !self.may_lead() {
             return false;
         }
         self.retry += 1;
-        let _ = self.raw.campaign();
+        if self.is_only_voter() && self.has_followers() {
+            self.elect_itself();
+        } else {
+            let _ = self.raw.campaign();
+        }
         self.impose_timeout(config);
         true
     }
 
     pub(crate) fn transfer_leadership(&mut self, config: &ReplicasConfig, to: BrokerId) {
-        if self.is_leader() && self.voters.contains(&to) {
+        if self.is_leader() && self.members.is_voter(to) {
             self.raw.transfer_leader(to.peer());
             self.impose_timeout(config);
         }
@@ -242,6 +257,23 @@ impl RaftGroup {
 
     pub(super) fn log_mut(&mut self) -> &mut ReplicaLog {
         &mut self.raw.raft.mut_store().log
+    }
+
+    pub(crate) fn limit_tail(&mut self, bytes_max: usize) -> usize {
+        self.log_mut().limit_tail(bytes_max)
+    }
+
+    /// The bytes that a follower gets next. `bytes_max` if there are more, or if the leader does not know them.
+    pub(crate) fn unsent_bytes(&self, to: BrokerId, bytes_max: u64) -> u64 {
+        let (log, end) = (self.log(), Index(self.log().last_index().0 + 1));
+        let next = self.confirmed(to).and(self.raw.raft.prs().get(to.peer())).map(|progress| Index(progress.next_idx).min(end));
+        let entries = next.filter(|next| log.has_in_tail(*next)).map(|next| log.entries(next, end, 2 * bytes_max));
+        entries.map_or(bytes_max, |entries| entries.map(|entry| entry.len() as u64).sum())
+    }
+
+    /// Sets how many appends may be on their way to a follower.
+    pub(crate) fn limit_appends(&mut self, to: BrokerId, count: usize) {
+        self.raw.raft.adjust_max_inflight_msgs(to.peer(), count);
     }
 
     pub(crate) fn set_segment_bytes(&mut self, bytes_max: u64) {
@@ -289,7 +321,7 @@ impl RaftGroup {
             return Ok(());
         }
         let entries = self.log().parse_catch_up(&plan, low, data, config.mutant)?;
-        let peers: Vec<u64> = self.voters.iter().map(|voter| voter.peer()).filter(|peer| *peer != self.raw.raft.id).collect();
+        let peers: Vec<u64> = self.members.brokers().map(BrokerId::peer).filter(|peer| *peer != self.raw.raft.id).collect();
         self.raw.raft.store().catchup.borrow_mut().ready = Some((low, entries));
         for peer in peers {
             if self.raw.raft.prs().get(peer).is_some_and(|progress| progress.next_idx == low.0) {

@@ -129,6 +129,8 @@ pub enum Role {
 pub struct LogView {
     /// The group.
     pub log_id: LogId,
+    /// The epoch of its members.
+    pub members_epoch: u64,
     /// Current term.
     pub term: Term,
     /// The candidate that it voted for in this term.

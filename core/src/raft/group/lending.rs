@@ -163,11 +163,12 @@ impl RaftGroup {
         snapshot.data = manifest.encode();
         self.raw.raft.store().catchup.borrow_mut().snapshot = Some(snapshot);
         for peer in core::mem::take(&mut self.lending.wanted) {
+            // The replica may have moved away since it asked.
+            let Some(to) = BrokerId::from_peer(peer).filter(|to| self.members.get(*to).is_some()) else { continue };
             self.raw.raft.send_append(peer);
             if self.pending_snapshot(peer) != Some(manifest.last) {
                 continue;
             }
-            let Some(to) = BrokerId::from_peer(peer) else { continue };
             self.lending.loans.retain(|loan| loan.to != to);
             self.lending.loans.push(Loan {
                 to,

@@ -26,7 +26,7 @@ use raft::eraftpb::{Message, MessageType};
 impl RaftGroup {
     /// The connection to a peer broke, and messages on their way are lost.
     pub(crate) fn peer_down(&mut self, config: &ReplicasConfig, peer: BrokerId) {
-        if self.is_open && self.is_leader() && self.voters.contains(&peer) {
+        if self.is_open && self.is_leader() && self.members.get(peer).is_some() {
             self.raw.report_unreachable(peer.peer());
             self.impose_timeout(config);
         }
@@ -41,7 +41,7 @@ impl RaftGroup {
     }
 
     /// The last entry that a follower acknowledged.
-    fn matched(&self, follower: BrokerId) -> Index {
+    pub(super) fn matched(&self, follower: BrokerId) -> Index {
         Index(self.raw.raft.prs().get(follower.peer()).map_or(0, |progress| progress.matched))
     }
 

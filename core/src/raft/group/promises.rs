@@ -36,9 +36,19 @@ impl RaftGroup {
         kind == MessageType::MsgTimeoutNow || (is_vote && end < floor && !config.mutant.is(Mutant::FloorNotChecked))
     }
 
+    /// The members that know what this replica may have promised: the voters before and after the pending change.
+    pub(crate) fn witnesses(&self) -> Vec<BrokerId> {
+        let members = &self.members;
+        // With two controllers, this one and a new third one may have been a majority without the other one's knowledge.
+        let needs_all =
+            self.id == crate::ids::LogId::CONTROLLER && members.is_voter(self.me) && members.settled_voters().count() <= 2;
+        let knows = |broker: &BrokerId| needs_all || members.is_voter(*broker) || members.pending == Some(*broker);
+        members.brokers().filter(|broker| *broker != self.me).filter(knows).collect()
+    }
+
     /// Answers a replica of this group that lost its promises. `None` if this replica may not answer yet.
     pub(crate) fn tell(&self, asker: BrokerId, folder: u64, has_past: bool) -> Option<Told> {
-        if !self.is_made() || !self.voters.contains(&asker) {
+        if !self.is_made() || self.members.get(asker).is_none() {
             return None;
         }
         if self.promises == Promises::Unknown {
@@ -52,6 +62,10 @@ impl RaftGroup {
         let mut last = Position { term: Term(log.last_term()), index: Index(log.last_index()) };
         if let Promises::Bounded(floor) = self.promises {
             last = last.max(floor);
+        }
+        if !self.members.is_voter(self.me) && self.members.pending != Some(self.me) {
+            // No commit has counted this learner, and no leader need ever have its last entries.
+            last = Position { term: Term::BIRTH, index: Index::BIRTH };
         }
         Some(Told::Something { term: self.term(), last, is_birth: self.born_with.contains(&(asker, folder)) })
     }
@@ -87,7 +101,7 @@ impl RaftGroup {
         );
         self.born_with.clone_from(&with);
         self.promises = Promises::Known;
-        if self.voters.first() == Some(&self.me) {
+        if self.members.voters().next() == Some(self.me) {
             self.eager = config.raft.election_ticks;
         }
         self.opens_at = meta.record(&MetaRecord::Born { log_id: self.id, with });
@@ -138,8 +152,10 @@ impl RaftGroup {
     }
 
     /// Lets the election timeout pass without an election. The replica then votes for other candidates, but does not run itself.
-    pub(super) fn wait_without_running(&mut self, config: &ReplicasConfig) {
+    /// Returns true when it gives up its silent leader.
+    pub(super) fn wait_without_running(&mut self, config: &ReplicasConfig) -> bool {
         let raft = &mut self.raw.raft;
         raft.election_elapsed = (raft.election_elapsed + 1).min(2 * config.raft.election_ticks);
+        raft.election_elapsed == 2 * config.raft.election_ticks && core::mem::take(&mut raft.leader_id) != raft::INVALID_ID
     }
 }

@@ -14,6 +14,7 @@ impl RaftGroup {
     /// Drives raft until it has to wait for the disk or for other brokers.
     pub(crate) fn visit(&mut self, round: &mut Round<'_>) {
         self.pump(round);
+        self.spread_members(round);
         if self.is_open {
             if let Some(record) = self.late.take() {
                 round.meta.record(&record);
@@ -24,6 +25,9 @@ impl RaftGroup {
             self.handle_readies(round);
             self.lend(round);
             self.fill_vacancy(round.config, round.now.monotonic);
+            if !self.is_leader() && self.is_only_voter() {
+                self.campaign(round.config);
+            }
             self.handle_readies(round);
             self.impose_timeout(round.config);
             self.next_offset = self.log().log_end();
@@ -89,7 +93,7 @@ impl RaftGroup {
             return;
         }
         self.is_open = true;
-        if self.voters == [self.me] || self.eager > 0 {
+        if self.is_only_voter() || self.eager > 0 {
             self.campaign(round.config);
         }
     }
@@ -136,6 +140,8 @@ impl RaftGroup {
             if !message.entries.iter().all(is_here) {
                 continue;
             }
+            self.add_epochs(round.config, &mut message);
+            round.throttle.count_append(round.now.monotonic, self.id, &message);
             let payload = |index| log.entry(Index(index)).expect("looked at above");
             round.outbox.raft(self.id, message, payload);
         }
@@ -161,6 +167,7 @@ impl RaftGroup {
                 round.waiting.push_back((recorded, self.id));
                 if !(mutant.is(Mutant::VoteNotSynced) && vote_changed) {
                     ticket.round = recorded;
+                    self.recorded_in = recorded;
                 }
             }
         }
@@ -175,12 +182,12 @@ impl RaftGroup {
         }
         ticket.writes = self.pipeline.writes();
         let messages = ready.take_messages();
-        assert!(
-            messages.is_empty() || ticket.round == 0,
-            "a leader's term and vote were durable before it could lead: {}",
-            self.id
-        );
-        self.send(messages, round);
+        if self.recorded_in > round.meta.round_durable() {
+            // A log's only replica leads before its term is durable. A new learner must not hear of that term yet.
+            ticket.messages.extend(messages);
+        } else {
+            self.send(messages, round);
+        }
         let applied = ready.take_committed_entries().last().map(|entry| entry.index);
         self.raw.advance_append_async(ready);
         if let Some(applied) = applied {

@@ -13,10 +13,10 @@ impl RaftGroup {
             if shown.role != self.shown.role || shown.term != self.shown.term {
                 self.is_serving = false;
                 if leads {
-                    let me = self.me;
-                    let followers = self.voters.iter().copied().filter(|voter| *voter != me);
-                    let last = Index(self.raw.raft.raft_log.last_index());
-                    self.lag.begin(followers, last, round.now.monotonic);
+                    let last = self.last_proposed();
+                    self.lag.begin(self.members.brokers().filter(|broker| *broker != self.me), last, round.now.monotonic);
+                    self.members.learners().for_each(|learner| self.lag.forget(learner));
+                    self.membership.covers = last;
                 }
             }
             let led = self.shown.role == Role::Leader;

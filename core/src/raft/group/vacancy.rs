@@ -45,7 +45,7 @@ impl RaftGroup {
         if !is_safe || self.leader() != Some(peer) || self.vacancy(now).is_some() {
             return false;
         }
-        let before = self.voters.iter().filter(|voter| **voter != peer && self.precedes(**voter, self.me)).count();
+        let before = self.members.voters().filter(|voter| *voter != peer && self.precedes(*voter, self.me)).count();
         self.vacancy = Some(Vacancy {
             leader: peer,
             term: self.term(),

@@ -5,8 +5,8 @@
 
 use super::Replicas;
 use crate::disk::DiskAction;
-use crate::ids::{BrokerId, Index, LogId, Term};
-use crate::log::{MetaRecord, Promises, ReplicaLog};
+use crate::ids::{Index, LogId, Term};
+use crate::log::{Members, MetaRecord, Promises, ReplicaLog};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::disk_queue::Owner;
@@ -21,9 +21,17 @@ pub struct NewReplica {
     /// Topic and partition, for the name of the folder.
     pub label: String,
     /// All replicas, including this broker.
-    pub voters: Vec<BrokerId>,
+    pub members: Members,
     /// The term before that of the first leader. At least [`Term::BIRTH`].
     pub term: Term,
+}
+
+impl NewReplica {
+    /// A replica of the controller's log.
+    #[must_use]
+    pub fn of_controller(members: Members) -> NewReplica {
+        NewReplica { log_id: LogId::CONTROLLER, label: "__cluster_metadata-0".to_owned(), members, term: Term::BIRTH }
+    }
 }
 
 impl Replicas {
@@ -39,19 +47,23 @@ impl Replicas {
     pub fn create_forgotten(&mut self, replica: NewReplica, out: &mut Outputs) {
         let is_reborn = self.config.mutant.is(Mutant::WipedReborn);
         let promises = if is_reborn { Promises::Known } else { Promises::Unknown };
-        let campaign = is_reborn && replica.log_id == LogId::CONTROLLER && replica.voters.first() == Some(&self.config.broker);
+        let campaign =
+            is_reborn && replica.log_id == LogId::CONTROLLER && replica.members.voters().next() == Some(self.config.broker);
         self.make(replica, campaign, promises, out);
     }
 
     fn make(&mut self, replica: NewReplica, campaign: bool, promises: Promises, out: &mut Outputs) {
-        let NewReplica { log_id, label, voters, term } = replica;
+        let NewReplica { log_id, label, members, term } = replica;
+        let since = members.since(self.config.broker).expect("a broker creates only its own replicas");
+        let term = term.max(members.term);
         let state = self.meta.state();
-        if state.logs.contains_key(&log_id) || state.removed.contains(&log_id) {
+        let has_left =
+            state.left.get(&log_id).is_some_and(|left| since <= *left) && !self.config.mutant.is(Mutant::MovedReplicaReturns);
+        if state.logs.contains_key(&log_id) || state.removed.contains(&log_id) || has_left || self.is_removing(log_id) {
             return;
         }
-        assert!(voters.contains(&self.config.broker), "this broker must be a voter of {log_id}");
         let is_asking = promises == Promises::Unknown;
-        let record = MetaRecord::Created { log_id, label: label.clone(), voters: voters.clone(), is_asking, term };
+        let record = MetaRecord::Created { log_id, label: label.clone(), members: members.clone(), is_asking, term };
         let round = self.meta.record(&record);
         self.disk.issue(Owner::Group(log_id), DiskAction::CreateLog { log_id, label }, out);
         let start = Start {
@@ -59,7 +71,7 @@ impl Replicas {
             term,
             vote: None,
             commit: Index::BIRTH,
-            voters,
+            members,
             starts: VecDeque::new(),
             compacts: VecDeque::new(),
             commands: VecDeque::new(),

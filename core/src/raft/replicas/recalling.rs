@@ -7,7 +7,7 @@ use crate::limits::RECALL_ITEMS_MAX;
 use crate::log::Promises;
 use crate::mutant::Mutant;
 use crate::raft::MessageKind;
-use crate::raft::group::Start;
+use crate::raft::RaftGroup;
 use crate::raft::recall::{Ask, RecallMessage, Tell};
 use crate::raft::recalls::Outcome;
 use crate::time::Now;
@@ -37,6 +37,12 @@ impl Replicas {
         self.meta.state().folder
     }
 
+    /// Whether the meta log has that id on disk.
+    #[must_use]
+    pub fn is_folder_durable(&self) -> bool {
+        self.meta.round_durable() > 0
+    }
+
     /// Replicas on this broker that do not know all their promises.
     #[must_use]
     pub fn recalling(&self) -> Recalling {
@@ -44,10 +50,12 @@ impl Replicas {
     }
 
     /// Prepares the questions about a group that does not know all its promises. Called before the group is added.
-    pub(super) fn begin_recall(&mut self, id: LogId, start: &Start) {
-        if start.promises != Promises::Known {
-            let others = start.voters.iter().copied().filter(|voter| *voter != self.config.broker).collect();
-            self.recalls.begin(id, others, start.promises == Promises::Unknown);
+    pub(super) fn begin_recall(&mut self, group: &RaftGroup) {
+        if group.promises() != Promises::Known {
+            self.recalls.begin(group.id(), group.witnesses(), group.promises() == Promises::Unknown);
+            if group.members().epoch > 0 {
+                self.recalls.members_changed(group.id(), group.witnesses(), group.members().epoch);
+            }
         }
     }
 
@@ -88,11 +96,17 @@ impl Replicas {
                 continue;
             };
             let has_past = self.recalls.has_past(ask.log_id);
-            if let Some(answer) = group.tell(from, folder, has_past) {
+            self.throttle.forget(ask.log_id, from);
+            let differs = ask.epoch != group.members().epoch;
+            if differs {
+                group.tell_members(from);
+            } else if let Some(answer) = group.tell(from, folder, has_past) {
                 told.push(Tell { log_id: ask.log_id, round: ask.round, told: answer });
             }
-            self.recalls.peer_asks(from, ask.log_id);
-            if group.forget_follower(&self.config, from, ask.last, ask.is_mute) {
+            if !differs {
+                self.recalls.peer_asks(from, ask.log_id);
+            }
+            if group.forget_follower(&self.config, from, ask.last, ask.is_mute) || differs {
                 self.touch(ask.log_id);
             }
         }
@@ -106,6 +120,10 @@ impl Replicas {
     /// Acts on the answers about a group, if they are complete.
     fn conclude(&mut self, now: Now, id: LogId) {
         let Some(group) = self.groups.get_mut(&id) else { return };
+        let may_be_outdated = id != LogId::CONTROLLER && self.lost_term.is_none();
+        if may_be_outdated || group.has_followers() && group.members().depends_on(self.config.broker) {
+            return;
+        }
         let is_alone = id != LogId::CONTROLLER && !group.has_followers();
         let begins_anew = !is_alone || self.config.mutant.is(Mutant::LostEpochForgotten);
         let lost_term = if begins_anew { Some(Term::BIRTH) } else { self.lost_term };
@@ -127,7 +145,7 @@ impl Replicas {
             }
         };
         if before == Promises::Unknown {
-            self.recalling.lost += u64::from(group.voters().len() == 1);
+            self.recalling.lost += u64::from(!group.has_followers());
             self.waiting.push_back((round, id));
         }
         self.touch(id);
@@ -145,7 +163,7 @@ impl Replicas {
         }
         let (mut asking, mut below, mut waits_for) = (0, 0, None);
         for id in self.recalls.groups().collect::<Vec<_>>() {
-            match self.groups.get(&id).map_or(Promises::Known, super::RaftGroup::promises) {
+            match self.groups.get(&id).map_or(Promises::Known, RaftGroup::promises) {
                 Promises::Known => {
                     self.recalls.end(id);
                     self.recalling.recalled += 1;

@@ -28,12 +28,38 @@ impl Replicas {
     /// Removes a replica for good. The meta log records the removal before any file is deleted. Does nothing if there is no
     /// replica.
     pub fn remove(&mut self, log_id: LogId, out: &mut Outputs) {
+        if self.meta.state().left.contains_key(&log_id) {
+            self.meta.record(&MetaRecord::Removed { log_id });
+        }
+        self.end(log_id, &MetaRecord::Removed { log_id }, out);
+    }
+
+    /// Removes the replica of a partition that goes on. The broker may get a new one later.
+    pub fn leave(&mut self, log_id: LogId, out: &mut Outputs) {
+        if let Some(since) = self.groups.get(&log_id).and_then(|group| group.members().since(self.config.broker)) {
+            self.end(log_id, &MetaRecord::Left { log_id, since }, out);
+        }
+    }
+
+    /// The logs whose replicas have left this broker.
+    pub fn left(&self) -> impl Iterator<Item = LogId> {
+        self.meta.state().left.keys().copied()
+    }
+
+    /// Whether the folder of a removed replica still exists. A new replica of the log has to wait until it is gone.
+    #[must_use]
+    pub fn is_removing(&self, log_id: LogId) -> bool {
+        self.removing.contains_key(&log_id)
+    }
+
+    fn end(&mut self, log_id: LogId, record: &MetaRecord, out: &mut Outputs) {
         let Some(removed) = self.groups.remove(&log_id) else { return };
         self.intake.recount(removed.counted, 0);
         self.copies.remove(&log_id);
         self.cleaner.end(log_id);
         self.recalls.end(log_id);
-        let round = self.meta.record(&MetaRecord::Removed { log_id });
+        self.unrecorded.remove(&log_id);
+        let round = self.meta.record(record);
         self.removing.insert(log_id, Removing::Waiting { left: self.disk.under_way(log_id), round });
         self.remove_files(log_id, out);
     }

@@ -58,6 +58,7 @@ fn take(alone: &mut Alone, mut out: Outputs) {
             | Output::Compact(_)
             | Output::Codecs(_)
             | Output::ClusterBegun(_)
+            | Output::Peers(_)
             | Output::Halt(_)
             | Output::Stopped => unreachable!("{output:?}"),
         }
@@ -275,7 +276,12 @@ fn with_two_logs() -> Alone {
     let mut alone = Alone::candidate();
     let mut out = Outputs::default();
     let voters = vec![BrokerId(0), PEER, OTHER];
-    let replica = NewReplica { log_id: NEXT_GROUP, label: "orders-1".to_owned(), voters, term: Term::BIRTH };
+    let replica = NewReplica {
+        log_id: NEXT_GROUP,
+        label: "orders-1".to_owned(),
+        members: crate::log::Members::first(&voters),
+        term: Term::BIRTH,
+    };
     alone.replicas.create(replica, false, &mut out);
     take(&mut alone, out);
     settle(&mut alone, NOW);

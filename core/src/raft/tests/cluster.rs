@@ -159,7 +159,12 @@ impl Cluster {
 
     pub(super) fn create_log(&mut self, number: usize, log_id: LogId) {
         let mut out = Outputs::default();
-        let replica = NewReplica { log_id, label: "orders-0".to_owned(), voters: self.voters.clone(), term: Term::BIRTH };
+        let replica = NewReplica {
+            log_id,
+            label: "orders-0".to_owned(),
+            members: crate::log::Members::first(&self.voters),
+            term: Term::BIRTH,
+        };
         let node = self.nodes[number].as_mut().expect("it runs");
         if self.wiped[number] {
             node.replicas.create_forgotten(replica, &mut out);
@@ -205,7 +210,10 @@ impl Cluster {
             }
         }
         let mut out = Outputs::default();
-        let replicas = recovery.finish(self.now(), &mut out);
+        let mut replicas = recovery.finish(self.now(), &mut out);
+        if self.voters.len() > 1 {
+            replicas.lost_term_known(self.now(), Term::BIRTH);
+        }
         self.nodes[number] =
             Some(Node { replicas, asked: Vec::new(), found: Vec::new(), committed: Index::BIRTH, compared: None });
         self.commands[number].clear();
@@ -278,6 +286,7 @@ impl Cluster {
                 | Output::Compact(_)
                 | Output::Codecs(_)
                 | Output::ClusterBegun(_)
+                | Output::Peers(_)
                 | Output::Stopped => {
                     unreachable!("the engine does not answer clients")
                 }

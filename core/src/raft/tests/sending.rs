@@ -51,7 +51,12 @@ impl Alone {
         let mut out = Outputs::default();
         let replicas = recovery.finish(NOW, &mut out);
         let mut alone = Alone { replicas, disk: Vec::new(), sent: Vec::new(), said: Vec::new() };
-        let replica = NewReplica { log_id: GROUP, label: "orders-0".to_owned(), voters: voters.to_vec(), term: Term::BIRTH };
+        let replica = NewReplica {
+            log_id: GROUP,
+            label: "orders-0".to_owned(),
+            members: crate::log::Members::first(voters),
+            term: Term::BIRTH,
+        };
         alone.replicas.create(replica, true, &mut out);
         alone.collect(out);
         alone.round();
@@ -104,6 +109,7 @@ impl Alone {
                 | Output::Compact(_)
                 | Output::Codecs(_)
                 | Output::ClusterBegun(_)
+                | Output::Peers(_)
                 | Output::Halt(_)
                 | Output::Stopped => {
                     unreachable!("the engine neither stops nor answers clients")

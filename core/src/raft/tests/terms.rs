@@ -55,7 +55,7 @@ fn meta_file(term: Term, promises: Promises) -> Bytes {
     state.apply(&MetaRecord::Created {
         log_id: GROUP,
         label: "orders-0".to_owned(),
-        voters,
+        members: crate::log::Members::first(&voters),
         is_asking: false,
         term: Term::BIRTH,
     });

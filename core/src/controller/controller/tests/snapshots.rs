@@ -38,7 +38,13 @@ fn a_snapshot_changes_what_the_commands_would_have_changed() {
             }
             ClusterChange::TopicDeleted { topic, .. } => assert_eq!(*topic, old.id),
             ClusterChange::PartitionsCreated { logs: created } => assert_eq!(*created, logs(&new)),
-            ClusterChange::ClusterBegun(_) | ClusterChange::LostEpochMax { .. } | ClusterChange::BrokerChanged { .. } => {}
+            ClusterChange::ReplicaElsewhere { .. }
+            | ClusterChange::ControllersChanged(_)
+            | ClusterChange::Finalized
+            | ClusterChange::ProfilesChanged
+            | ClusterChange::ClusterBegun(_)
+            | ClusterChange::LostEpochMax { .. }
+            | ClusterChange::BrokerChanged { .. } => {}
         }
     }
     assert_eq!((removed, assigned, changed), (logs(&old), logs(&new), logs(&kept)));
@@ -56,6 +62,9 @@ fn a_broker_that_lost_its_folder_finds_in_a_snapshot_which_partitions_are_older(
     let mut state = cluster.node(1).state().clone();
     state.apply(&register(77));
     let mut config = ControllerConfig {
+        profile: Profile { level_max: 0, ..Profile::default() },
+        voters: (0..10).map(BrokerId).collect(),
+        mutant: Mutant::None,
         broker: BrokerId(3),
         endpoints: vec![],
         rack: None,
@@ -74,6 +83,10 @@ fn a_broker_that_lost_its_folder_finds_in_a_snapshot_which_partitions_are_older(
             | ClusterChange::TopicDeleted { .. }
             | ClusterChange::ClusterBegun(_)
             | ClusterChange::LostEpochMax { .. }
+            | ClusterChange::ReplicaElsewhere { .. }
+            | ClusterChange::ControllersChanged(_)
+            | ClusterChange::Finalized
+            | ClusterChange::ProfilesChanged
             | ClusterChange::BrokerChanged { .. } => None,
         };
         changes.iter().filter_map(of).collect::<Vec<bool>>()

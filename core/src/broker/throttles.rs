@@ -1,0 +1,64 @@
+//! Works out the throttled learners from Kafka's settings (KIP-73). `raft/throttle.rs` enforces the rates.
+//!
+//! Leaders enforce both of Kafka's rates. Those that send to the same broker each take an equal part of its
+//! `follower.replication.throttled.rate`. While the balancer is on, its rate holds for new replicas without another throttle.
+
+use super::{Balancer, Broker};
+use crate::config::TopicSettings;
+use crate::controller::{ClusterState, ConfigResource};
+use crate::ids::{BrokerId, LogId};
+use crate::raft::Rates;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A rate of a broker, and the topic's list of the replicas for which it holds.
+type Side = (&'static str, &'static str);
+const LEADER: Side = ("leader.replication.throttled.rate", TopicSettings::THROTTLED_LEADERS);
+const FOLLOWER: Side = ("follower.replication.throttled.rate", TopicSettings::THROTTLED_FOLLOWERS);
+
+/// The lists of throttled replicas that one look has read. A list may name thousands of them.
+struct Lists<'a> {
+    cluster: &'a ClusterState,
+    read: BTreeMap<(&'a str, &'static str), BTreeSet<&'a str>>,
+}
+
+impl Lists<'_> {
+    /// The rate of a replica, if it is throttled.
+    fn rate(&mut self, (rate, list): Side, log_id: LogId, broker: BrokerId) -> Option<u64> {
+        let of = |resource| self.cluster.configs(&resource).get(rate);
+        let rate = of(ConfigResource::Broker(broker)).or_else(|| of(ConfigResource::AllBrokers))?.trim().parse().ok()?;
+        let (topic, number, _) = self.cluster.place_of(log_id)?;
+        let items = topic.configs.get(list)?;
+        let items = self.read.entry((&topic.name, list)).or_insert_with(|| items.split(',').map(str::trim).collect());
+        (items.contains("*") || items.contains(format!("{number}:{broker}").as_str())).then_some(rate)
+    }
+}
+
+impl Broker {
+    /// Tells the replication engine which learners are throttled now.
+    pub(super) fn update_throttles(&mut self) {
+        let (me, upkeep, cluster) = (self.config.broker, self.config.upkeep, self.cluster());
+        let mut lists = Lists { cluster, read: BTreeMap::new() };
+        let mut rates = BTreeMap::new();
+        let mut senders: BTreeMap<BrokerId, BTreeSet<BrokerId>> = BTreeMap::new();
+        for (log_id, assignment) in cluster.changed_assignments() {
+            for learner in assignment.members.learners() {
+                let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { continue };
+                let mut own =
+                    Rates { leader: lists.rate(LEADER, log_id, leader), follower: lists.rate(FOLLOWER, log_id, learner) };
+                if own == Rates::default() && upkeep.balancer == Balancer::On && !assignment.origin.contains(&learner) {
+                    own = Rates { leader: Some(upkeep.balancer_rate), follower: Some(upkeep.balancer_rate) };
+                }
+                if own.follower.is_some() {
+                    senders.entry(learner).or_default().insert(leader);
+                }
+                if leader == me && own != Rates::default() {
+                    rates.insert((log_id, learner), own);
+                }
+            }
+        }
+        for ((_, learner), own) in &mut rates {
+            own.follower = own.follower.map(|rate| rate / senders[learner].len() as u64);
+        }
+        self.local.replicas.set_throttles(rates);
+    }
+}

@@ -1,0 +1,87 @@
+//! Asks the controller for the changes of voters that this broker's replicas need, and for unclean elections.
+//!
+//! The broker looks at its replicas ten times a second. It keeps no list of open requests: the next look repeats those that had no
+//! effect. `raft/group/next_change.rs` has the rules.
+
+use super::Broker;
+use crate::controller::VoterRequest;
+use crate::ids::LogId;
+use crate::mutant::Mutant;
+use crate::output::Outputs;
+use crate::raft::{Goal, NextChange, RaftGroup, VoterChange};
+use crate::time::Now;
+use bytes::{Buf, Bytes};
+
+/// Milliseconds between two looks.
+const LOOK_MS: u64 = 100;
+/// Requests in one message, and so in one command of the controller's log.
+const REQUESTS_PER_MESSAGE: usize = 1_000;
+/// Election timeouts without a leader before a replica asks for an unclean election by itself.
+const UNCLEAN_TIMEOUTS: u64 = 12;
+
+impl Broker {
+    /// Looks after the members of all logs, if it is time. Raft's ticks come often enough, so this has no deadline of its own.
+    pub(super) fn run_upkeep(&mut self, now: Now, out: &mut Outputs) {
+        if now.monotonic < self.members_at {
+            return;
+        }
+        self.members_at = now.monotonic.plus_ms(LOOK_MS);
+        self.look_for_controller(now);
+        if self.cluster().level() == 0 {
+            return;
+        }
+        self.create_postponed(now, out);
+        self.update_throttles();
+        self.run_balancer(now);
+        let next = |raft: &RaftGroup| Some((raft.id(), raft.members().epoch, self.next_change(now, raft)?));
+        let changes: Vec<_> = self.local.replicas.groups().filter_map(next).collect();
+        let mut requests = Vec::new();
+        for (log_id, epoch, next) in changes {
+            match next {
+                NextChange::Ask(change) => requests.push(VoterRequest { log_id, epoch, change }),
+                NextChange::HandOver(to) => self.local.replicas.transfer_leadership(log_id, to),
+            }
+        }
+        self.ask_for_voters(now, &requests);
+    }
+
+    fn ask_for_voters(&mut self, now: Now, requests: &[VoterRequest]) {
+        // A broker that stops must not become the only voter.
+        if !self.is_stopping() {
+            requests.chunks(REQUESTS_PER_MESSAGE).for_each(|part| self.local.controller.change_voters(now, part.to_vec()));
+        }
+    }
+
+    fn next_change(&self, now: Now, raft: &RaftGroup) -> Option<NextChange> {
+        let (replicas, lag_ms_max) = (&self.local.replicas, self.settings.replica_lag_time_max_ms);
+        let is_moving = raft.is_leader() && self.cluster().changed_assignment(raft.id()).is_some_and(|known| known.is_moving());
+        if !is_moving && replicas.is_steady(now, raft, lag_ms_max) {
+            return None;
+        }
+        let assignment = self.cluster().assignment(raft.id()).filter(|known| known.members.epoch == raft.members().epoch)?;
+        let partition = self.local.partitions.get(raft.id());
+        let is_reckless = self.config.mutant.is(Mutant::ShrunkBelowMinimum);
+        let in_sync_min = partition.filter(|_| self.config.upkeep.shrinks).map(|partition| {
+            usize::try_from(partition.settings().min_insync_replicas).ok().filter(|_| !is_reckless).unwrap_or(1)
+        });
+        let goal =
+            Goal { origin: &assignment.origin, target: &assignment.target, in_sync_min, lag_ms_max, connected: &self.peers_up };
+        replicas.next_change(now, raft, &goal).or_else(|| {
+            let is_due =
+                partition?.settings().unclean_leader_election && replicas.timeouts_without_leader(raft)? >= UNCLEAN_TIMEOUTS;
+            (is_due && self.cluster().unclean_leader(raft.id()) == Some(self.config.broker))
+                .then_some(NextChange::Ask(VoterChange::Unclean))
+        })
+    }
+
+    /// A client wants this broker's replicas to lead these logs (u64 each), whatever records they lack.
+    pub(super) fn unclean_message(&mut self, now: Now, mut body: Bytes) {
+        let mut requests = Vec::new();
+        while let Ok(log_id) = body.try_get_u64_le().map(LogId) {
+            let replicas = &self.local.replicas;
+            let raft = replicas.group(log_id).filter(|raft| replicas.timeouts_without_leader(raft) > Some(0));
+            requests.extend(raft.map(|raft| VoterRequest { log_id, epoch: raft.members().epoch, change: VoterChange::Unclean }));
+        }
+        self.ask_for_voters(now, &requests);
+    }
+}

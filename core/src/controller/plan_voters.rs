@@ -1,0 +1,130 @@
+//! Decides the changes of voters that replicas ask for, as Kafka's controller decides AlterPartition.
+//!
+//! A request names the epoch of the members that the replica knows, and counts only if that is the present one. It gets no
+//! answer: the replica sees the command, or asks again. Only one broker's vote changes until a leader has settled that. So any two
+//! majorities that can be at work have a voter in common.
+//!
+//! Bytes of a request: log u64, epoch u64, then u8 1 promote (broker i32), 2 demote (broker i32), 3 settle (term u64), 4 unclean.
+
+use super::assignment::Assignment;
+use super::bytes_io::{ByteReader, ByteWriter};
+use super::command::Command;
+use super::state::ClusterState;
+use crate::ids::{BrokerId, LogId, Term};
+use crate::log::{Member, majority};
+use crate::mutant::Mutant;
+use crate::raft::VoterChange;
+use std::collections::BTreeMap;
+
+/// A replica asks for a change of its log's voters.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct VoterRequest {
+    /// The log.
+    pub log_id: LogId,
+    /// The epoch of the replica's members.
+    pub epoch: u64,
+    /// The change.
+    pub change: VoterChange,
+}
+
+/// The command for the legal requests of one broker.
+pub(super) fn plan_voters(state: &ClusterState, from: BrokerId, requests: &[VoterRequest], mutant: Mutant) -> Command {
+    let decided = requests.iter().filter_map(|request| Some((request.log_id, decide(state, from, request, mutant)?)));
+    Command::Assign(decided.collect::<BTreeMap<_, _>>().into_iter().collect())
+}
+
+fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: Mutant) -> Option<Assignment> {
+    let mut next = state.next_assignment(request.log_id)?;
+    let members = &mut next.members;
+    if request.epoch != members.epoch - 1 && !mutant.is(Mutant::LateChangeAccepted) {
+        return None;
+    }
+    // The replica that asks knows its promises, so its broker's present folder has it.
+    members.list.iter_mut().find(|member| member.broker == from)?.folder = state.folder_of(from);
+    match request.change {
+        VoterChange::Unclean if state.unclean_leader(request.log_id) == Some(from) => {
+            // The other replicas may have committed records that this one lacks, so they begin again with empty logs.
+            for member in &mut members.list {
+                let since = if member.broker == from { member.since } else { members.epoch };
+                *member = Member { since, folder: state.folder_of(member.broker), is_voter: member.broker == from, ..*member };
+            }
+            members.term = state.epoch_max_of(state.place_of(request.log_id)?.0).term().max(Term(members.term.0 + 1));
+            members.pending = None;
+        }
+        VoterChange::Unclean => return None,
+        _ if !members.is_voter(from) => return None,
+        VoterChange::Settle(term) => {
+            members.pending.take()?;
+            members.term = members.term.max(term);
+        }
+        VoterChange::Promote(broker) | VoterChange::Demote(broker) => {
+            if members.pending.replace(broker).is_some_and(|other| other != broker) && !mutant.is(Mutant::TwoVotersAtOnce) {
+                return None;
+            }
+            members.list.iter_mut().find(|member| member.broker == broker)?.is_voter =
+                request.change == VoterChange::Promote(broker);
+        }
+    }
+    next.tidy(request.log_id, mutant);
+    next.is_valid().then_some(next)
+}
+
+impl ClusterState {
+    /// The live replica that leads if the partition needs an unclean election. Voters come first, and replicas that a reassignment
+    /// is adding come last. The controller does not know how long their logs are.
+    #[must_use]
+    pub fn unclean_leader(&self, log_id: LogId) -> Option<BrokerId> {
+        let known = self.assignment(log_id).filter(|_| self.needs_unclean_election(log_id))?;
+        // If the only voter is live, it has lost its disk.
+        let live =
+            known.members.list.iter().filter(|member| self.is_live(member.broker) && !known.members.depends_on(member.broker));
+        let best = live.min_by_key(|Member { broker, folder, is_voter, .. }| {
+            (!is_voter && !known.origin.contains(broker), *folder != self.folder_of(*broker), !is_voter)
+        });
+        Some(best?.broker)
+    }
+
+    /// Whether a partition can't elect a leader: it lacks a majority of live voters, or its only voter has lost its disk.
+    #[must_use]
+    pub fn needs_unclean_election(&self, log_id: LogId) -> bool {
+        let Some(assignment) = self.assignment(log_id).filter(|_| self.level() > 0) else { return false };
+        let members = &assignment.members;
+        let is_lost = |member: &Member| members.depends_on(member.broker) && member.folder != self.folder_of(member.broker);
+        let live = members.voters().filter(|voter| self.is_live(*voter)).count();
+        members.list.len() > 1 && (live < majority(members.voters().count()) || members.list.iter().any(is_lost))
+    }
+}
+
+impl VoterRequest {
+    pub(super) fn write(out: &mut ByteWriter, request: &VoterRequest) {
+        out.u64(request.log_id.0);
+        out.u64(request.epoch);
+        match request.change {
+            VoterChange::Promote(broker) => {
+                out.u8(1);
+                out.i32(broker.0);
+            }
+            VoterChange::Demote(broker) => {
+                out.u8(2);
+                out.i32(broker.0);
+            }
+            VoterChange::Settle(term) => {
+                out.u8(3);
+                out.u64(term.0);
+            }
+            VoterChange::Unclean => out.u8(4),
+        }
+    }
+
+    pub(super) fn read(input: &mut ByteReader<'_>) -> Option<VoterRequest> {
+        let (log_id, epoch) = (LogId(input.u64()?), input.u64()?);
+        let change = match input.u8()? {
+            1 => VoterChange::Promote(BrokerId(input.i32()?)),
+            2 => VoterChange::Demote(BrokerId(input.i32()?)),
+            3 => VoterChange::Settle(Term(input.u64()?)),
+            4 => VoterChange::Unclean,
+            _ => return None,
+        };
+        Some(VoterRequest { log_id, epoch, change })
+    }
+}

@@ -1,0 +1,60 @@
+//! What a broker tells the controller beside its registration, and the levels of formats.
+//!
+//! A *level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has finalized
+//! that level, and it can finalize only what all its brokers know. So a release runs beside the one before it.
+//! - Level 0: the brokers are those of `controller.quorum.voters`, and the members of logs never change.
+//! - Level 1: brokers join and leave, and members change.
+//!
+//! Bytes of a profile, as a part with a length: highest level u16, address text, then u8 for broker, controller, and full disk.
+
+use super::bytes_io::{ByteReader, ByteWriter};
+
+/// The highest level that this version knows.
+pub const LEVEL_MAX: u16 = 1;
+/// Kafka's tools show the level as a feature with this name.
+pub const LEVEL_FEATURE: &str = "ottla.version";
+
+/// The roles and abilities of a process.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Profile {
+    /// The highest level that it knows.
+    pub level_max: u16,
+    /// Where the other brokers reach it, `host:port`. Empty if it has no listener for them.
+    pub address: String,
+    /// Whether it may have replicas of partitions.
+    pub is_broker: bool,
+    /// Whether it may vote in the controller's log.
+    pub is_controller: bool,
+    /// Whether its disk has no room for records.
+    pub is_full: bool,
+}
+
+impl Default for Profile {
+    fn default() -> Self {
+        Profile { level_max: LEVEL_MAX, address: String::new(), is_broker: true, is_controller: true, is_full: false }
+    }
+}
+
+impl Profile {
+    /// The two parts of its address.
+    #[must_use]
+    pub fn host_and_port(&self) -> Option<(&str, u16)> {
+        let (host, port) = self.address.rsplit_once(':')?;
+        Some((host.trim_matches(['[', ']']), port.parse().ok()?))
+    }
+
+    pub(super) fn write(&self, out: &mut ByteWriter) {
+        out.part(|out| {
+            out.u16(self.level_max);
+            out.text(&self.address);
+            [self.is_broker, self.is_controller, self.is_full].into_iter().for_each(|flag| out.bool(flag));
+        });
+    }
+
+    pub(super) fn read(input: &mut ByteReader<'_>) -> Option<Profile> {
+        input.part(|input| {
+            let (level_max, address) = (input.u16()?, input.text()?);
+            Some(Profile { level_max, address, is_broker: input.bool()?, is_controller: input.bool()?, is_full: input.bool()? })
+        })
+    }
+}

@@ -1,0 +1,153 @@
+//! Hands each completed disk operation to the group that waits for it.
+
+use super::{ReadDone, Replicas};
+use crate::disk::{DiskAction, DiskDone, DiskStage};
+use crate::error::Fatal;
+use crate::ids::{DiskId, LogId};
+use crate::output::{Output, Outputs};
+use crate::raft::MessageKind;
+use crate::raft::disk_queue::Owner;
+use crate::time::Now;
+use bytes::Bytes;
+
+impl Replicas {
+    /// Handles the progress of a disk operation. The host reports all operations here. A failed operation stops the broker.
+    pub fn disk_done(&mut self, _now: Now, done: DiskDone, out: &mut Outputs) -> Option<ReadDone> {
+        match done.stage {
+            DiskStage::Failed(what) => {
+                out.push(Output::Halt(Fatal::Disk(what)));
+                None
+            }
+            DiskStage::Written => {
+                if let Some(Owner::Append(id)) = self.disk.owner(done.id)
+                    && let Some(group) = self.groups.get_mut(&id)
+                {
+                    group.append_written(done.id);
+                    self.touch(id);
+                }
+                None
+            }
+            DiskStage::Durable => {
+                self.durable(done.id, out);
+                None
+            }
+            DiskStage::Read(data) => self.read_done(done.id, data, out),
+        }
+    }
+
+    fn durable(&mut self, id: DiskId, out: &mut Outputs) {
+        match self.disk.take(id) {
+            Some(Owner::Append(log_id)) => match self.groups.get_mut(&log_id) {
+                Some(replica) => {
+                    replica.append_durable(id);
+                    self.touch(log_id);
+                }
+                None => self.operation_of_removed(log_id, out),
+            },
+            Some(Owner::Group(log_id)) => match self.groups.get_mut(&log_id) {
+                Some(replica) => {
+                    replica.operation_done();
+                    self.touch(log_id);
+                }
+                None => self.operation_of_removed(log_id, out),
+            },
+            Some(Owner::Removal(log_id)) => match self.groups.get_mut(&log_id) {
+                Some(replica) => {
+                    replica.removal_done(id);
+                    self.touch(log_id);
+                }
+                None => self.operation_of_removed(log_id, out),
+            },
+            Some(Owner::Copy(log_id)) => self.copy_done(log_id, id, None, out),
+            Some(Owner::SideFile(log_id)) => match self.groups.get_mut(&log_id) {
+                Some(replica) => {
+                    replica.side_file_done(id);
+                    self.touch(log_id);
+                }
+                None => self.operation_of_removed(log_id, out),
+            },
+            Some(Owner::Meta) => {
+                if self.meta.durable(id) {
+                    self.meta_durable(out);
+                }
+            }
+            Some(Owner::Folder(log_id)) => _ = self.removing.remove(&log_id),
+            Some(Owner::Client { .. } | Owner::Loan { .. } | Owner::Unawaited) | None => {}
+        }
+    }
+
+    fn copy_done(&mut self, log_id: LogId, id: DiskId, read: Option<Bytes>, out: &mut Outputs) {
+        match self.groups.get_mut(&log_id) {
+            Some(replica) => {
+                replica.copy_done(id, read);
+                self.touch(log_id);
+            }
+            None => self.operation_of_removed(log_id, out),
+        }
+    }
+
+    fn meta_durable(&mut self, out: &mut Outputs) {
+        let durable = self.meta.round_durable();
+        while self.waiting.front().is_some_and(|(round, _)| *round <= durable) {
+            let (_, log_id) = self.waiting.pop_front().expect("looked at above");
+            self.touch(log_id);
+        }
+        let files = self.meta.take_old_files();
+        if !files.is_empty() {
+            self.disk.issue(Owner::Unawaited, DiskAction::Remove { files }, out);
+        }
+        let removing: Vec<LogId> = self.removing.keys().copied().collect();
+        for log_id in removing {
+            self.remove_files(log_id, out);
+        }
+    }
+
+    fn read_done(&mut self, id: DiskId, data: Bytes, out: &mut Outputs) -> Option<ReadDone> {
+        match self.disk.take(id) {
+            Some(Owner::Client { log_id, token }) => {
+                if let Some(log_id) = log_id {
+                    match self.groups.get_mut(&log_id) {
+                        Some(replica) => {
+                            replica.read_done(id);
+                            self.touch(log_id);
+                        }
+                        None => self.operation_of_removed(log_id, out),
+                    }
+                }
+                Some(ReadDone { token, data })
+            }
+            Some(Owner::Group(log_id)) => {
+                match self.groups.get_mut(&log_id) {
+                    Some(replica) => {
+                        if let Err(what) = replica.catch_up_read_done(&self.config, id, &data) {
+                            out.push(Output::Halt(Fatal::Corrupt(what)));
+                        }
+                        self.touch(log_id);
+                    }
+                    None => self.operation_of_removed(log_id, out),
+                }
+                None
+            }
+            Some(Owner::Copy(log_id)) => {
+                self.copy_done(log_id, id, Some(data), out);
+                None
+            }
+            Some(Owner::Loan { log_id, to }) => {
+                match self.groups.get_mut(&log_id) {
+                    Some(replica) => {
+                        if let Some(part) = replica.part_read(id, to, data) {
+                            self.outbox.bulk(to, MessageKind::Copy.number(), part);
+                        }
+                        self.touch(log_id);
+                    }
+                    None => self.operation_of_removed(log_id, out),
+                }
+                None
+            }
+            Some(
+                Owner::Append(_) | Owner::SideFile(_) | Owner::Removal(_) | Owner::Folder(_) | Owner::Meta | Owner::Unawaited,
+            )
+            | None => None,
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Accepts connections on the brokers' port, and hands their frames to the node.
+//!
+//! Kafka's Admin client may connect here, too (KIP-919). It can't prove the cluster's secret, so it must run on a broker's machine.
+
+use super::{Link, Peers, Process, silence, within};
+use crate::bell::yield_once;
+use crate::frame::FrameBuffer;
+use crate::handshake::{ANY_BROKER, Refusal, Stream, next_frame};
+use crate::hello::{Hello, encode_frame};
+use crate::host::{Host, Writer};
+use crate::limits::{HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MIN, PEER_UNREAD_BYTES_MAX};
+use core::cell::Cell;
+use core::future::{Future, poll_fn};
+use core::pin::pin;
+use core::task::Poll;
+use futures_util::future::select;
+use ottla_core::input::Input;
+use ottla_core::limits::PEER_FRAME_BYTES_MAX;
+use ottla_core::output::PeerClass;
+use ottla_core::time::Instant;
+use slog::{info, warn};
+use std::rc::Rc;
+
+/// Who has connected.
+pub(super) enum Caller {
+    Broker(Hello, Rc<Link>),
+    Admin,
+    /// A new broker that has only asked who listens here.
+    Seeker,
+}
+
+pub(super) async fn accept<H: Host>(peers: Peers, host: H, mut listener: H::Listener) {
+    loop {
+        match host.accept(&mut listener).await {
+            Ok((reader, writer, from)) => {
+                host.spawn(receive_from(peers.clone(), host.clone(), Stream::new((reader, writer)), from));
+                // A broker sends its hello before the next strangers can take its place.
+                yield_once().await;
+            }
+            Err(error) => {
+                warn!(peers.0.log, "the broker can't accept a connection from another broker"; "error" => %error);
+                host.sleep_until(host.now().monotonic.plus_ms(PEER_RETRY_MS_MIN)).await;
+            }
+        }
+    }
+}
+
+/// One accepted stream from hello to end.
+async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, from: String) {
+    let hello = within(&host, HELLO_MS_MAX, let_in(&peers, &host, &mut stream, &from)).await;
+    let (hello, link) = match hello.unwrap_or_else(|| Err("it did not authenticate in time".to_string())) {
+        Ok(Caller::Broker(hello, link)) => (hello, link),
+        Ok(Caller::Seeker) => return,
+        Ok(Caller::Admin) => {
+            if let Some((clients, listener)) = &*peers.0.admins.borrow() {
+                clients.adopt(&host, *listener, (stream.reader, stream.writer), from, stream.frames.space());
+            }
+            return;
+        }
+        Err(reason) => {
+            if let Some(left_out) = peers.0.complaints.next(host.now().monotonic, &reason) {
+                let reason = if left_out > 0 { format!("{reason} ({left_out} more before)") } else { reason };
+                warn!(peers.0.log, "refused a connection to the brokers' port: {}", reason; "from" => from);
+            }
+            return;
+        }
+    };
+    let Stream { reader, mut writer, mut frames } = stream;
+    frames.set_bytes_max(PEER_FRAME_BYTES_MAX);
+    let incoming = link.incoming(hello.class);
+    let generation = incoming.replace(Some(Process { boot: hello.boot, birth: hello.birth }));
+    peers.met(hello.birth);
+    let heard = Cell::new(host.now().monotonic);
+    let receiving = receive(&peers, &host, (&hello, &link), generation, reader, frames, &heard);
+    let signs = async {
+        loop {
+            host.sleep_until(host.now().monotonic.plus_ms(PEER_PING_MS)).await;
+            if writer.write_all(encode_frame(Vec::new())).await.is_err() {
+                return;
+            }
+        }
+    };
+    select(pin!(receiving), select(pin!(signs), pin!(silence(&host, &heard)))).await;
+}
+
+/// Accepts a stream only from a broker of this cluster. A refused broker receives the reason.
+pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream<H>, from: &str) -> Result<Caller, String> {
+    let secret = &peers.0.book.secret;
+    let place = peers.0.strangers.enter();
+    let addresses = peers.0.addresses.borrow().clone();
+    let opening = place.hold(async {
+        if secret.is_none() && !addresses.has(host, from).await {
+            return Err(
+                "its address is not in controller.quorum.voters; correct that, or set ottla.cluster.secret on all brokers"
+                    .to_string(),
+            );
+        }
+        if stream.is_kafka_client().await {
+            let reason = "a Kafka client may use this port only from a broker's machine; others use advertised.listeners";
+            return if addresses.has(host, from).await { Ok(None) } else { Err(reason.to_string()) };
+        }
+        stream.opening(secret, || peers.hello(PeerClass::Control, peers.0.book.broker)).await.map(Some)
+    });
+    let Some(opening) = opening.await? else { return Ok(Caller::Admin) };
+    let theirs = &opening.theirs;
+    let ours = peers.hello(theirs.class, theirs.from);
+    let known = peers.link(theirs.from);
+    let unknown = || format!("broker {} is not in controller.quorum.voters and can't join", theirs.from.0);
+    if theirs.to == ANY_BROKER || known.is_none() && !peers.has_room_for(theirs.from, &theirs.address) {
+        stream.refuse(Some(&ours), Refusal::Unknown).await?;
+        if theirs.to == ANY_BROKER {
+            return Ok(Caller::Seeker);
+        }
+        if theirs.from == peers.0.book.broker {
+            return Err(format!("it has the node.id of this broker, {}; give each broker its own node.id", theirs.from.0));
+        }
+        return Err(unknown());
+    }
+    if let Some((refusal, reason)) = opening.fault(&ours) {
+        stream.refuse(Some(&ours), refusal).await?;
+        return Err(reason);
+    }
+    // The connection of a known broker is no stranger any more.
+    let place = known.as_ref().map_or(place, |link| link.incoming(theirs.class).strangers.enter());
+    let answer = place.hold(stream.answer(&opening, &ours, secret)).await?;
+    if let Some(link) = &known
+        && link.is_other_alive(host, theirs.boot).await
+    {
+        stream.refuse(None, Refusal::Twin).await?;
+        return Err(format!("another process answers as broker {} at its address in controller.quorum.voters", theirs.from.0));
+    }
+    stream.welcome(&opening, &answer, secret).await?;
+    let link = peers.meet(host, theirs.from, &theirs.address).ok_or_else(unknown)?;
+    Ok(Caller::Broker(opening.theirs, link))
+}
+
+/// Hands frames to the node until the stream ends or a newer one of the same peer and class replaces it.
+async fn receive<H: Host>(
+    peers: &Peers,
+    host: &H,
+    (hello, link): (&Hello, &Link),
+    generation: u64,
+    mut reader: H::Reader,
+    mut frames: FrameBuffer,
+    heard: &Cell<Instant>,
+) {
+    let incoming = link.incoming(hello.class);
+    loop {
+        let mut reading = pin!(next_frame(&mut reader, &mut frames, || heard.set(host.now().monotonic)));
+        let next = poll_fn(|cx| {
+            incoming.bell.listen(cx);
+            if incoming.generation.get() != generation {
+                return Poll::Ready(None);
+            }
+            if link.unread.get() >= PEER_UNREAD_BYTES_MAX {
+                // This broker is too slow; the peer is not silent.
+                heard.set(host.now().monotonic);
+                return Poll::Pending;
+            }
+            reading.as_mut().poll(cx).map(Some)
+        });
+        let frame = match next.await {
+            None => return,
+            Some(Ok(frame)) => frame,
+            Some(Err(reason)) => {
+                info!(peers.0.log, "broker {} disconnected", hello.from.0; "reason" => reason);
+                return;
+            }
+        };
+        heard.set(host.now().monotonic);
+        if !frame.is_empty() {
+            link.unread.set(link.unread.get() + frame.len());
+            peers.0.inbox.send(Input::Peer { from: hello.from, frame });
+        }
+    }
+}

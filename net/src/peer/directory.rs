@@ -1,0 +1,92 @@
+//! Adds and removes links while the cluster changes.
+//!
+//! The core names the brokers of the cluster. A new broker knows only an address: it asks who listens there, and connects. The other
+//! side takes it as a guest, and connects back to the address in its hello.
+
+use super::{Link, Peers, Standing, dial, within};
+use crate::handshake::Stream;
+use crate::host::Host;
+use crate::limits::{HELLO_MS_MAX, PEER_RETRY_MS_MAX};
+use crate::voter_addresses::VoterAddresses;
+use ottla_core::ids::BrokerId;
+use ottla_core::limits::BROKERS_MAX;
+use ottla_core::output::PeerNews;
+use std::rc::Rc;
+
+/// The id and the cluster id of the broker at an address. Nothing proves them until the two brokers connect.
+///
+/// # Errors
+/// Why no broker answers, as a sentence.
+pub async fn identity_at<H: Host>(host: &H, me: BrokerId, address: &str) -> Result<(BrokerId, String), String> {
+    let asking =
+        async { Stream::<H>::new(host.connect(address).await.map_err(|error| error.to_string())?).ask_identity(me).await };
+    let hello = within(host, HELLO_MS_MAX, asking).await.ok_or_else(|| format!("no answer within {HELLO_MS_MAX} ms"))??;
+    Ok((hello.from, hello.cluster_id))
+}
+
+/// Connects to the bootstrap addresses whenever this broker has no connection at all.
+pub(super) async fn seek<H: Host>(peers: Peers, host: H) {
+    let book = &peers.0.book;
+    for address in book.bootstrap.iter().cycle() {
+        if peers.metrics().connected == 0
+            && let Ok((peer, _)) = identity_at(&host, book.broker, address).await
+            && peers.link(peer).is_none()
+        {
+            peers.meet(&host, peer, address);
+        }
+        host.sleep_until(host.now().monotonic.plus_ms(PEER_RETRY_MS_MAX)).await;
+    }
+}
+
+impl Peers {
+    /// Takes the core's news about the cluster.
+    pub(crate) fn learn<H: Host>(&self, host: &H, news: &PeerNews) {
+        self.0.level.set(news.level);
+        for link in news.gone.iter().filter_map(|peer| self.link(*peer)) {
+            link.standing.set(Standing::Guest);
+        }
+        for link in news.addresses.iter().filter_map(|(peer, address)| self.meet(host, *peer, address)) {
+            if link.standing.get() == Standing::Guest {
+                link.standing.set(Standing::Member);
+            }
+        }
+    }
+
+    /// Whether a broker without a link may get one.
+    pub(super) fn has_room_for(&self, peer: BrokerId, address: &str) -> bool {
+        let is_other = peer != self.0.book.broker && (0..i32::MAX).contains(&peer.0);
+        is_other && !address.is_empty() && self.0.links.borrow().len() < BROKERS_MAX
+    }
+
+    /// The link to a peer that listens at this address; a new one is that of a guest. A link that works keeps its address.
+    pub(super) fn meet<H: Host>(&self, host: &H, peer: BrokerId, address: &str) -> Option<Rc<Link>> {
+        if let Some(link) = self.link(peer) {
+            let may_change = link.standing.get() != Standing::Configured && link.answering.get().is_none() && !address.is_empty();
+            if may_change && link.address.replace(address.to_owned()) != address {
+                self.list_addresses();
+            }
+            return Some(link);
+        }
+        let link = self.has_room_for(peer, address).then(|| Link::new(address, Standing::Guest))?;
+        self.0.links.borrow_mut().insert(peer, link.clone());
+        self.list_addresses();
+        host.spawn(dial(self.clone(), host.clone(), peer, link.clone()));
+        Some(link)
+    }
+
+    /// Ends the link of a guest with its accepted streams, so that its next hello makes a new one.
+    pub(super) fn drop_link(&self, peer: BrokerId) {
+        if let Some(link) = self.0.links.borrow_mut().remove(&peer) {
+            link.control_in.replace(None);
+            link.data_in.replace(None);
+        }
+        self.list_addresses();
+    }
+
+    /// Renews the addresses from which this broker accepts connections without a secret.
+    fn list_addresses(&self) {
+        let linked: Vec<String> = self.0.links.borrow().values().map(|link| link.address.borrow().clone()).collect();
+        let all = linked.iter().chain([&self.0.book.address]);
+        self.0.addresses.replace(VoterAddresses::new(all));
+    }
+}
