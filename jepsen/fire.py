@@ -116,6 +116,7 @@ class Producers:
         self.sent = [{} for _ in range(partitions)]
         self.acked = [{} for _ in range(partitions)]
         self.times = [[] for _ in range(partitions)]
+        self.latencies = []
         self.errors = []
 
     def take(self, producer, lines):
@@ -125,7 +126,8 @@ class Producers:
             elif words[0] == "error":
                 self.errors.append("producer %d: %s" % (producer, " ".join(words[1:])))
             else:
-                partition, number, offset, at = map(int, words)
+                partition, number, offset, at, took_us = map(int, words)
+                self.latencies.append((at, took_us / 1000))
                 if (producer, number) in self.acked[partition]:
                     self.errors.append("producer %d: message %d of partition %d was acknowledged twice" % (producer, number, partition))
                 self.acked[partition][producer, number] = offset

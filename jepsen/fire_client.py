@@ -44,7 +44,8 @@ def produce(bootstrap, topic, partitions, out, producer, rate):
         else:
             # Apache Kafka sometimes acknowledges a repeated batch without its offset.
             offset = -1 if message.offset() is None else message.offset()
-            out.write("%d %d %d %d\n" % (message.partition(), message_of(message.value())[1], offset, time.monotonic() * 1000))
+            out.write("%d %d %d %d %d\n" % (message.partition(), message_of(message.value())[1], offset, time.monotonic() * 1000,
+                                            (message.latency() or 0) * 1e6))
 
     client = Producer(dict(COMMON, **{
         "bootstrap.servers": bootstrap, "acks": "all", "enable.idempotence": True, "retries": 1000000, "retry.backoff.ms": 50,

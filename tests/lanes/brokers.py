@@ -103,6 +103,13 @@ class Broker:
         with open(self.config, "w") as out:
             out.write("\n".join(lines) + "\n")
 
+    def configure(self, change):
+        """Replaces each line of the settings by what `change` returns for it."""
+        with open(self.config) as old:
+            lines = [change(line) for line in old.read().splitlines()]
+        with open(self.config, "w") as new:
+            new.write("".join(line + "\n" for line in lines if line))
+
     def start(self):
         with open(self.log, "a") as log:
             self.process = subprocess.Popen([self.program, "serve", "--config", self.config], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
@@ -157,6 +164,19 @@ class Cluster:
     @property
     def bootstrap(self):
         return ",".join("%s:%d" % (b.host, b.port) for b in self.brokers)
+
+    def join(self, node, extra=()):
+        """Starts one more broker, which knows only the address of one controller."""
+        port, peer_port = free_ports(2)
+        known = "controller.quorum.bootstrap.servers=127.0.0.1:%d" % self.brokers[0].peer_port
+        broker = Broker(node, "127.0.0.1", port, peer_port, "", self.folder, list(extra) + [known])
+        broker.configure(lambda line: None if line.startswith("cluster.id=") else line)
+        self.brokers.append(broker)
+        broker.start()
+        broker.wait_ready()
+        # A broker answers this only after it has registered.
+        subprocess.run([binary(), "topic", "list", "--bootstrap", "127.0.0.1:%d" % port], check=True, capture_output=True, timeout=60)
+        return broker
 
     def __enter__(self):
         try:

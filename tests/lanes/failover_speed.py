@@ -13,6 +13,7 @@ Not a test: it never fails because of its figures.
 import argparse
 import json
 import math
+import signal
 import subprocess
 import time
 
@@ -37,16 +38,17 @@ def balance(cluster):
     raise LaneFailed("the brokers do not get their partitions back")
 
 
-def outage_ms(cluster, words, victim):
+def outage_ms(cluster, words, victim, freezes):
     load = subprocess.Popen([binary()] + words + ["--seconds", "1", "--output", "json"], stdout=subprocess.PIPE, text=True)
     try:
         time.sleep(0.7)
         if load.poll() is not None:
             raise LaneFailed("the producer ended before the kill")
-        victim.kill()
+        victim.process.send_signal(signal.SIGSTOP if freezes else signal.SIGKILL)
         told = json.loads(load.communicate(timeout=90)[0])["outage"][0]
     finally:
         load.kill()
+    victim.kill()
     victim.start()
     victim.wait_ready()
     balance(cluster)
@@ -63,7 +65,7 @@ def row(partitions, options):
                  "--record-bytes", "1024", "--bootstrap", cluster.bootstrap]
         run_json(words + ["--until-acknowledged"], None)
         balance(cluster)
-        times = [outage_ms(cluster, words, cluster.brokers[kill % 3]) for kill in range(options.kills)]
+        times = [outage_ms(cluster, words, cluster.brokers[kill % 3], options.freeze) for kill in range(options.kills)]
     times = sorted(ms for ms in times if ms is not None)
     if not times:
         raise LaneFailed("no kill was measured")
@@ -76,6 +78,7 @@ def main():
     parser.add_argument("--partitions", default="10,1000")
     parser.add_argument("--kills", type=int, default=100)
     parser.add_argument("--broker", metavar="BINARY", help="another build of ottla for the brokers")
+    parser.add_argument("--freeze", action="store_true", help="send SIGSTOP, so that no connection breaks")
     options = parser.parse_args()
     say("| partitions | kills | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|")
     for partitions in options.partitions.split(","):

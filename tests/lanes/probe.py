@@ -43,6 +43,7 @@ def only_served(ours, kafka):
     """ApiVersions: what is told must be told as Kafka tells it; what is not told is not served."""
     told = ours["api-versions-v4"][1]
     served = set(re.findall(r"\b(\d+):\d+-\d+", told)) | set(re.findall(r"Name=([\w.]+)", told))
+    served.remove("ottla.version")  # Kafka has no such feature; the lane `tools` shows it
     def cut(fields):
         fields = re.sub(r"(?<=ApiKeys=\[)[^\]]*", lambda keys: " ".join(k for k in keys.group().split() if k.split(":")[0] in served), fields)
         fields = re.sub(r" ?\{Name=([\w.]+)[^}]*\}", lambda feature: feature.group() if feature.group(1) in served else "", fields)

@@ -12,6 +12,7 @@ lane masks values that vary from run to run, on both sides.
 """
 import contextlib
 import difflib
+import json
 import os
 import re
 import subprocess
@@ -353,6 +354,31 @@ def three(tool, restart):
     tool("three-at-min-isr", "TopicCommand", "--describe --at-min-isr-partitions --exclude-internal")
 
 
+def moves(tool):
+    """Three brokers; the replicas of a topic move."""
+    def plan(name, *lists):
+        partitions = [{"topic": "moved", "partition": n, "replicas": one, "log_dirs": ["any"] * len(one)} for n, one in enumerate(lists)]
+        return "--reassignment-json-file " + tool.file(name, json.dumps({"version": 1, "partitions": partitions}))
+
+    def quietly(name, words):
+        return tool.tools.call(name, ["--bootstrap-server", tool.bootstrap] + words.split())[1]
+
+    def reassign(name, words):
+        tool("reassign-" + name, "ReassignPartitionsCommand", words)
+        wait_until("the replicas have moved", lambda: "No partition reassignments" in quietly("ReassignPartitionsCommand", "--list"))
+    quietly("TopicCommand", "--delete --topic moved")
+    wait_until("the topic is new", lambda: "Created" in quietly("TopicCommand", "--create --topic moved --replica-assignment 3:1:2,1:2:3"))
+    first, slow = plan("plan.json", [2, 3], [3, 1]), plan("slow.json", [1, 2, 3])
+    reassign("execute", first + " --execute")
+    reassign("verify", first + " --verify")
+    reassign("list", "--list")
+    reassign("throttled", slow + " --execute --throttle 1000000")
+    tool("reassign-throttle-configs", "ConfigCommand", "--describe --entity-type topics --entity-name moved")
+    tool("reassign-throttle-brokers", "ConfigCommand", "--describe --entity-type brokers --entity-name 1")
+    reassign("verify-throttled", slow + " --verify")
+    reassign("cancel-none", slow + " --cancel")
+
+
 def read(name):
     """command → what Kafka printed."""
     with open(os.path.join(GOLDEN, name + ".txt")) as text:
@@ -425,6 +451,11 @@ def gather(tools, folder):
             wait_in_sync(tools, brokers.bootstrap)
         wait_until("3 brokers are known", lambda: tools.call("ClusterTool", ["list-endpoints", "--bootstrap-server", brokers.bootstrap])[1].count("unfenced") == 3)
         three(section, restart)
+        moves(section)
+        asked = ["--bootstrap-controller", "127.0.0.1:%d" % brokers.brokers[1].peer_port, "describe", "--replication"]
+        told = "".join(tools.call("MetadataQuorumCommand", asked)[1:])
+        if (told.count("Leader"), told.count("Follower")) != (1, 2):
+            raise LaneFailed("the Admin client can't ask a controller directly:\n" + told)
         found["three"] = section.found
     return found
 
@@ -440,6 +471,7 @@ def record(tools, folder, one, other, many, command):
         subprocess.run(command, shell=True, check=True)
         wait_in_sync(tools, many)
     three(section, restart)
+    moves(section)
     write("three", section.found)
 
 

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""Replaces all brokers of a cluster under load, then checks that the clients noticed nothing.
+
+Three broker processes become five, and then three others, one at a time. The producers of fire.py and a consumer group run all the
+while. No error may reach them, no message may be lost or written twice, and the last replicas must be equal.
+
+    elastic.py [--pause 1] [--rate 600] [--partitions 12] [--previous BINARY]
+
+With --previous, the cluster begins with that earlier release. It is first upgraded broker by broker, downgraded, upgraded again, and
+finalized. Needs confluent-kafka.
+"""
+import argparse
+import subprocess
+import time
+
+from fire import Client, Producers, all_in_sync, consume, create, judge, read_lines, retry, verify
+from groups import SETTINGS, Group, report
+from groups_history import check_group
+from brokers import Cluster, LaneFailed, binary, main, say  # fire.py knows where it is
+from confluent_kafka.admin import AdminClient
+
+
+def operate(cluster, words, refusal=None):
+    """Runs `ottla cluster`, which must succeed, or else print this refusal."""
+    done = subprocess.run([binary(), "cluster", *words.split(), "--bootstrap", cluster.bootstrap], capture_output=True, text=True, timeout=120)
+    if (done.returncode == 0) != (refusal is None) or (refusal or "") not in done.stderr:
+        raise LaneFailed("ottla cluster %s ended with %d:\n%s%s" % (words, done.returncode, done.stdout, done.stderr))
+    say("ottla cluster %s: %s" % (words, done.stderr.strip().rpartition("\n")[2]))
+
+
+def wait_in_sync(cluster):
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 2})
+    retry("all replicas in sync", lambda: all_in_sync(admin, [broker.node for broker in cluster.brokers]))
+
+
+def restart(cluster, broker, program):
+    broker.stop()
+    broker.program = program
+    broker.start()
+    broker.wait_ready()
+    wait_in_sync(cluster)
+
+
+def upgrade(args, cluster):
+    for program in (binary(), args.previous, binary()):
+        for broker in cluster.brokers:
+            if broker is cluster.brokers[-1] and program == binary():
+                operate(cluster, "finalize", "error: ")
+            restart(cluster, broker, program)
+            time.sleep(args.pause)
+        say("all brokers run %s" % program)
+    retry("finalize", lambda: operate(cluster, "finalize"))
+    time.sleep(1)
+    first = cluster.brokers[0]
+    first.stop()
+    refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20)
+    say("the earlier release says: %s" % refused.stderr.strip().rpartition("\n")[2])
+    restart(cluster, first, binary())
+
+
+def replace_all(args, cluster):
+    for node in (4, 5):
+        cluster.join(node, SETTINGS)
+        operate(cluster, "balance")
+        time.sleep(args.pause)
+    for old, new in zip(cluster.brokers[2::-1], (4, 5, 6)):
+        if new == 6:
+            operate(cluster, "drain %d" % old.node, "no other broker can take the replica")
+            cluster.join(new, SETTINGS)
+        operate(cluster, "unregister %d" % old.node, "replica(s)")
+        operate(cluster, "drain %d --dry-run" % old.node)
+        operate(cluster, "drain %d" % old.node)
+        operate(cluster, "unregister %d" % old.node, "still a controller")
+        operate(cluster, "add-controller %d" % new)
+        operate(cluster, "remove-controller %d" % old.node)
+        operate(cluster, "unregister %d" % old.node)
+        old.process.wait(20)
+        if "the operator has unregistered it" not in old.tail():
+            raise LaneFailed("broker %d ended for another reason:\n%s" % (old.node, old.tail()))
+        cluster.brokers.remove(old)
+        time.sleep(args.pause)
+
+
+def p99(latencies, begin, end):
+    times = sorted(ms for at, ms in latencies if begin <= at / 1000 < end)
+    if len(times) < 100:
+        raise LaneFailed("this run proves too little: the brokers acknowledged only %d messages in one phase" % len(times))
+    return times[len(times) * 99 // 100]
+
+
+def trial(args, cluster):
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 2})
+    retry("create the topic", lambda: create(admin, args.partitions))
+    wait_in_sync(cluster)
+    group, producers = Group(cluster, args.partitions, "cooperative"), Producers(cluster, args.partitions, args.rate)
+    reader = Client(cluster, "read", args.partitions, "reader")
+    try:
+        time.sleep(5)
+        if args.previous:
+            upgrade(args, cluster)
+            time.sleep(3)
+        calm = time.monotonic()
+        time.sleep(3 * args.pause)
+        began = time.monotonic()
+        replace_all(args, cluster)
+        ended = time.monotonic()
+        producers.finish()
+        retry("the group", lambda: group.has_read(producers.acked))
+        events, findings = group.finish()
+        reader.finish()
+        seen, errors = read_lines(reader.ended(), args.partitions)
+    finally:
+        for client in producers.clients + group.members + [reader]:
+            client.kill()
+    # The brokers must find each other although their settings name only one that has left.
+    for step in ("kill", "start", "wait_ready"):
+        for broker in cluster.brokers:
+            getattr(broker, step)()
+    wait_in_sync(cluster)
+    found = consume(cluster.bootstrap, args.partitions)
+    time.sleep(2)  # the followers get the last commit index
+    findings += producers.errors + errors + check_group(producers.acked, events, group.fetched) + verify(cluster)
+    findings += judge(cluster, producers, seen, found)
+    report(group, events)
+    say("%d messages; p99 of acks=all: %.1f ms before, %.1f ms in the %.0f s of the changes"
+        % (producers.acked_count(), p99(producers.latencies, calm, began), p99(producers.latencies, began, ended), ended - began))
+    if findings:
+        raise LaneFailed("%d finding(s)\n  %s" % (len(findings), "\n  ".join(findings[:40])))
+
+
+def lane():
+    parser = argparse.ArgumentParser(description="Replace all brokers under load.", epilog="example: elastic.py --pause 10")
+    parser.add_argument("--pause", type=float, default=1, help="seconds between two steps")
+    parser.add_argument("--rate", type=int, default=600, help="messages per second of all producers")
+    parser.add_argument("--partitions", type=int, default=12, help="partitions of the topic")
+    parser.add_argument("--previous", metavar="BINARY", help="begin with this earlier release of ottla")
+    args = parser.parse_args()
+    with Cluster(3, SETTINGS, program=args.previous) as cluster:
+        trial(args, cluster)
+
+
+if __name__ == "__main__":
+    main(lane)

@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""Measures how fast a replica moves, and how soon the last replica of a partition goes on alone.
+
+    cargo build --release -p ottla && python3 tests/lanes/move_speed.py        about three minutes, and 12 GB of disk
+
+Moves: `ottla cluster drain` moves the only replica of a partition to a second broker at a throttle, and back without one. Meanwhile a
+producer writes 20 MB/s with acks=all to another partition on the second broker.
+Deaths: three brokers have a separate controller. Leaders get SIGKILL, ten seconds apart, until one replica is left.
+
+Not a test: it never fails because of its figures.
+"""
+import argparse
+import json
+import subprocess
+import time
+
+from bench import run_json
+from brokers import Cluster, binary, say
+
+
+def ottla(cluster, words):
+    subprocess.run([binary(), *words.split(), "--bootstrap-server", cluster.bootstrap], check=True, capture_output=True, timeout=900)
+
+
+def bench(cluster, words):
+    return subprocess.Popen([binary(), "bench", *words.split(), "--bootstrap", cluster.bootstrap, "--output", "json"], stdout=subprocess.PIPE)
+
+
+def figure(load, name):
+    return float(next(iter(json.loads(load.communicate(timeout=900)[0]).values()))[0][name])
+
+
+def drain_seconds(cluster, node):
+    began = time.monotonic()
+    ottla(cluster, "cluster drain %d" % node)
+    return time.monotonic() - began
+
+
+def moves(megabytes, throttle):
+    with Cluster(1) as cluster:
+        cluster.join(2)
+        ottla(cluster, "kafka-topics --create --topic large --replica-assignment 1 --config leader.replication.throttled.replicas=*")
+        ottla(cluster, "kafka-topics --create --topic busy --replica-assignment 2")
+        ottla(cluster, "bench produce --topic large --record-bytes 100000 --batch-bytes 100000 --warm-up 0 --seconds 600 --requests %d" % (10 * megabytes))
+        broker = "kafka-configs --alter --entity-type brokers --entity-name 1 "
+        ottla(cluster, broker + "--add-config leader.replication.throttled.rate=%d" % (throttle * 10**6))
+        producer = "produce --topic busy --rate 1220 --seconds %d"
+        calm = figure(bench(cluster, producer % 15), "p99_us") / 1000
+        load = bench(cluster, producer % max(1, megabytes // throttle - 2))
+        say("%d MB at a throttle of %d MB/s: %.1f s" % (megabytes, throttle, drain_seconds(cluster, 1)))
+        say("p99 of the producer: %.2f ms before, %.2f ms meanwhile" % (calm, figure(load, "p99_us") / 1000))
+        ottla(cluster, "topic delete busy")
+        ottla(cluster, broker + "--delete-config cordoned.log.dirs")
+        say("without a throttle: %.0f MB/s" % (megabytes / drain_seconds(cluster, 2)))
+
+
+def deaths(replicas):
+    cluster = Cluster(1, ["process.roles=controller"])
+    controller = cluster.brokers[0]
+    controller.port = controller.peer_port
+    controller.configure(lambda line: "listeners=CONTROLLER://127.0.0.1:%d" % controller.port if line.startswith("listeners=")
+                         else None if line.startswith("advertised.") else line)
+    with cluster:
+        brokers = {node: cluster.join(node, ["process.roles=broker"]) for node in (2, 3, 4)}
+        cluster.brokers.reverse()  # clients try the controller last
+        ottla(cluster, "topic create frail --partitions 1 --replication-factor %d" % replicas)
+        for left in range(replicas - 1, 0, -1):
+            load = bench(cluster, "outage --topic frail --rate 1000 --seconds %d" % (10 if left > 1 else 4))
+            time.sleep(1)
+            brokers[run_json(["topic", "describe", "frail", "--bootstrap", cluster.bootstrap], None)["partitions"][0]["leader"]].kill()
+            say("replication factor %d, %d left: no acknowledgement for %.0f ms" % (replicas, left, figure(load, "longest_outage_ms")))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--megabytes", type=int, default=5000)
+    parser.add_argument("--throttle", type=int, default=100, help="MB/s")
+    options = parser.parse_args()
+    moves(options.megabytes, options.throttle)
+    deaths(2)
+    deaths(3)
