@@ -81,6 +81,18 @@ def replace_all(args, cluster):
         time.sleep(args.pause)
 
 
+def lose_controllers(cluster):
+    """`ottla cluster status` must not call a cluster healthy whose controllers have no majority."""
+    for broker in cluster.brokers:
+        broker.kill()
+    cluster.brokers[0].start()
+    cluster.brokers[1].start()
+    retry("two of three controllers", lambda: operate(cluster, "status"))
+    cluster.brokers[1].kill()
+    time.sleep(3)
+    operate(cluster, "status --patience-ms 1000", "No controller is active")
+
+
 def p99(latencies, begin, end):
     times = sorted(ms for at, ms in latencies if begin <= at / 1000 < end)
     if len(times) < 100:
@@ -137,6 +149,7 @@ def lane():
     args = parser.parse_args()
     with Cluster(3, SETTINGS, program=args.previous) as cluster:
         trial(args, cluster)
+        lose_controllers(cluster)
 
 
 if __name__ == "__main__":
