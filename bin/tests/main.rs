@@ -12,6 +12,7 @@ mod controller_log;
 mod doctor;
 mod earlier_cluster;
 mod examples;
+mod golden_folders;
 mod groups;
 mod kafka_commands;
 mod kafka_commands_golden;
