@@ -11,6 +11,7 @@ last acknowledgement of the killed broker until all its partitions have accepted
 Not a test: it never fails because of its figures.
 """
 import argparse
+import contextlib
 import json
 import math
 import signal
@@ -20,17 +21,22 @@ import time
 from bench import run_json
 from brokers import Cluster, LaneFailed, binary, say, wait_registered
 from figures import shown
+from move_speed import ottla
 
 TOPIC = "failover"
+
+
+def described(cluster):
+    return run_json(["topic", "describe", TOPIC, "--bootstrap", cluster.bootstrap], None)["partitions"]
 
 
 def balance(cluster):
     """Waits until the first replica of each partition leads it, and all replicas are in sync."""
     deadline = time.monotonic() + 60
     while time.monotonic() < deadline:
-        partitions = run_json(["topic", "describe", TOPIC, "--bootstrap", cluster.bootstrap], None)["partitions"]
+        partitions = described(cluster)
         if all(len(p["in_sync"]) == 3 for p in partitions):
-            if all(p["leader"] == p["replicas"][0] for p in partitions):
+            if all(p["replicas"][0] in (p["leader"], 4) for p in partitions):
                 return
             subprocess.run([binary(), "kafka-leader-election", "--election-type", "preferred", "--all-topic-partitions",
                             "--bootstrap-server", cluster.bootstrap], capture_output=True, timeout=90)
@@ -58,6 +64,16 @@ def outage_ms(cluster, words, victim, freezes):
     return float(told["longest_outage_ms"])
 
 
+def begin_moves(cluster, partitions):
+    """Moves the replicas of broker 3 to a new broker, at a throttle with which they never arrive."""
+    cluster.join(4)
+    ottla(cluster, "bench produce --topic %s --warm-up 0 --seconds 2 --connections %d" % (TOPIC, partitions))
+    ottla(cluster, "kafka-configs --alter --entity-type brokers --entity-default --add-config leader.replication.throttled.rate=1000")
+    ottla(cluster, "kafka-configs --alter --topic %s --add-config leader.replication.throttled.replicas=*" % TOPIC)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        ottla(cluster, "cluster drain 3 --at-once 10000", timeout=3)
+
+
 def row(partitions, options):
     with Cluster(3, program=options.broker) as cluster:
         wait_registered(cluster.bootstrap)
@@ -65,7 +81,12 @@ def row(partitions, options):
                  "--record-bytes", "1024", "--bootstrap", cluster.bootstrap]
         run_json(words + ["--until-acknowledged"], None)
         balance(cluster)
-        times = [outage_ms(cluster, words, cluster.brokers[kill % 3], options.freeze) for kill in range(options.kills)]
+        if options.moving:
+            begin_moves(cluster, partitions)
+        victims = 2 if options.moving else 3
+        times = [outage_ms(cluster, words, cluster.brokers[kill % victims], options.freeze) for kill in range(options.kills)]
+        if options.moving and any(len(p["replicas"]) != 4 for p in described(cluster)):
+            raise LaneFailed("the moves ended before the last kill")
     times = sorted(ms for ms in times if ms is not None)
     if not times:
         raise LaneFailed("no kill was measured")
@@ -79,6 +100,7 @@ def main():
     parser.add_argument("--kills", type=int, default=100)
     parser.add_argument("--broker", metavar="BINARY", help="another build of ottla for the brokers")
     parser.add_argument("--freeze", action="store_true", help="send SIGSTOP, so that no connection breaks")
+    parser.add_argument("--moving", action="store_true", help="kill the leaders during a reassignment")
     options = parser.parse_args()
     say("| partitions | kills | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|")
     for partitions in options.partitions.split(","):

@@ -18,8 +18,8 @@ from bench import run_json
 from brokers import Cluster, binary, say
 
 
-def ottla(cluster, words):
-    subprocess.run([binary(), *words.split(), "--bootstrap-server", cluster.bootstrap], check=True, capture_output=True, timeout=900)
+def ottla(cluster, words, timeout=900):
+    subprocess.run([binary(), *words.split(), "--bootstrap-server", cluster.bootstrap], check=True, capture_output=True, timeout=timeout)
 
 
 def bench(cluster, words):
