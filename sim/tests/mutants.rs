@@ -36,6 +36,7 @@ fn the_first_seed_catches_the_canary() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn the_simulator_catches_every_deliberate_bug() {
     let known = Mutant::ALL.into_iter().filter(|(number, _)| !MUTANTS_NOT_CAUGHT.contains(number));
     let survivors: Vec<_> = known.filter(|(number, mutant)| first_kill(*mutant, seed_of(*number), 400).is_none()).collect();

@@ -115,6 +115,7 @@ fn a_replica_without_its_promises_waits_for_all_other_voters() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_replica_below_its_floor_votes_for_no_candidate_below_it() {
     for seed in 0..12 {
         let (mut cluster, leader, behind, wiped) = with_one_behind_and_one_wiped(seed, Mutant::None);
@@ -191,6 +192,7 @@ fn an_answer_to_a_question_from_before_a_restart_is_ignored() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn crashes_and_lost_disks_one_at_a_time_lose_nothing() {
     let mut recalled = 0;
     for seed in 0..16 {

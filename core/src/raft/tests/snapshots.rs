@@ -53,6 +53,7 @@ fn a_follower_behind_the_log_start_catches_up_from_a_snapshot() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_snapshot_can_be_interrupted_at_any_point() {
     let mut snapshots = 0;
     for seed in 0..15 {
@@ -80,6 +81,7 @@ fn a_snapshot_can_be_interrupted_at_any_point() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn snapshots_in_chaos() {
     let mut snapshots = 0;
     for seed in 200..215 {

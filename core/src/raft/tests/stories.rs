@@ -122,6 +122,7 @@ pub(super) fn chaos_with(seed: u64, mutant: Mutant, steps: usize, deletes: bool)
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn nothing_acknowledged_is_lost_in_chaos() {
     let mut truncations = 0;
     let mut acked = 0;
@@ -136,6 +137,7 @@ fn nothing_acknowledged_is_lost_in_chaos() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn log_starts_never_go_back_in_chaos() {
     let (mut moved, mut deleted) = (0, 0);
     for seed in 100..115 {
