@@ -42,7 +42,7 @@ def frame(payload):
     return struct.pack("<II", len(payload) + 4, crc32c(payload)) + payload
 
 
-def hello(sender, to, klass=0, version=3, flags=1):
+def hello(sender, to, klass=0, version=4, flags=1):
     """The hello of `net/src/hello.rs`."""
     cluster = CLUSTER_ID.encode()
     return (b"ottla-p2" + struct.pack("<HHBBHiiQQ", version, version, klass, flags, 0, sender, to, random.getrandbits(63), 0) + os.urandom(16)
