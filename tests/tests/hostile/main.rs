@@ -115,6 +115,7 @@ fn feed(frames: &Frames, from: u64, to: u64) -> Figures {
         let end = (number + LIFE).min(to);
         while number < end && world.groups() >= logs && world.groups() <= GROUPS_MAX {
             let made = frames.make(number);
+            let replicas = world.groups();
             let held = memory::restart();
             let outcome = catch_unwind(AssertUnwindSafe(|| {
                 let decoded = target::decode(&made.frame).is_ok();
@@ -128,7 +129,9 @@ fn feed(frames: &Frames, from: u64, to: u64) -> Figures {
             let cost = (memory::most() - held) as usize;
             let Ok(outcome) = outcome else { panic!("frame {number}: {}", hex(&made.frame)) };
             let is_plain = !key_of(&made.frame).is_some_and(|key| DEAR.contains(&key));
-            let bound = if is_plain { PLAIN_COST + PLAIN_COST_FACTOR * made.frame.len() } else { FRAME_COST_MAX };
+            // The first question for a coordinator creates its topic.
+            let created = world.groups().saturating_sub(replicas) * GROUP_BYTES;
+            let bound = if is_plain { PLAIN_COST + PLAIN_COST_FACTOR * made.frame.len() + created } else { FRAME_COST_MAX };
             assert!(cost <= bound, "frame {number} takes {cost} bytes of memory, and the limit is {bound}: {}", hex(&made.frame));
             figures.count(outcome, made.is_honest, (cost, made.frame.len()), is_plain);
             number += 1;
