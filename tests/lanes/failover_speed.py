@@ -45,6 +45,8 @@ def balance(cluster):
 
 
 def outage_ms(cluster, words, victim, freezes):
+    if freezes:
+        words = words + ["--request-timeout-ms", "20"]
     load = subprocess.Popen([binary()] + words + ["--seconds", "1", "--output", "json"], stdout=subprocess.PIPE, text=True)
     try:
         time.sleep(0.7)

@@ -112,6 +112,11 @@ impl Client {
         self.patience
     }
 
+    /// Changes how long the client retries, and waits for one answer.
+    pub fn set_patience(&mut self, patience: Duration) {
+        self.patience = patience;
+    }
+
     /// Sends a request once and waits for the answer.
     pub fn ask<R: Request>(&mut self, target: Target, request: &R) -> Result<R::Response, Failure> {
         self.ask_for(self.patience, target, request)

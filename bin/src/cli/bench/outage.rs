@@ -43,6 +43,9 @@ pub struct Outage {
     /// Duration of the measurement after the first acknowledgement, in seconds.
     #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
+    /// Stop waiting for a broker after this many milliseconds, and look for a new leader. Set it to measure brokers that hang.
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    request_timeout_ms: Option<u64>,
     /// Stop at the first acknowledgement.
     #[arg(long)]
     until_acknowledged: bool,
@@ -72,6 +75,9 @@ impl Outage {
         let mut progress = Progress { due: (0..self.partitions).collect(), ..Progress::default() };
         self.persist(&mut client, &mut progress)?;
         let first = start.elapsed();
+        if let Some(ms) = self.request_timeout_ms {
+            client.set_patience(Duration::from_millis(ms));
+        }
         let pace = self.rate.map_or(Duration::ZERO, |rate| Duration::from_secs(1) / rate);
         let (mut last, mut next, mut longest) = (Instant::now(), Instant::now(), Duration::ZERO);
         for partition in (0..self.partitions).cycle() {
