@@ -5,17 +5,20 @@
 
 Moves: `ottla cluster drain` moves the only replica of a partition to a second broker at a throttle, and back without one. Meanwhile a
 producer writes 20 MB/s with acks=all to another partition on the second broker.
-Deaths: three brokers have a separate controller. Leaders get SIGKILL, ten seconds apart, until one replica is left.
+Deaths: three brokers have a separate controller. Leaders get SIGKILL, ten seconds apart, until one replica is left. Apache Kafka
+runs in the same layout, with its defaults.
 
 Not a test: it never fails because of its figures.
 """
 import argparse
+import contextlib
 import json
 import subprocess
 import time
 
 from bench import run_json
 from brokers import Cluster, binary, say
+from kafka import Kafka
 
 
 def ottla(cluster, words, timeout=900):
@@ -54,28 +57,57 @@ def moves(megabytes, throttle):
         say("without a throttle: %.0f MB/s" % (megabytes / drain_seconds(cluster, 2)))
 
 
-def deaths(replicas):
+def three_ottla_brokers(stack):
     cluster = Cluster(1, ["process.roles=controller"])
-    controller = cluster.brokers[0]
-    controller.port = controller.peer_port
-    controller.configure(lambda line: "listeners=CONTROLLER://127.0.0.1:%d" % controller.port if line.startswith("listeners=")
-                         else None if line.startswith("advertised.") else line)
-    with cluster:
-        brokers = {node: cluster.join(node, ["process.roles=broker"]) for node in (2, 3, 4)}
-        cluster.brokers.reverse()  # clients try the controller last
+    as_controller(cluster.brokers[0])
+    stack.enter_context(cluster)
+    for node in (2, 3, 4):
+        cluster.join(node, ["process.roles=broker"])
+    return cluster
+
+
+def three_kafka_brokers(stack):
+    cluster = Kafka(4)
+    voters = "controller.quorum.voters=1@127.0.0.1:%d" % cluster.brokers[0].peer_port
+    for node in cluster.brokers:
+        roles = "process.roles=" + ("controller" if node.node == 1 else "broker")
+        node.configure(lambda line: roles if line.startswith("process.roles=") else voters if line.startswith("controller.quorum.voters=")
+                       else line.partition(",")[0] if line.startswith("listeners=") else line)
+    as_controller(cluster.brokers[0])
+    return stack.enter_context(cluster)
+
+
+def as_controller(node):
+    node.port = node.peer_port
+    node.configure(lambda line: "listeners=CONTROLLER://127.0.0.1:%d" % node.port if line.startswith("listeners=")
+                   else None if line.startswith("advertised.") else line)
+
+
+def deaths(name, start, replicas):
+    with contextlib.ExitStack() as stack:
+        cluster = start(stack)
+        controller = cluster.brokers.pop(0)
+        stack.callback(controller.stop)
+        brokers = {broker.node: broker for broker in cluster.brokers}
         ottla(cluster, "topic create frail --partitions 1 --replication-factor %d" % replicas)
         for left in range(replicas - 1, 0, -1):
+            ottla(cluster, "bench outage --topic frail --until-acknowledged")
             load = bench(cluster, "outage --topic frail --rate 1000 --seconds %d" % (10 if left > 1 else 4))
             time.sleep(1)
             brokers[run_json(["topic", "describe", "frail", "--bootstrap", cluster.bootstrap], None)["partitions"][0]["leader"]].kill()
-            say("replication factor %d, %d left: no acknowledgement for %.0f ms" % (replicas, left, figure(load, "longest_outage_ms")))
+            say("%s, replication factor %d, %d left: no acknowledgement for %.0f ms" % (name, replicas, left, figure(load, "longest_outage_ms")))
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--megabytes", type=int, default=5000)
     parser.add_argument("--throttle", type=int, default=100, help="MB/s")
+    parser.add_argument("--only", choices=["moves", "deaths"])
+    parser.add_argument("--no-kafka", action="store_true", help="leave Apache Kafka out; it needs Java and Maven")
     options = parser.parse_args()
-    moves(options.megabytes, options.throttle)
-    deaths(2)
-    deaths(3)
+    if options.only != "deaths":
+        moves(options.megabytes, options.throttle)
+    for factor in (2, 3) if options.only != "moves" else ():
+        deaths("Ottla", three_ottla_brokers, factor)
+        if not options.no_kafka:
+            deaths("Kafka", three_kafka_brokers, factor)
