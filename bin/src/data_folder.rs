@@ -4,7 +4,7 @@
 //! it would mix the histories of two logs.
 //!
 //! ```text
-//! <data folder>/identity.properties   format.version, cluster.id, node.id, directory.id
+//! <data folder>/identity.properties   format.version, cluster.id, node.id, directory.id; first.directory.id in a further folder
 //! <data folder>/lock                  held by the process that uses the folder
 //! <data folder>/meta/                 see `disk`
 //! ```
@@ -14,19 +14,27 @@ use crate::disk::{META, sync_folder};
 use ottla_core::ids::BrokerId;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const FORMAT_VERSION: &str = "2";
 /// The program upgrades a folder of version 1 to version 2. Then a program that knows only version 1 refuses the folder.
 const FORMAT_VERSION_BEFORE: &str = "1";
+/// The version of folders that belong together (see `data_folders`). A program that knows one folder only refuses them.
+const FORMAT_VERSION_SEVERAL: &str = "3";
 const IDENTITY: &str = "identity.properties";
+/// The key with which a further folder names its first one.
+pub const FIRST_ID: &str = "first.directory.id";
 
-/// An opened data folder; the lock is held as long as this lives.
+/// Ends the sentence about a folder that another process has locked.
+pub const IN_USE: &str = "is in use by another process; stop that process or set another log.dirs.";
+
+/// The opened first data folder.
 #[derive(Debug)]
 pub struct DataFolder {
-    path: PathBuf,
-    cluster_id: String,
-    _lock: File,
+    /// The id of its cluster.
+    pub cluster_id: String,
+    /// The lock holds as long as this file is open.
+    pub lock: File,
 }
 
 impl DataFolder {
@@ -49,7 +57,8 @@ impl DataFolder {
         let cluster_id = match fs::read_to_string(&identity) {
             Ok(text) => {
                 let cluster_id = check(&text, &shown.to_string(), broker, cluster_id)?;
-                upgrade(path, &text).map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
+                upgrade(path, &text, FORMAT_VERSION_BEFORE, FORMAT_VERSION)
+                    .map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
                 cluster_id
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -57,26 +66,14 @@ impl DataFolder {
                     return Err(format!("The data folder {shown} contains data, but no {IDENTITY}; restore that file."));
                 }
                 let cluster_id = cluster_id.unwrap_or(fresh_cluster_id);
-                claim(path, broker, cluster_id, directory_id)
+                claim(path, broker, cluster_id, directory_id, None)
                     .map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
                 cluster_id.to_string()
             }
             Err(error) => return Err(format!("{} can't be read: {error}.", identity.display())),
         };
         fs::create_dir_all(path.join(META)).map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
-        Ok(DataFolder { path: path.to_path_buf(), cluster_id, _lock: lock })
-    }
-
-    /// Where it is.
-    #[must_use]
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
-    /// The id of its cluster.
-    #[must_use]
-    pub fn cluster_id(&self) -> &str {
-        &self.cluster_id
+        Ok(DataFolder { cluster_id, lock })
     }
 }
 
@@ -90,9 +87,7 @@ pub fn lock(path: &Path) -> Result<File, String> {
     let file = file.map_err(|error| format!("The data folder {shown} can't be locked: {error}."))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => {
-            Err(format!("The data folder {shown} is in use by another process; stop that process or set another log.dirs."))
-        }
+        Err(TryLockError::WouldBlock) => Err(format!("The data folder {shown} {IN_USE}")),
         Err(TryLockError::Error(error)) => Err(format!("The data folder {shown} can't be locked: {error}.")),
     }
 }
@@ -102,9 +97,9 @@ fn check(text: &str, shown: &str, broker: BrokerId, cluster_id: Option<&str>) ->
     let pairs = parse_pairs(text);
     let value = |name: &str| pairs.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
     let version = value("format.version");
-    if ![FORMAT_VERSION, FORMAT_VERSION_BEFORE].contains(&version) {
+    if ![FORMAT_VERSION_SEVERAL, FORMAT_VERSION, FORMAT_VERSION_BEFORE].contains(&version) {
         return Err(format!(
-            "The data folder {shown} has format version {version:?}, but this version of Ottla reads {FORMAT_VERSION}; use the version that wrote it."
+            "The data folder {shown} has format version {version:?}, but this version of Ottla reads up to {FORMAT_VERSION_SEVERAL}; use the version that wrote it."
         ));
     }
     let owner = value("node.id");
@@ -132,28 +127,40 @@ pub fn identity_of(path: &Path) -> Option<Vec<(String, String)>> {
     fs::read_to_string(path.join(IDENTITY)).ok().map(|text| parse_pairs(&text))
 }
 
-/// The cluster id of a data folder.
-pub fn cluster_id_of(path: &Path) -> Option<String> {
-    identity_of(path)?.into_iter().find(|(name, _)| name == "cluster.id").map(|(_, id)| id)
+/// One value of the identity of a data folder.
+pub fn identity_value(path: &Path, name: &str) -> Option<String> {
+    identity_of(path)?.into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
 }
 
-/// Writes the identity file atomically.
-fn claim(path: &Path, broker: BrokerId, cluster_id: &str, directory_id: &str) -> io::Result<()> {
+/// The cluster id of a data folder.
+pub fn cluster_id_of(path: &Path) -> Option<String> {
+    identity_value(path, "cluster.id")
+}
+
+/// Writes the identity file atomically. A further folder names the id of its `first` one.
+pub fn claim(path: &Path, broker: BrokerId, cluster_id: &str, directory_id: &str, first: Option<&str>) -> io::Result<()> {
+    let (version, first) =
+        first.map_or((FORMAT_VERSION, String::new()), |id| (FORMAT_VERSION_SEVERAL, format!("{FIRST_ID}={id}\n")));
     let text = format!(
         "# The broker and cluster of this data. Any other broker refuses this folder.\n\
-         format.version={FORMAT_VERSION}\ncluster.id={cluster_id}\nnode.id={}\ndirectory.id={directory_id}\n",
+         format.version={version}\ncluster.id={cluster_id}\nnode.id={}\ndirectory.id={directory_id}\n{first}",
         broker.0
     );
     replace_identity(path, &text)
 }
 
-/// Upgrades a folder of the previous format version.
-fn upgrade(path: &Path, text: &str) -> io::Result<()> {
+/// A first folder gets further ones.
+pub fn mark_as_one_of_several(path: &Path) -> io::Result<()> {
+    upgrade(path, &fs::read_to_string(path.join(IDENTITY))?, FORMAT_VERSION, FORMAT_VERSION_SEVERAL)
+}
+
+/// Upgrades a folder if it has the format version `from`.
+fn upgrade(path: &Path, text: &str, from: &str, to: &str) -> io::Result<()> {
     let line = |version: &str| format!("format.version={version}\n");
-    if !text.contains(&line(FORMAT_VERSION_BEFORE)) {
+    if !text.contains(&line(from)) {
         return Ok(());
     }
-    replace_identity(path, &text.replace(&line(FORMAT_VERSION_BEFORE), &line(FORMAT_VERSION)))
+    replace_identity(path, &text.replace(&line(from), &line(to)))
 }
 
 fn replace_identity(path: &Path, text: &str) -> io::Result<()> {
@@ -178,8 +185,8 @@ mod tests {
     #[test]
     fn a_fresh_folder_is_claimed_and_opens_again_for_its_owner_alone() {
         let folder = Scratch::new();
-        assert_eq!(open(&folder, 1, None).expect("fresh").cluster_id(), "fresh");
-        assert_eq!(open(&folder, 1, Some("fresh")).expect("ours").cluster_id(), "fresh");
+        assert_eq!(open(&folder, 1, None).expect("fresh").cluster_id, "fresh");
+        assert_eq!(open(&folder, 1, Some("fresh")).expect("ours").cluster_id, "fresh");
         let refused = open(&folder, 2, None).expect_err("another broker's");
         assert!(refused.contains("belongs to broker 1, but this is broker 2"), "{refused}");
         let refused = open(&folder, 1, Some("other")).expect_err("another cluster's");
@@ -201,10 +208,10 @@ mod tests {
         let folder = Scratch::new();
         drop(open(&folder, 1, None).expect("fresh"));
         let identity = folder.path().join(IDENTITY);
-        let text = fs::read_to_string(&identity).expect("written").replace("format.version=2", "format.version=3");
+        let text = fs::read_to_string(&identity).expect("written").replace("format.version=2", "format.version=4");
         fs::write(&identity, text).expect("writable");
         let refused = open(&folder, 1, None).expect_err("from the future");
-        assert!(refused.contains("has format version \"3\", but this version of Ottla reads 2"), "{refused}");
+        assert!(refused.contains("has format version \"4\", but this version of Ottla reads up to 3"), "{refused}");
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! Does not know the meaning of bytes. Must run inside a [`tokio::task::LocalSet`].
 
 use crate::background::Background;
-use crate::disk::FileDisk;
+use crate::disk::Folders;
 use bytes::{Buf, Bytes, BytesMut};
 use core::task::{Context, Poll};
 use ottla_core::time::{Instant, Now, WallTime};
@@ -55,7 +55,7 @@ impl Host for TokioHost {
     type Listener = TcpListener;
     type Reader = SocketReader;
     type Writer = SocketWriter;
-    type Disk = FileDisk;
+    type Disk = Folders;
 
     fn now(&self) -> Now {
         let monotonic = u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX);

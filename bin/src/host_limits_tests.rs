@@ -2,7 +2,7 @@
 //!
 //! Times are compared from one side only: a slow machine makes these tests slower and never red.
 
-use crate::disk::{FileDisk, Layout};
+use crate::disk::{Folders, Layout};
 use crate::host::TokioHost;
 use crate::host_tests::{book, broker, frames, is_closed, listener, run, up};
 use crate::scratch::Scratch;
@@ -183,7 +183,7 @@ fn a_peer_is_read_from_while_its_frames_are_taken() {
 pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
     let host = TokioHost::new();
     std::fs::create_dir_all(folder.path().join(crate::disk::META)).expect("writable");
-    let (layout, inventory) = Layout::scan(folder.path()).expect("an empty folder");
+    let (_, inventory) = Layout::scan(folder.path()).expect("an empty folder");
     let config = BrokerConfig {
         profile: Default::default(),
         upkeep: Default::default(),
@@ -202,7 +202,7 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
     let mut first = Outputs::default();
     let broker = recovery.finish(host.now(), &mut first);
     let (inbox, receiver) = Inbox::new();
-    let disk = FileDisk::start(layout, inbox.clone(), 100, 0).expect("threads");
+    let disk = Folders::of_test(&[folder.path()], inbox.clone(), 0);
     let book = book("c", 1, 1, &[]);
     let (clients, port) = listener(&host).await;
     let log = Logger::root(Discard, o!());

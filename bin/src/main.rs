@@ -7,6 +7,7 @@ mod client;
 mod configuration;
 mod cpu_ticks;
 mod data_folder;
+mod data_folders;
 mod dev;
 mod disk;
 mod entropy;

@@ -5,10 +5,11 @@
 
 use crate::configuration::{
     Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, MetricsPlace, NodeConfiguration,
-    SECRET_FILE, Sources, Thoroughness, id_text,
+    SECRET_FILE, Sources, Thoroughness,
 };
-use crate::data_folder::{DataFolder, cluster_id_of};
-use crate::disk::{FileDisk, FoundDisk, Layout};
+use crate::data_folder::cluster_id_of;
+use crate::data_folders::DataFolders;
+use crate::disk::{Folders, FoundDisk, Layout};
 use crate::entropy::entropy;
 use crate::host::TokioHost;
 use crate::logs::{self, Dropped, Logs};
@@ -168,16 +169,17 @@ fn stop_on_panic() {
 
 async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     let log = &as_serve(&shell.log);
-    let boot: [u64; 8] = entropy().map_err(|error| format!("The system gives no randomness: {error}."))?;
+    let boot: [u64; 6] = entropy().map_err(|error| format!("The system gives no randomness: {error}."))?;
     let host = TokioHost::new();
-    let is_stranger = !node.voters.iter().any(|(id, _)| *id == node.broker) && cluster_id_of(&node.data).is_none();
+    let is_stranger = !node.voters.iter().any(|(id, _)| *id == node.broker) && cluster_id_of(&node.data[0]).is_none();
     let fresh_id = if is_stranger && node.cluster_id.is_none() {
         ask_cluster_id(&host, &node, log).await
     } else {
         node.fresh_cluster_id(boot[0])
     };
-    let folder = DataFolder::open(&node.data, node.broker, node.cluster_id.as_deref(), &fresh_id, &id_text([boot[1], boot[2]]))?;
-    tell_start(&node, &folder, log);
+    let mut folders = DataFolders::open(&node.data, node.broker, node.cluster_id.as_deref(), &fresh_id)?;
+    let cluster_id = folders.cluster_id.clone();
+    tell_start(&node, &cluster_id, log);
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
     let mut clients = Vec::new();
@@ -189,18 +191,19 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
         None => None,
     };
     let (metrics, metrics_place) = serve_metrics(&node.metrics, log)?.unzip();
-    let config = broker_config(&node, folder.cluster_id(), boot[3]);
-    let (layout, broker) = recover(&host, config, &folder, log)?;
+    let config = broker_config(&node, &cluster_id, boot[1]);
+    let (layout, broker) = recover(&host, &config, &mut folders, log)?;
     let handles = handles_max();
-    let disk = FileDisk::start(layout, inbox.clone(), handles / HANDLES_FOR_FILES, node.disk_reserve)
-        .map_err(|error| format!("The disk threads can't start: {error}."))?;
+    let disk =
+        Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
+            .map_err(|error| format!("The disk threads can't start: {error}."))?;
     let (lookout, flushes) = (inbox.lookout(), disk.flushes());
     let book = PeerBook {
-        cluster_id: folder.cluster_id().to_string(),
+        cluster_id: cluster_id.clone(),
         broker: node.broker,
         boot: boot[0],
         birth: broker.0.cluster_birth(),
-        seed: [boot[4], boot[5], boot[6], boot[7]],
+        seed: [boot[2], boot[3], boot[4], boot[5]],
         secret: node.secret.clone(),
         address: node.profile.address.clone(),
         bootstrap: node.bootstrap.iter().map(ToString::to_string).collect(),
@@ -229,7 +232,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     }
     info!(log, "ready: the broker accepts connections"; "metrics" => metrics_place.as_deref());
     if !shell.is_quiet {
-        announce(&node, folder.cluster_id(), metrics_place.as_deref());
+        announce(&node, &cluster_id, metrics_place.as_deref());
     }
     match running.run().await {
         Ended::Stopped => {
@@ -263,15 +266,15 @@ async fn ask_cluster_id(host: &TokioHost, node: &NodeConfiguration, log: &Logger
 }
 
 /// Logs version, addresses and data folder.
-fn tell_start(node: &NodeConfiguration, folder: &DataFolder, log: &Logger) {
+fn tell_start(node: &NodeConfiguration, cluster_id: &str, log: &Logger) {
     let clients = node.clients.iter().map(|at| format!("{}://{} advertised as {}", at.name, at.address.to_bind(), at.advertised));
     info!(log, "Ottla starts";
         "fsync" => "before every acknowledgement of acks=all",
-        "data" => %folder.path().display(),
+        "data" => node.data.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(","),
         "voters" => node.voters.iter().map(|(id, _)| id.0.to_string()).collect::<Vec<_>>().join(","),
         "brokers_listener" => node.peers.as_ref().map(|peers| peers.to_bind()),
         "listeners" => clients.collect::<Vec<_>>().join(", "),
-        "cluster" => folder.cluster_id(),
+        "cluster" => cluster_id,
         "pid" => std::process::id(),
         "version" => env!("CARGO_PKG_VERSION"),
     );
@@ -328,20 +331,30 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
     }
 }
 
-/// Recovers the broker's state from the data folder.
+/// Recovers the broker's state from the data folders. Begins again without a further folder that can't be read.
 fn recover(
     host: &TokioHost,
-    config: BrokerConfig,
-    folder: &DataFolder,
+    config: &BrokerConfig,
+    folders: &mut DataFolders,
     log: &Logger,
 ) -> Result<(Layout, (Broker, Outputs)), String> {
     let began = std::time::Instant::now();
-    let unreadable = |error: std::io::Error| format!("The data folder {} can't be used: {error}.", folder.path().display());
-    let (layout, inventory) = Layout::scan(folder.path()).map_err(unreadable)?;
-    let mut disk = FoundDisk::settle(&layout, &inventory).map_err(unreadable)?;
-    let mut recovery = Recovery::new(config, inventory);
-    let outcome = disk.recover(&mut recovery, Recovery::poll, Recovery::read_done).map_err(unreadable)?;
-    outcome.map_err(|fatal| format!("The broker does not start: {fatal}."))?;
+    let attempt = |folders: &DataFolders| {
+        let (layout, inventory) = folders.scan()?;
+        let mut disk = FoundDisk::settle(&layout, &inventory)?;
+        let mut recovery = Recovery::new(config.clone(), inventory);
+        let outcome = disk.recover(&mut recovery, Recovery::poll, Recovery::read_done)?;
+        Ok(outcome.map(|()| (layout, recovery)))
+    };
+    let (layout, recovery) = loop {
+        match attempt(folders) {
+            Ok(outcome) => break outcome.map_err(|fatal| format!("The broker does not start: {fatal}."))?,
+            Err(error) => folders.blame(&error)?,
+        }
+    };
+    for warning in &folders.warnings {
+        error!(log, "{}", warning);
+    }
     let mut first = Outputs::default();
     let broker = recovery.finish(host.now(), &mut first);
     let bytes: u64 = broker.logs().map(|(_, log)| log.bytes()).sum();

@@ -63,6 +63,7 @@ const FOR_PEOPLE: &[&str] = &[
     "dev",
     "install-links",
     "completions",
+    "log give-up",
     "log repair",
     "cluster add-controller",
     "cluster remove-controller",

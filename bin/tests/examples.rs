@@ -25,9 +25,16 @@ const SIDE_BY_SIDE: usize = 6;
 const SERVERS: [&str; 4] = ["ottla dev", "ottla serve", "ottla bench null", "ottla kafka-server-start server"];
 
 /// Examples that start brokers in the background, or stop all brokers of this program: also those of other tests. `kafka_commands_server.rs`
-/// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker.
-const APART: [&str; 5] =
-    ["-daemon", "ottla kafka-server-stop", "ottla cluster drain", "-controller ", "ottla cluster unregister"];
+/// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker, and `log_dirs.rs` the one
+/// that needs a lost disk.
+const APART: [&str; 6] = [
+    "-daemon",
+    "ottla kafka-server-stop",
+    "ottla cluster drain",
+    "-controller ",
+    "ottla cluster unregister",
+    "ottla log give-up",
+];
 
 /// The example removes broker 4, which this cluster does not have.
 const REFUSED: &str = "ottla kafka-cluster unregister";

@@ -1,8 +1,11 @@
-//! DescribeLogDirs on the real broker.
+//! Data folders on the real broker.
 
-use crate::broker::Broker;
+use crate::broker::{Broker, ottla};
 use crate::client::Client;
-use ottla_core::protocol::messages::describe_log_dirs::DescribeLogDirsRequest;
+use ottla_core::protocol::messages::alter_replica_log_dirs::{AlterReplicaLogDirsRequest, request};
+use ottla_core::protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, response::Topics};
+use std::path::Path;
+use std::time::{Duration, Instant};
 
 #[test]
 fn describe_log_dirs_reports_the_volume() {
@@ -11,4 +14,62 @@ fn describe_log_dirs_reports_the_volume() {
     let told = &answer.results[0];
     assert_eq!(told.log_dir.as_str(), broker.folder.join("data").display().to_string());
     assert!((1..=told.total_bytes).contains(&told.usable_bytes), "{told:?}");
+}
+
+/// The error and the topics of each folder.
+fn folders(broker: &Broker) -> Vec<(i16, String)> {
+    let answer = Client::connect(broker).ask(&DescribeLogDirsRequest { topics: None }, 4);
+    let names = |topics: &[_]| topics.iter().map(|topic: &Topics| topic.name.as_str()).collect::<Vec<_>>().join(",");
+    answer.results.iter().map(|folder| (folder.error_code, names(&folder.topics))).collect()
+}
+
+fn wait_for(broker: &Broker, expected: [(i16, &str); 2]) {
+    let (start, expected) = (Instant::now(), expected.map(|(error, topics)| (error, topics.to_owned())));
+    while folders(broker) != expected {
+        assert!(start.elapsed() < Duration::from_secs(20), "{:?}\n{}", folders(broker), broker.log());
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+fn move_to(broker: &Broker, topic: &str, path: &Path) -> i16 {
+    let topics = vec![request::Topics { name: topic.into(), partitions: vec![0] }];
+    let dirs = vec![request::Dirs { path: path.display().to_string().as_str().into(), topics }];
+    Client::connect(broker).ask(&AlterReplicaLogDirsRequest { dirs }, 2).results[0].partitions[0].error_code
+}
+
+#[test]
+fn a_replica_moves_to_a_second_folder_which_fails_returns_and_is_given_up() {
+    const OFFLINE: (i16, &str) = (56, "");
+    let mut broker = Broker::start("two-folders");
+    let [first, second, away] = ["data", "second", "away"].map(|name| broker.folder.join(name));
+    let read =
+        |broker: &Broker, topic, count| broker.print(&["consume", "--topic", topic, "--from-beginning", "--max-messages", count]);
+    for topic in ["kept", "moved"] {
+        broker.print(&["topic", "create", topic, "--config", "segment.ms=1"]);
+        broker.feed(&["produce", "--topic", topic], "one\n");
+    }
+    broker.restart_after(|start| _ = start.env("KAFKA_LOG_DIRS", format!("{},{}", first.display(), second.display())));
+    assert_eq!(move_to(&broker, "moved", &second), 0);
+    wait_for(&broker, [(0, "kept"), (0, "moved")]);
+    broker.feed(&["produce", "--topic", "moved"], "two\n");
+
+    std::fs::rename(&second, &away).expect("writable");
+    // The record begins a new segment, which the broker can't create.
+    assert!(
+        broker.tool(&["bench", "outage", "--topic", "moved", "--seconds", "1", "--patience-ms", "300"]).status.code() == Some(1)
+    );
+    wait_for(&broker, [(0, "kept"), OFFLINE]);
+    broker.feed(&["produce", "--topic", "kept"], "two\n");
+    assert_eq!(move_to(&broker, "kept", &second), OFFLINE.0);
+    broker.restart_after(|_| std::fs::rename(&away, &second).expect("writable"));
+    assert_eq!(read(&broker, "moved", "2"), "one\ntwo\n");
+
+    broker.restart_after(|_| {
+        std::fs::remove_dir_all(&second).expect("writable");
+        let given_up = ottla().args(["log", "give-up"]).args([&first, &second]).output().expect("it was built");
+        assert!(String::from_utf8_lossy(&given_up.stdout).contains("with 1 replica(s)"), "{given_up:?}");
+    });
+    broker.feed(&["produce", "--topic", "moved"], "anew\n");
+    broker.restart();
+    assert_eq!((read(&broker, "moved", "1"), read(&broker, "kept", "2")), ("anew\n".to_owned(), "one\ntwo\n".to_owned()));
 }

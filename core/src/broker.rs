@@ -32,6 +32,7 @@ pub(crate) mod coordinator_work;
 mod coordinators;
 mod events;
 pub(crate) mod first_leaders;
+mod folders;
 mod group_lag;
 mod joining;
 #[cfg(test)]
@@ -133,6 +134,8 @@ pub struct Broker {
     members_at: Instant,
     /// Logs whose new replica waits until the folder of the old one is deleted.
     postponed: BTreeSet<LogId>,
+    /// The settings of data folders, as the host knows them.
+    folder_rules: crate::disk::FolderRules,
     joining: joining::Joining,
     balancing: balancer::Balancing,
     /// For the operator's log, until the shell takes them.
@@ -185,11 +188,8 @@ impl Broker {
             }
             Input::Searched { token, found } => self.read_done(now, token, Told::Searched(found), out),
             Input::Computed(compaction) => self.local.replicas.computed(compaction),
-            Input::DiskFull { is_full } => {
-                self.local.is_disk_full = is_full;
-                self.local.replicas.set_disk_full(is_full);
-                self.local.controller.set_disk_full(is_full);
-            }
+            Input::DiskFull { is_full } => self.set_disk_full(is_full),
+            Input::Folders(news) => self.folder_news(now, news, out),
             Input::Stop => self.stop(now, out),
         }
     }

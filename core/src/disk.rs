@@ -15,18 +15,15 @@
 //!   that the broker stops to append.
 //! - The host reports a failed operation once and performs no further ones. The core then stops. The broker never retries an
 //!   fsync: after a failure, the next one may succeed without writing the bytes.
+//! - If a further data folder fails, the host first reports its logs with [`FolderNews::Offline`]. Then it completes each of their
+//!   open and later operations, usually with `Abandoned`. It still performs `RemoveLog`.
+
+mod folders;
+
+pub use folders::{Folder, FolderNews, FolderOrder, FolderRules, Volume};
 
 use crate::ids::{DiskId, Index, LogId, Offset};
 use bytes::Bytes;
-
-/// The volume with the broker's data folder.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Volume {
-    /// Its size.
-    pub total_bytes: u64,
-    /// Bytes that the broker may still write.
-    pub usable_bytes: u64,
-}
 
 /// A file of a broker's data folder.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -185,6 +182,8 @@ pub enum DiskStage {
     Read(Bytes),
     /// The operation failed, described in one sentence. The broker stops.
     Failed(String),
+    /// The log is offline. The host may have performed any part of the operation.
+    Abandoned,
 }
 
 /// The files that the host finds at startup, with their lengths. `files` has every file of the data folder. A log folder without
@@ -195,4 +194,8 @@ pub struct Inventory {
     pub logs: Vec<LogId>,
     /// Files and lengths, ascending by name.
     pub files: Vec<(FileName, u64)>,
+    /// Those of `logs` whose data folder has failed. `files` has none of theirs.
+    pub offline: Vec<LogId>,
+    /// Those of `logs` whose data folder the operator has given up. `CreateLog` gives such a log an empty folder.
+    pub lost: Vec<LogId>,
 }

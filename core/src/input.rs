@@ -6,7 +6,7 @@
 //! promises.
 
 use crate::api::ClientRequest;
-use crate::disk::DiskDone;
+use crate::disk::{DiskDone, FolderNews};
 use crate::ids::{BrokerId, ConnectionId, RequestNumber};
 use crate::log::{Compaction, TimeSearched};
 use bytes::Bytes;
@@ -63,12 +63,14 @@ pub enum Input {
     },
     /// A step of a compaction is computed, for [`crate::output::Output::Compact`].
     Computed(Box<Compaction>),
-    /// The volume with the data folder is (almost) full, or has room again. Appends without room are neither lost nor failed.
+    /// The volumes of all data folders are (almost) full, or one has room again. Appends without room are neither lost nor failed.
     /// They complete when there is room.
     DiskFull {
         /// Whether the broker has to refuse new records.
         is_full: bool,
     },
+    /// Some of several data folders have failed or are full.
+    Folders(FolderNews),
     /// The operator stops the broker gracefully. It transfers its leaderships and then answers with
     /// [`crate::output::Output::Stopped`].
     Stop,

@@ -148,6 +148,9 @@ pub const SNAPSHOT_PART_BYTES_MAX: u32 = 1024 * 1024;
 /// Partitions that a broker copies by snapshot at the same time. Each has one part in progress, so these take at most 4 MiB.
 /// Further partitions wait.
 pub const SNAPSHOT_COPIES_MAX: usize = 4;
+
+/// Data folders of a broker. Each has 13 threads.
+pub const FOLDERS_MAX: usize = 64;
 /// Segments of a snapshot: 30 TB at Kafka's default of 1 GiB each. A follower that needs a snapshot of a longer log stays behind
 /// until retention has shortened the log.
 pub const SNAPSHOT_FILES_MAX: usize = 30_000;

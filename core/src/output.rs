@@ -4,7 +4,7 @@
 //! one connection, which sorts them by request number. If an output depends on another one, the core holds it back until that one
 //! is complete. The simulator shuffles outputs to prove it.
 
-use crate::disk::DiskOp;
+use crate::disk::{DiskOp, FolderOrder};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, ConnectionId, RequestNumber};
 use crate::log::{Compaction, TimeSearch};
@@ -64,6 +64,8 @@ pub enum Output {
     },
     /// A disk operation.
     Disk(DiskOp),
+    /// An order for a host with several data folders.
+    Folders(FolderOrder),
     /// A search that the host performs beside the core and answers with [`crate::input::Input::Searched`].
     Search {
         /// Identifies the search in the answer.

@@ -8,7 +8,7 @@
 use bytes::{Bytes, BytesMut};
 use core::future::Future;
 use core::task::{Context, Poll};
-use ottla_core::disk::{DiskOp, Volume};
+use ottla_core::disk::{DiskOp, Folder, FolderOrder};
 use ottla_core::time::{Instant, Now};
 use std::io;
 use std::net::IpAddr;
@@ -63,15 +63,22 @@ pub trait Writer: 'static {
     fn write_all(&mut self, slices: Vec<Bytes>) -> impl Future<Output = io::Result<()>>;
 }
 
-/// The data folder. Carries out disk operations and reports completions through the [`crate::Inbox`] with which it was created. Its
+/// The data folders. Carries out disk operations and reports completions through the [`crate::Inbox`] with which it was created. Its
 /// guarantees are those of [`ottla_core::disk`].
 pub trait Disk: 'static {
     /// Accepts the operations of one round, in the order of issue. Does not wait for the disk.
     fn submit(&mut self, operations: Vec<DiskOp>);
-    /// Size and free space of the folder's volume; `None` if the system does not say.
-    fn volume(&self) -> Option<Volume> {
-        None
+
+    /// The data folders, the first one first. A disk with one folder need not describe it.
+    fn folders(&self) -> Vec<Folder> {
+        Vec::new()
     }
+
+    /// Takes an order about several data folders.
+    fn order(&mut self, _order: FolderOrder) {}
+
+    /// Goes on with moves between folders, and reports folders that have failed or are full. The node calls it in each round.
+    fn attend(&mut self) {}
 
     /// Whether operations wait for free space. Then the node calls [`Disk::submit`] in each round, so that the disk retries them.
     fn is_waiting(&self) -> bool {

@@ -79,6 +79,8 @@ pub struct DiskMetrics {
     pub silent_ms: u64,
     /// Whether the broker refuses new records because the volume is almost full.
     pub is_full: bool,
+    /// Data folders that have failed.
+    pub folders_offline: usize,
 }
 
 /// Notes open disk operations, to detect a stuck disk, and open requests for metrics.
@@ -117,6 +119,7 @@ impl Watch {
             | Input::PeerDown { .. }
             | Input::Searched { .. }
             | Input::Computed(_)
+            | Input::Folders(_)
             | Input::Stop => {}
             Input::DiskFull { is_full } => self.is_full = *is_full,
         }
@@ -145,7 +148,7 @@ impl Watch {
 
     pub(crate) fn disk(&self, now: Instant) -> DiskMetrics {
         let silent_ms = if self.open == 0 || self.is_waiting { 0 } else { now.since_us(self.since) / 1000 };
-        DiskMetrics { open: self.open, done: self.done, silent_ms, is_full: self.is_full }
+        DiskMetrics { open: self.open, done: self.done, silent_ms, is_full: self.is_full, folders_offline: 0 }
     }
 }
 

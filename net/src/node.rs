@@ -10,7 +10,7 @@ use crate::client_limits::ClientLimits;
 use crate::host::{Disk, Host};
 use crate::inbox::{Fact, Inbox, InboxReceiver};
 use crate::limits::ROUND_INPUTS_MAX;
-use crate::metrics::{NodeMetrics, Watch};
+use crate::metrics::{DiskMetrics, NodeMetrics, Watch};
 use crate::peer::{PeerBook, Peers};
 use core::pin::pin;
 use futures_util::StreamExt;
@@ -107,7 +107,7 @@ impl<H: Host> Node<H> {
                     if let Input::Peer { from, frame } = &input {
                         self.peers.taken(*from, frame.len());
                     } else if let Input::Request { request, .. } = &mut input {
-                        request.tell_volume(|| self.disk.volume());
+                        request.tell_folders(|| self.disk.folders());
                     }
                     self.chronicle.sees(&input, now.monotonic);
                     self.watch.sees(&input, now.monotonic);
@@ -130,11 +130,12 @@ impl<H: Host> Node<H> {
 
     fn metrics(&self) -> NodeMetrics {
         let now = self.host.now();
+        let folders_offline = self.disk.folders().iter().filter(|folder| folder.is_offline).count();
         NodeMetrics {
             broker: self.broker.metrics(now),
             clients: self.clients.metrics(now.monotonic),
             peers: self.peers.metrics(),
-            disk: self.watch.disk(now.monotonic),
+            disk: DiskMetrics { folders_offline, ..self.watch.disk(now.monotonic) },
             rounds: self.watch.rounds,
         }
     }
@@ -147,6 +148,7 @@ impl<H: Host> Node<H> {
                 Output::Close { connection, number, reason } => self.clients.close(connection, number, reason),
                 Output::Peer { to, class, frame } => self.peers.send(to, class, frame),
                 Output::Disk(operation) => self.disk_ops.push(operation),
+                Output::Folders(order) => self.disk.order(order),
                 Output::Search { token, search } => self.clients.search(&self.host, token, search),
                 Output::Compact(compaction) => self.clients.compute(&self.host, compaction),
                 Output::Codecs(news) => self.clients.learn_codecs(news),
@@ -156,6 +158,7 @@ impl<H: Host> Node<H> {
                 Output::Stopped => ended = ended.or(Some(Ended::Stopped)),
             }
         }
+        self.disk.attend();
         if !self.disk_ops.is_empty() || self.disk.is_waiting() {
             self.watch.issued(self.disk_ops.len(), now);
             self.disk.submit(std::mem::take(&mut self.disk_ops));

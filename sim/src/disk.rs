@@ -199,6 +199,7 @@ impl SimDisk {
         Inventory {
             logs: self.logs.keys().copied().collect(),
             files: self.files.iter().map(|(name, file)| (*name, self.shown_length(*name, len64(&file.data)))).collect(),
+            ..Inventory::default()
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! `dump` prints the batches of segments, one line or one JSON object each. `verify` checks every segment of one or more data folders, and
 //! compares the replicas of a log byte by byte. Both only read, and work while the broker runs; the last segment may then end within a batch.
-//! `repair` needs stopped brokers.
+//! `repair` and `give-up` need stopped brokers.
 //!
 //! Does not know raft: segments do not say which entries are committed, so `verify` compares all entries that two replicas share.
 
@@ -59,6 +59,16 @@ pub enum LogCommand {
         #[arg(required = true)]
         folders: Vec<PathBuf>,
     },
+    /// Tell a stopped broker that one of its data folders is lost for good.
+    ///
+    /// At its next start, the broker copies the replicas of that folder from their leaders. Partitions with one replica begin empty.
+    #[command(after_help = "Example:\n  ottla log give-up /disk1/data /disk2/data")]
+    GiveUp {
+        /// The first folder of log.dirs.
+        first: PathBuf,
+        /// The lost folder.
+        lost: PathBuf,
+    },
 }
 
 /// Runs the command. Prints data on standard output and the first damage on standard error.
@@ -70,6 +80,9 @@ pub fn run(command: &LogCommand) -> ExitCode {
         }
         LogCommand::Verify { folders, print } => verify::verify(folders, print.output, &mut out),
         LogCommand::Repair { folders } => repair::repair(folders, &mut out),
+        LogCommand::GiveUp { first, lost } => crate::data_folders::give_up(first, lost).map(|replicas| {
+            let _ = writeln!(out, "The broker has given up {} with {} replica(s). Start it again.", lost.display(), replicas);
+        }),
     };
     // Print the batches before the damage, too. A closed pipe is not an error.
     let _ = out.flush();

@@ -1,7 +1,6 @@
-//! [`NodeConfiguration`]: the settings of the shell: identity, listeners, voters and data folder. The core gets all others.
+//! [`NodeConfiguration`]: the settings of the shell: identity, listeners, voters and data folders. The core gets all others.
 //!
-//! Source: Kafka's `KafkaConfig` for names and defaults. Differences: one data folder (`log.dirs` with several is refused), PLAINTEXT only,
-//! and `cluster.id` may be set (otherwise it follows from the voters).
+//! Source: Kafka's `KafkaConfig` for names and defaults. Differences: PLAINTEXT only, and `cluster.id` may be set (otherwise it follows from the voters).
 
 use super::address::{Address, Listener};
 use super::cluster_secret::read_secret;
@@ -13,7 +12,7 @@ use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::config::broker_setting;
 use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
-use ottla_core::limits::LISTENERS_MAX;
+use ottla_core::limits::{FOLDERS_MAX, LISTENERS_MAX};
 use ottla_core::random::keyed;
 use ottla_net::Secret;
 use std::path::PathBuf;
@@ -87,8 +86,8 @@ pub struct NodeConfiguration {
     pub profile: Profile,
     /// How the cluster looks after its replicas.
     pub upkeep: Upkeep,
-    /// `log.dirs`, or `log.dir`.
-    pub data: PathBuf,
+    /// `log.dirs`, or `log.dir`. One at least.
+    pub data: Vec<PathBuf>,
     /// `cluster.id`.
     pub cluster_id: Option<String>,
     /// `ottla.cluster.secret`, or the content of `ottla.cluster.secret.file`.
@@ -143,6 +142,7 @@ impl NodeConfiguration {
             address: address.map(|address| address.to_string()).unwrap_or_default(),
             is_broker: reader.has_role("broker"),
             is_controller: reader.has_role("controller") || as_voter.is_some(),
+            folders: data.as_ref().and_then(|folders| u16::try_from(folders.len()).ok()).unwrap_or(1),
             ..Profile::default()
         };
         Some(NodeConfiguration {
@@ -172,7 +172,7 @@ impl NodeConfiguration {
         let own = [
             ("listeners", listeners.join(",")),
             ("controller.quorum.voters", voters.join(",")),
-            ("log.dirs", self.data.display().to_string()),
+            ("log.dirs", self.data.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(",")),
             ("broker.rack", self.rack.clone().unwrap_or_default()),
         ];
         let own = own.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_string(), value));
@@ -455,14 +455,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn data(&mut self) -> Option<PathBuf> {
+    fn data(&mut self) -> Option<Vec<PathBuf>> {
         let Some((name, data)) = ["log.dirs", "log.dir"].iter().find_map(|name| Some((name, self.filled(name)?))) else {
             return self.fault("log.dirs", "log.dirs is missing: set it to the folder for this broker's data.");
         };
-        if data.contains(',') {
-            return self.fault(name, format!("{name}={data} names more than one folder; this version uses one."));
+        let folders: Vec<PathBuf> = data.split(',').map(str::trim).filter(|path| !path.is_empty()).map(PathBuf::from).collect();
+        if !(1..=FOLDERS_MAX).contains(&folders.len()) {
+            return self.fault(name, format!("{name}={data} must name 1 to {FOLDERS_MAX} folders, with commas between them."));
         }
-        Some(PathBuf::from(data))
+        Some(folders)
     }
 }
 

@@ -83,7 +83,7 @@ fn mistakes_are_named_in_a_sentence() {
         ("log.dirs=x", "node.id is missing"),
         ("node.id=-1\nlog.dirs=x", "node.id=-1 is not a number"),
         ("node.id=1", "log.dirs is missing"),
-        ("node.id=1\nlog.dirs=a,b", "names more than one folder"),
+        ("node.id=1\nlog.dirs=,", "must name 1 to 64 folders"),
         ("node.id=1\nlog.dirs=a\nlisteners=SSL://h:1", "serves PLAINTEXT only"),
         ("node.id=1\nlog.dirs=a\nlisteners=PLAINTEXT://h", "is not of the form host:port"),
         ("node.id=1\nlog.dirs=a\ncontroller.quorum.voters=2@h:1", "no listener for the other brokers"),
@@ -154,4 +154,12 @@ fn each_listener_has_its_own_advertised_address() {
     let many: Vec<String> = (0..=LISTENERS_MAX).map(|n| format!("L{n}://h:{n}")).collect();
     let refused = read(&format!("node.id=1\nlog.dirs=a\nlisteners={}", many.join(","))).expect_err("too many");
     assert!(refused.contains("names 17 listeners for clients, at most 16"), "{refused}");
+}
+
+#[test]
+fn log_dirs_names_several_folders_up_to_a_limit() {
+    let with =
+        |count: usize| read(&format!("node.id=1\nlog.dirs={}", (0..count).map(|n| format!("/d{n}, ")).collect::<String>()));
+    assert_eq!(with(2).map(|node| (node.data, node.profile.folders)), Ok((vec!["/d0".into(), "/d1".into()], 2)));
+    assert!(with(FOLDERS_MAX).is_ok() && with(FOLDERS_MAX + 1).is_err());
 }

@@ -12,7 +12,7 @@
 
 use super::Report;
 use ottla_core::disk::{DiskStage, FileName};
-use ottla_core::ids::DiskId;
+use ottla_core::ids::{DiskId, LogId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Debug;
 use std::fs::File;
@@ -154,6 +154,12 @@ impl Flusher {
         if is_news {
             state.enqueue(name);
         }
+    }
+
+    /// Whether an append to a file of this log is not reported as durable yet.
+    pub fn is_busy_with(&self, log_id: LogId) -> bool {
+        let state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.dirty.keys().chain(&state.syncing).any(|name| name.log_id() == Some(log_id))
     }
 
     /// Wakes as many threads as there are files to sync: once per round, after all appends of it.

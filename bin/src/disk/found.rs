@@ -7,7 +7,7 @@
 //! Some kernels answer EIO for the blocks that they could not write, until the volume is mounted again (seen with ext4 on Linux 7.3). A bad
 //! sector under acknowledged records gives the same error. So the broker does not take such blocks for a torn tail: it refuses to start.
 
-use super::{Layout, META, read_exact, sync_folder};
+use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
 use bytes::Bytes;
 use ottla_core::RecoveryStep;
 use ottla_core::disk::{FileName, Inventory};
@@ -38,14 +38,13 @@ impl<'a> FoundDisk<'a> {
     pub fn settle(layout: &'a Layout, inventory: &Inventory) -> io::Result<FoundDisk<'a>> {
         for (name, _) in &inventory.files {
             if let Some(path) = layout.path(*name) {
-                File::open(path)?.sync_all()?;
+                File::open(&path).and_then(|file| file.sync_all()).map_err(PathError::at(&path))?;
             }
         }
-        for log_id in &inventory.logs {
-            if let Some(folder) = layout.log_folder(*log_id) {
-                sync_folder(folder)?;
-            }
+        for (_, folder) in layout.logs() {
+            ignore_missing(sync_folder(folder)).map_err(PathError::at(folder))?;
         }
+        Links::of(layout.root()).sync()?;
         sync_folder(&layout.root().join(META))?;
         sync_folder(layout.root())?;
         Ok(FoundDisk { layout, open: None })
@@ -78,8 +77,8 @@ impl<'a> FoundDisk<'a> {
             Some(open) if open.0 == name && open.1 == is_from_disk => self.open.insert(open),
             _ => {
                 let path = self.path(name)?;
-                let file = if is_from_disk { open_past_cache(&path)? } else { File::open(path)? };
-                self.open.insert((name, is_from_disk, file))
+                let file = if is_from_disk { open_past_cache(&path) } else { File::open(&path) };
+                self.open.insert((name, is_from_disk, file.map_err(PathError::at(&path))?))
             }
         };
         let read = if *is_direct { read_aligned(file, position, length) } else { read_exact(file, position, length) };
@@ -98,7 +97,7 @@ fn explained(path: &Path, error: &io::Error) -> io::Error {
     } else {
         ""
     };
-    io::Error::new(error.kind(), format!("{} can't be read: {error}{advice}", path.display()))
+    PathError::with_text(path, error.kind(), format!("can't be read: {error}{advice}"))
 }
 
 /// Opens a file for reads past the page cache. Where the file system does not support them, asks the kernel to drop the file's pages.

@@ -1,6 +1,6 @@
 //! [`Layout`]: the paths of a data folder. Maps each [`FileName`] to its path and back.
 //!
-//! Knows names, not contents. Ignores files with unknown names.
+//! Knows names, not contents. Ignores files with unknown names. The folder of a log may be in a further data folder (see `links`).
 //!
 //! ```text
 //! <data folder>/meta/<n, 10 digits>.meta
@@ -11,6 +11,7 @@
 //! <data folder>/<label>.<log>/<index, 16 hex digits>.producers     (.state in the controller's log)
 //! ```
 
+use super::{Links, PathError, ignore_missing};
 use ottla_core::disk::{FileName, Inventory};
 use ottla_core::ids::{Index, LogId, Offset};
 use std::collections::BTreeMap;
@@ -40,36 +41,61 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Reads what the folder `root` has.
+    /// Reads what the folder `root` has, and the logs that it links to.
     ///
     /// # Errors
-    /// The folder can't be read, or two folders claim the same log.
+    /// A folder can't be read, or two folders claim the same log.
     pub fn scan(root: &Path) -> io::Result<(Layout, Inventory)> {
+        Layout::scan_without(root, &[])
+    }
+
+    /// The same without the further folders that have these ids. Their logs are offline.
+    pub fn scan_without(root: &Path, failed: &[&str]) -> io::Result<(Layout, Inventory)> {
         let mut layout = Layout { root: root.to_path_buf(), logs: BTreeMap::new() };
         let mut inventory = Inventory::default();
+        let (folders, linked) = (Links::of(root).folders()?, Links::of(root).logs()?);
         for (name, path, is_folder) in entries(root)? {
             if is_folder && name == META {
-                layout.scan_files(&path, &mut inventory, parse_meta)?;
-            } else if is_folder && let Some(log_id) = parse_log(&name) {
-                layout.scan_files(&path, &mut inventory, |name| parse_log_file(log_id, name))?;
-                inventory.logs.push(log_id);
-                if let Some(other) = layout.logs.insert(log_id, path.clone()) {
-                    return Err(io::Error::other(format!("{} and {} are both log {log_id}", other.display(), path.display())));
-                }
+                scan_files(&path, &mut inventory, parse_meta)?;
+            } else if let Some(log_id) = parse_log(&name).filter(|log_id| is_folder && !linked.contains_key(log_id))
+                && let Some(other) = layout.logs.insert(log_id, path.clone())
+            {
+                return Err(io::Error::other(format!("{} and {} are both log {log_id}", other.display(), path.display())));
             }
         }
+        for (log_id, link) in &linked {
+            match folders.get(&link.folder_id) {
+                None => inventory.lost.push(*log_id),
+                Some(_) if failed.contains(&link.folder_id.as_str()) => inventory.offline.push(*log_id),
+                Some(folder) => _ = layout.logs.insert(*log_id, folder.join(&link.name)),
+            }
+        }
+        for (log_id, path) in &layout.logs {
+            // After a power cut, the link of a new log may exist without its folder.
+            let scanned = ignore_missing(scan_files(path, &mut inventory, |name| parse_log_file(*log_id, name)));
+            scanned.map_err(PathError::at(path))?;
+        }
+        inventory.logs = layout.logs.keys().chain(&inventory.offline).chain(&inventory.lost).copied().collect();
         inventory.logs.sort_unstable();
         inventory.files.sort_unstable();
         Ok((layout, inventory))
     }
 
-    fn scan_files(&self, folder: &Path, inventory: &mut Inventory, parse: impl Fn(&str) -> Option<FileName>) -> io::Result<()> {
-        for (name, path, is_folder) in entries(folder)? {
-            if !is_folder && let Some(file) = parse(&name) {
-                inventory.files.push((file, fs::metadata(path)?.len()));
-            }
-        }
-        Ok(())
+    /// The part of a scanned layout that lies in one data folder.
+    #[must_use]
+    pub(super) fn part(&self, root: &Path) -> Layout {
+        let here = self.logs.iter().filter(|(_, folder)| folder.parent() == Some(root));
+        Layout { root: root.to_path_buf(), logs: here.map(|(log_id, folder)| (*log_id, folder.clone())).collect() }
+    }
+
+    /// All logs with their folders.
+    pub fn logs(&self) -> impl ExactSizeIterator<Item = (LogId, &Path)> {
+        self.logs.iter().map(|(log_id, folder)| (*log_id, folder.as_path()))
+    }
+
+    /// Takes over a log that has moved here.
+    pub(super) fn adopt(&mut self, log_id: LogId, name: &str) {
+        self.logs.insert(log_id, self.root.join(name));
     }
 
     /// The data folder.
@@ -120,8 +146,32 @@ impl Layout {
     }
 }
 
+fn scan_files(folder: &Path, inventory: &mut Inventory, parse: impl Fn(&str) -> Option<FileName>) -> io::Result<()> {
+    for (name, path, is_folder) in entries(folder)? {
+        if !is_folder && let Some(file) = parse(&name) {
+            inventory.files.push((file, fs::metadata(path)?.len()));
+        }
+    }
+    Ok(())
+}
+
+/// The folders in `root` that have the name of a partition's log, with their logs.
+pub fn partitions_in(root: &Path) -> io::Result<Vec<(LogId, PathBuf)>> {
+    let log_of = |name: &str| {
+        name.rsplit_once('.')?.0.rsplit_once('-')?.1.parse::<u32>().ok()?;
+        parse_log(name)
+    };
+    let folders = entries(root)?.into_iter().filter(|(.., is_folder)| *is_folder);
+    Ok(folders.filter_map(|(name, path, _)| Some((log_of(&name)?, path))).collect())
+}
+
+/// The last part of the path of a log's folder.
+pub(super) fn name_of(folder: &Path) -> String {
+    folder.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
 /// Names, paths and whether they are folders, in the order of names.
-fn entries(folder: &Path) -> io::Result<Vec<(String, PathBuf, bool)>> {
+pub(super) fn entries(folder: &Path) -> io::Result<Vec<(String, PathBuf, bool)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -138,7 +188,7 @@ fn parse_meta(name: &str) -> Option<FileName> {
     digits.parse().ok().map(FileName::Meta)
 }
 
-fn parse_log(name: &str) -> Option<LogId> {
+pub(super) fn parse_log(name: &str) -> Option<LogId> {
     name.rsplit_once('.')?.1.parse().ok().map(LogId)
 }
 

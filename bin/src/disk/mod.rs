@@ -1,56 +1,64 @@
-//! [`FileDisk`]: the data folder on a real file system. It carries out the core's disk operations.
+//! [`FileDisk`]: one data folder on a real file system. It carries out the core's disk operations. [`Folders`] has one for each
+//! folder of `log.dirs`.
 //!
 //! Knows the names of files, not their contents. Its guarantees are those of [`ottla_core::disk`]. An append writes to the page cache on the
 //! caller's thread, which takes microseconds. Other threads wait for the device: the flush engine fsyncs, and a small pool reads, creates and
 //! deletes. The caller waits only if more files need an fsync than may be open.
 //! - The disk performs and reports appends to one file in the order of issue.
 //! - It reports the first failure once. After that it performs and reports nothing.
-//! - A full volume is no failure. The disk truncates the incomplete append, and retries it and all later ones when there is space.
+//! - A full volume is no failure of the first folder. The disk truncates the incomplete append, and retries it and all later ones when there is space.
 //! - Open files ≤ `handles_max` + as many that wait for an fsync + one or two per thread.
 
 mod flush;
+mod folders;
 mod found;
 mod handles;
 mod layout;
+mod links;
+mod path_error;
+mod report;
 mod room;
 
 pub use flush::sync_folder;
+pub use folders::{FolderSpec, Folders};
 pub use found::FoundDisk;
-pub use layout::{Layout, META};
+pub use layout::{Layout, META, partitions_in};
+pub use links::Links;
+pub use path_error::PathError;
+pub use report::Flushes;
 
 use bytes::Bytes;
-use flush::{Flusher, Kernel, Syncs};
+use flush::{Flusher, Syncs};
 use handles::Handles;
-use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Volume};
-use ottla_core::ids::DiskId;
-use ottla_core::input::Input;
-use ottla_net::{Disk, Inbox, Timing};
-use room::{Room, is_no_room, volume_of};
+use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName};
+use ottla_core::ids::{DiskId, LogId};
+use report::Report;
+use room::{Room, is_no_room};
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, pread};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice, Write};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
-use std::time::Duration;
 
 /// Threads that read, create, truncate and delete files.
 const POOL_THREADS: usize = 4;
 
-/// The data folder of a running broker.
+/// One data folder of a running broker.
 #[derive(Debug)]
-pub struct FileDisk {
+struct FileDisk {
     layout: Layout,
     report: Report,
     handles: Arc<Mutex<Handles>>,
     /// Length of each file after the last append, to check the positions of the core.
     lengths: BTreeMap<FileName, u64>,
     flusher: Flusher,
-    pool: Sender<(DiskId, Job)>,
+    pool: Sender<(DiskId, Job, Arc<()>)>,
+    /// Each job since the last fence has a clone of it.
+    era: Arc<()>,
     room: Room,
     /// Operations that wait for free space, in the order of issue.
     waiting: VecDeque<DiskOp>,
@@ -71,17 +79,6 @@ impl From<String> for Trouble {
     }
 }
 
-/// Durations of fsyncs.
-pub type Flushes = Arc<Mutex<Timing>>;
-
-/// Reports completions to the core; silent after a failure.
-#[derive(Clone, Debug)]
-pub struct Report {
-    inbox: Inbox,
-    flushes: Flushes,
-    has_failed: Arc<AtomicBool>,
-}
-
 /// A job of the pool.
 #[derive(Debug)]
 enum Job {
@@ -91,45 +88,31 @@ enum Job {
     Truncate { path: PathBuf, length: u64 },
     Remove(Vec<PathBuf>),
     Rename(Vec<(PathBuf, PathBuf)>),
+    Chore(Chore),
 }
 
-impl Report {
-    /// Reports completions, unless there was a failure.
-    fn all(&self, completions: impl Iterator<Item = (DiskId, DiskStage)>) {
-        for (id, stage) in completions {
-            if !self.has_failed.load(Ordering::Acquire) {
-                self.inbox.send(Input::Disk(DiskDone { id, stage }));
-            }
-        }
-    }
+/// Work of `folders` for the pool. An error is a failure of the pool's data folder.
+struct Chore(Box<dyn Fn() -> io::Result<()> + Send>);
 
-    /// A file was flushed; `since_start_s` are the seconds that the flusher runs.
-    fn flushed(&self, took: Duration, since_start_s: u64) {
-        let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        self.flushes.lock().unwrap_or_else(PoisonError::into_inner).record(us, since_start_s);
+impl std::fmt::Debug for Chore {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("the link of a log")
     }
+}
 
-    /// Reports the first failure.
-    fn failed(&self, id: DiskId, reason: String) {
-        if !self.has_failed.swap(true, Ordering::AcqRel) {
-            self.inbox.send(Input::Disk(DiskDone { id, stage: DiskStage::Failed(reason) }));
-        }
+/// Stands for the jobs that the pool had at one moment.
+#[derive(Debug)]
+struct Fence(Weak<()>);
+
+impl Fence {
+    fn is_passed(&self) -> bool {
+        self.0.strong_count() == 0
     }
 }
 
 impl FileDisk {
-    /// Starts the threads for a scanned folder. Completions go to `inbox`. At most about twice `handles_max` files are open. The disk reports when
-    /// the volume has less than `reserve` free bytes.
-    ///
-    /// # Errors
-    /// No thread could be started.
-    pub fn start(layout: Layout, inbox: Inbox, handles_max: usize, reserve: u64) -> io::Result<FileDisk> {
-        FileDisk::start_with(layout, inbox, handles_max, reserve, Box::new(Kernel))
-    }
-
-    fn start_with(layout: Layout, inbox: Inbox, handles_max: usize, reserve: u64, syncs: Box<dyn Syncs>) -> io::Result<FileDisk> {
-        let room = Room::watch(layout.root().to_path_buf(), reserve, inbox.clone())?;
-        let report = Report { inbox, flushes: Flushes::default(), has_failed: Arc::default() };
+    /// Starts the threads for a scanned folder. At most about twice `handles_max` files are open.
+    fn start(layout: Layout, report: Report, handles_max: usize, room: Room, syncs: Box<dyn Syncs>) -> io::Result<FileDisk> {
         let handles = Arc::new(Mutex::new(Handles::new(handles_max)));
         let flusher = Flusher::start(report.clone(), handles_max, syncs)?;
         let (pool, jobs) = channel();
@@ -138,18 +121,42 @@ impl FileDisk {
             let (jobs, report, handles) = (jobs.clone(), report.clone(), handles.clone());
             thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
         }
-        let waiting = VecDeque::new();
-        Ok(FileDisk { layout, report, handles, lengths: BTreeMap::new(), flusher, pool, room, waiting })
+        let (lengths, waiting, era) = Default::default();
+        Ok(FileDisk { layout, report, handles, lengths, flusher, pool, era, room, waiting })
     }
 
-    /// The durations of its fsyncs.
-    #[must_use]
-    pub fn flushes(&self) -> Flushes {
-        self.report.flushes.clone()
+    /// The only folder of a test.
+    #[cfg(test)]
+    fn of_test(root: &Path, inbox: ottla_net::Inbox, syncs: Box<dyn Syncs>) -> FileDisk {
+        let (layout, _) = Layout::scan(root).expect("readable");
+        let room = Room::watch(root.to_path_buf(), 0, inbox.clone()).expect("its thread starts");
+        FileDisk::start(layout, Report::first(inbox), 4, room, syncs).expect("threads start")
+    }
+
+    /// A fence behind the jobs of the pool. Wait for it before you set the next one.
+    fn fence(&mut self) -> Fence {
+        Fence(Arc::downgrade(&std::mem::take(&mut self.era)))
+    }
+
+    /// Forgets a log, and returns its folder.
+    fn release(&mut self, log_id: LogId) -> Option<PathBuf> {
+        self.forget(|name| name.log_id() == Some(log_id));
+        self.layout.remove_log(log_id)
+    }
+
+    /// Has the pool do a chore, and report it as this operation.
+    fn chore(&self, id: DiskId, chore: impl Fn() -> io::Result<()> + Send + 'static) {
+        if let Err(Trouble::Failed(reason)) = self.hand(id, Job::Chore(Chore(Box::new(chore)))) {
+            self.report.failed(id, reason);
+        }
     }
 
     /// Performs an operation, or keeps it until there is space.
     fn take(&mut self, operation: DiskOp) {
+        self.report.opened(operation.id);
+        if self.report.has_failed() {
+            return;
+        }
         let needs_room = matches!(operation.action, DiskAction::Append { .. } | DiskAction::CreateLog { .. });
         if needs_room && !self.waiting.is_empty() {
             self.waiting.push_back(operation);
@@ -157,6 +164,8 @@ impl FileDisk {
         }
         match self.perform(operation.id, &operation.action) {
             Ok(()) => {}
+            // Its waiting appends would use up the memory that the followers of all folders share.
+            Err(Trouble::NoRoom) if self.report.is_further() => self.report.failed(operation.id, "its volume is full".into()),
             Err(Trouble::NoRoom) => {
                 self.room.none();
                 self.waiting.push_back(operation);
@@ -209,9 +218,8 @@ impl FileDisk {
                 }
             }
             DiskAction::RemoveLog { log_id } => {
-                self.forget(|name| name.log_id() == Some(*log_id));
                 let parent = self.layout.root().to_path_buf();
-                match self.layout.remove_log(*log_id) {
+                match self.release(*log_id) {
                     Some(folder) => self.hand(id, Job::RemoveFolder { folder, parent }),
                     None => self.hand(id, Job::SyncFolder(parent)),
                 }
@@ -291,33 +299,19 @@ impl FileDisk {
     }
 
     fn hand(&self, id: DiskId, job: Job) -> Result<(), Trouble> {
-        self.pool.send((id, job)).map_err(|_| Trouble::Failed("the disk's threads are gone".to_string()))
+        self.pool.send((id, job, self.era.clone())).map_err(|_| Trouble::Failed("the disk's threads are gone".to_string()))
     }
 
     fn forget(&mut self, is_meant: impl Fn(FileName) -> bool) {
         self.lengths.retain(|name, _| !is_meant(*name));
         self.handles.lock().unwrap_or_else(PoisonError::into_inner).remove_all(is_meant);
     }
-}
 
-impl Disk for FileDisk {
+    /// Takes the operations of one round.
     fn submit(&mut self, operations: Vec<DiskOp>) {
         self.try_again();
-        for operation in operations {
-            if self.report.has_failed.load(Ordering::Acquire) {
-                return;
-            }
-            self.take(operation);
-        }
+        operations.into_iter().for_each(|operation| self.take(operation));
         self.flusher.go();
-    }
-
-    fn volume(&self) -> Option<Volume> {
-        volume_of(self.layout.root())
-    }
-
-    fn is_waiting(&self) -> bool {
-        !self.waiting.is_empty()
     }
 }
 
@@ -361,11 +355,11 @@ fn read_exact(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
     Ok(data.into())
 }
 
-fn work(jobs: &Mutex<Receiver<(DiskId, Job)>>, report: &Report, handles: &Mutex<Handles>) {
+fn work(jobs: &Mutex<Receiver<(DiskId, Job, Arc<()>)>>, report: &Report, handles: &Mutex<Handles>) {
     loop {
         let next = jobs.lock().unwrap_or_else(PoisonError::into_inner).recv();
-        let Ok((id, job)) = next else { return };
-        if report.has_failed.load(Ordering::Acquire) {
+        let Ok((id, job, _era)) = next else { return };
+        if report.has_failed() {
             continue;
         }
         match run(&job, handles) {
@@ -384,6 +378,7 @@ fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
             return read_exact(&file, *position, *length).map(DiskStage::Read);
         }
         Job::SyncFolder(folder) => sync_folder(folder)?,
+        Job::Chore(Chore(chore)) => chore()?,
         Job::RemoveFolder { folder, parent } => {
             ignore_missing(fs::remove_dir_all(folder))?;
             sync_folder(parent)?;

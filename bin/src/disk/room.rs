@@ -11,7 +11,7 @@ use ottla_net::Inbox;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
@@ -37,6 +37,7 @@ pub struct Room {
     news: Sender<News>,
     /// Bytes that were usable at the last look.
     usable: Arc<AtomicU64>,
+    is_full: Arc<AtomicBool>,
     /// Bytes written since.
     written: u64,
 }
@@ -49,9 +50,15 @@ impl Room {
     pub fn watch(folder: PathBuf, reserve: u64, inbox: Inbox) -> io::Result<Room> {
         let (news, told) = channel();
         let usable = Arc::new(AtomicU64::new(u64::MAX));
-        let watch = Watch { folder, reserve, inbox, usable: usable.clone(), is_full: false, is_short: false };
+        let is_full = Arc::<AtomicBool>::default();
+        let watch = Watch { folder, reserve, inbox, usable: usable.clone(), is_full: is_full.clone(), is_short: false };
         thread::Builder::new().name("room".to_string()).spawn(move || watch.run(&told))?;
-        Ok(Room { news, usable, written: 0 })
+        Ok(Room { news, usable, is_full, written: 0 })
+    }
+
+    /// Whether the broker has to refuse records. The broker gets a tick when that changes.
+    pub fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
     }
 
     /// So much was written: at least one look falls into each quarter of what is left.
@@ -86,8 +93,7 @@ struct Watch {
     reserve: u64,
     inbox: Inbox,
     usable: Arc<AtomicU64>,
-    /// The last report to the broker.
-    is_full: bool,
+    is_full: Arc<AtomicBool>,
     /// Whether an append waits for room.
     is_short: bool,
 }
@@ -96,7 +102,7 @@ impl Watch {
     fn run(mut self, told: &Receiver<News>) {
         loop {
             self.look();
-            let patience = if self.is_full { LOOK_FULL_MS } else { LOOK_MS };
+            let patience = if self.is_full.load(Ordering::Relaxed) { LOOK_FULL_MS } else { LOOK_MS };
             match told.recv_timeout(Duration::from_millis(patience)) {
                 Ok(News::None) => self.is_short = true,
                 Ok(News::Found) => self.is_short = false,
@@ -112,11 +118,11 @@ impl Watch {
         // If the kernel does not say, assume enough space: an append to a full volume reports it.
         let usable = volume_of(&self.folder).map_or(u64::MAX, |volume| volume.usable_bytes);
         self.usable.store(usable, Ordering::Relaxed);
-        let wanted = if self.is_full { self.reserve.saturating_add(self.reserve / 4) } else { self.reserve };
+        let wanted =
+            if self.is_full.load(Ordering::Relaxed) { self.reserve.saturating_add(self.reserve / 4) } else { self.reserve };
         let is_full = self.is_short || usable < wanted;
-        if is_full != self.is_full {
-            self.is_full = is_full;
-            self.inbox.send(Input::DiskFull { is_full });
+        if is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
+            self.inbox.send(Input::Tick);
         }
     }
 }
@@ -146,9 +152,10 @@ mod tests {
         let is_full = |reserve: u64, was_full: bool| {
             let (inbox, _receiver) = Inbox::new();
             let folder = folder.clone();
-            let mut watch = Watch { folder, reserve, inbox, usable: Arc::default(), is_full: was_full, is_short: false };
+            let mut watch =
+                Watch { folder, reserve, inbox, usable: Arc::default(), is_full: Arc::new(was_full.into()), is_short: false };
             watch.look();
-            watch.is_full
+            watch.is_full.load(Ordering::Relaxed)
         };
         assert!(!is_full(usable / 10 * 9, false));
         assert!(is_full(usable / 10 * 9, true), "a ninth more is not enough");

@@ -5,10 +5,12 @@ use super::flush::Syncs;
 use super::*;
 use crate::scratch::Scratch;
 use ottla_core::ids::{Index, LogId, Offset};
+use ottla_core::input::Input;
 use ottla_core::random::Random;
-use ottla_net::InboxReceiver;
+use ottla_net::{Inbox, InboxReceiver};
 use std::collections::BTreeSet;
 use std::sync::Condvar;
+use std::time::Duration;
 
 const LOG: LogId = LogId(7);
 
@@ -89,10 +91,9 @@ impl Fixture {
         let folder = Scratch::new();
         fs::create_dir(folder.path().join(META)).expect("a fresh folder");
         fs::create_dir(folder.path().join(format!("orders-0.{LOG}"))).expect("a fresh folder");
-        let (layout, _) = Layout::scan(folder.path()).expect("readable");
         let (inbox, receiver) = Inbox::new();
         let syncs = SlowSyncs::default();
-        let disk = FileDisk::start_with(layout, inbox, 4, 0, Box::new(syncs.clone())).expect("threads start");
+        let disk = FileDisk::of_test(folder.path(), inbox, Box::new(syncs.clone()));
         let (appends, saved, entries) = Default::default();
         Fixture { _folder: folder, disk, inbox: receiver, syncs, appends, saved, entries }
     }

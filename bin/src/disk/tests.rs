@@ -2,9 +2,12 @@
 
 use super::*;
 use crate::scratch::Scratch;
+use ottla_core::disk::DiskDone;
 use ottla_core::ids::{Index, LogId, Offset};
-use ottla_net::InboxReceiver;
+use ottla_core::input::Input;
+use ottla_net::{Inbox, InboxReceiver};
 use std::process::Command;
+use std::time::Duration;
 
 const LOG: LogId = LogId(7);
 
@@ -55,7 +58,7 @@ impl Fixture {
     }
 }
 
-fn next(inbox: &mut InboxReceiver) -> Option<Input> {
+pub(super) fn next(inbox: &mut InboxReceiver) -> Option<Input> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let soon = async { tokio::time::timeout(Duration::from_secs(30), inbox.next()).await };
     runtime.block_on(soon).expect("a completion within half a minute")
@@ -63,8 +66,7 @@ fn next(inbox: &mut InboxReceiver) -> Option<Input> {
 
 fn open(folder: &Path) -> (FileDisk, InboxReceiver) {
     let (inbox, receiver) = Inbox::new();
-    let (layout, _) = Layout::scan(folder).expect("readable");
-    (FileDisk::start(layout, inbox, 4, 0).expect("threads start"), receiver)
+    (FileDisk::of_test(folder, inbox, Box::new(flush::Kernel)), receiver)
 }
 
 #[test]
@@ -83,7 +85,7 @@ fn an_append_is_reported_as_written_then_as_durable_and_can_be_read() {
 #[test]
 fn the_volume_is_as_large_as_the_system_says() {
     let fixture = Fixture::new();
-    let volume = fixture.disk.volume().expect("a folder is on a volume");
+    let volume = room::volume_of(fixture.folder.path()).expect("a folder is on a volume");
     let df = Command::new("df").args(["-B1", "--output=size"]).arg(fixture.folder.path()).output().expect("there is a df");
     let told = String::from_utf8(df.stdout).expect("text");
     assert_eq!(told.lines().nth(1).map(str::trim), Some(volume.total_bytes.to_string().as_str()), "{told}");
@@ -265,22 +267,20 @@ fn an_append_that_finds_no_room_waits_for_it() {
     let first = fixture.append(segment(0), 0, &[b"abc"]);
     let second = fixture.append(segment(0), 3, &[b"def"]);
     let other = fixture.append(segment(9), 0, &[b"x"]);
-    assert!(matches!(next(&mut fixture.inbox), Some(Input::DiskFull { is_full: true })));
+    assert!(matches!(next(&mut fixture.inbox), Some(Input::Tick)) && fixture.disk.room.is_full());
     assert!(matches!(next(&mut fixture.inbox), Some(Input::Tick)), "the broker is kept awake");
-    assert!(fixture.disk.is_waiting());
+    assert!(!fixture.disk.waiting.is_empty());
     fixture.disk.submit(Vec::new());
-    assert!(fixture.disk.is_waiting(), "there is no room yet");
+    assert!(!fixture.disk.waiting.is_empty(), "there is no room yet");
     fs::remove_file(&segment_path).expect("the name goes");
     fixture.disk.submit(Vec::new());
-    assert!(!fixture.disk.is_waiting());
+    assert!(fixture.disk.waiting.is_empty());
     let mut written = Vec::new();
     let mut durable = 0;
-    let mut has_room = false;
-    while durable < 3 || !has_room {
+    while durable < 3 || fixture.disk.room.is_full() {
         match next(&mut fixture.inbox) {
             Some(Input::Disk(DiskDone { id, stage: DiskStage::Written })) => written.push(id),
             Some(Input::Disk(DiskDone { stage: DiskStage::Durable, .. })) => durable += 1,
-            Some(Input::DiskFull { is_full }) => has_room = !is_full,
             Some(Input::Tick) => {}
             told => panic!("{told:?}"),
         }
@@ -299,14 +299,4 @@ fn an_append_to_a_full_volume_is_truncated() {
     let file = File::options().write(true).open(&path).expect("it is ours");
     fixture.disk.take_back(segment(0), &file, 3).expect("it can be cut");
     assert_eq!(fs::read(&path).expect("a file"), b"abc");
-}
-
-#[test]
-fn the_broker_learns_that_free_space_is_below_the_reserve() {
-    let folder = Scratch::new();
-    fs::create_dir(folder.path().join(META)).expect("a fresh folder");
-    let (inbox, mut receiver) = Inbox::new();
-    let (layout, _) = Layout::scan(folder.path()).expect("readable");
-    let _disk = FileDisk::start(layout, inbox, 4, u64::MAX / 2).expect("threads start");
-    assert!(matches!(next(&mut receiver), Some(Input::DiskFull { is_full: true })));
 }

@@ -5,9 +5,9 @@
 
 use super::KafkaTool;
 use crate::cli::{Failed, print};
-use crate::configuration::{Finding, NodeConfiguration, Sources, Thoroughness, id_text};
-use crate::data_folder::{DataFolder, identity_of};
-use crate::entropy::entropy;
+use crate::configuration::{Finding, NodeConfiguration, Sources, Thoroughness};
+use crate::data_folder::identity_of;
+use crate::data_folders::{DataFolders, random_id};
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -70,7 +70,7 @@ impl KafkaTool for Storage {
     fn run(self) -> Result<ExitCode, Failed> {
         match self.action {
             Action::RandomUuid => {
-                print(&format!("{}\n", random_id()?))?;
+                print(&format!("{}\n", random_id().map_err(Failed)?))?;
                 Ok(ExitCode::SUCCESS)
             }
             Action::Format(format) => format.run(),
@@ -88,15 +88,17 @@ impl Format {
                 node.voters.len()
             )));
         }
-        let path = node.data.display();
-        let is_formatted = identity_of(&node.data).is_some();
-        // An existing folder must belong to this broker and cluster, too.
-        DataFolder::open(&node.data, node.broker, Some(&self.cluster_id), &self.cluster_id, &random_id()?).map_err(Failed)?;
-        if !is_formatted {
-            print(&format!("Formatted {path} for broker {} of cluster {}.\n", node.broker.0, self.cluster_id))?;
-        } else if self.ignore_formatted {
+        let (formatted, new): (Vec<&PathBuf>, Vec<&PathBuf>) = node.data.iter().partition(|path| identity_of(path).is_some());
+        // Existing folders must belong to this broker and cluster, too.
+        let folders = DataFolders::open(&node.data, node.broker, Some(&self.cluster_id), &self.cluster_id).map_err(Failed)?;
+        folders.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+        for path in new.iter().filter(|path| identity_of(path).is_some()) {
+            print(&format!("Formatted {} for broker {} of cluster {}.\n", path.display(), node.broker.0, self.cluster_id))?;
+        }
+        if new.is_empty() && self.ignore_formatted {
             print("All of the log directories are already formatted.\n")?;
-        } else {
+        } else if new.is_empty() {
+            let path = formatted[0].display();
             return Err(Failed(format!(
                 "Log directory {path} is already formatted. Use --ignore-formatted to ignore this directory."
             )));
@@ -107,16 +109,20 @@ impl Format {
 
 fn info(config: PathBuf) -> Result<ExitCode, Failed> {
     let node = configuration(config, Vec::new())?;
-    let path = node.data.display();
-    let Some(mut ids) = identity_of(&node.data) else {
-        let why = if node.data.exists() { "is not formatted" } else { "does not exist" };
-        print(&format!("Found problem:\n  {path} {why}. A broker formats it when it starts.\n\n"))?;
-        return Ok(ExitCode::FAILURE);
-    };
-    ids.sort();
-    let ids: Vec<String> = ids.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    print(&format!("Found log directory:\n  {path}\n\nFound metadata: {{{}}}\n\n", ids.join(", ")))?;
-    Ok(ExitCode::SUCCESS)
+    let mut code = ExitCode::SUCCESS;
+    for folder in &node.data {
+        let path = folder.display();
+        let Some(mut ids) = identity_of(folder) else {
+            let why = if folder.exists() { "is not formatted" } else { "does not exist" };
+            print(&format!("Found problem:\n  {path} {why}. A broker formats it when it starts.\n\n"))?;
+            code = ExitCode::FAILURE;
+            continue;
+        };
+        ids.sort();
+        let ids: Vec<String> = ids.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        print(&format!("Found log directory:\n  {path}\n\nFound metadata: {{{}}}\n\n", ids.join(", ")))?;
+    }
+    Ok(code)
 }
 
 /// The configuration with which a broker would start.
@@ -124,8 +130,4 @@ fn configuration(file: PathBuf, set: Vec<(String, String)>) -> Result<NodeConfig
     let judgement = Sources::of_process(Some(file), set).read().map_err(Failed)?.judge(Thoroughness::Counting);
     let faults: Vec<String> = judgement.faults.iter().map(Finding::to_string).collect();
     judgement.node.ok_or_else(|| Failed(faults.join("\n")))
-}
-
-fn random_id() -> Result<String, Failed> {
-    entropy().map(id_text).map_err(|error| Failed(format!("The system gives no randomness: {error}.")))
 }

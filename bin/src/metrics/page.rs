@@ -85,7 +85,7 @@ fn replicas(broker: &BrokerMetrics, page: &mut Exposition) {
             "Partitions that this broker leads with a transaction that no coordinator ends: read_committed waits there.",
             broker.late_transactions,
         ),
-        ("offlinereplicacount", "Always 0: a broker stops when its disk fails.", 0),
+        ("offlinereplicacount", "Replicas of this broker whose data folder has failed.", broker.replicas_offline),
         ("produceridcount", "Idempotent producers that this broker remembers.", broker.producers),
     ];
     singles(page, "kafka_server_replicamanager_", Kind::Gauge, rows);
@@ -276,6 +276,7 @@ fn ours(node: &NodeMetrics, page: &mut Exposition) {
         ),
         ("ottla_requests_held", "Requests that wait for the broker's registration.", broker.requests_held as u64),
         ("ottla_fenced", "1 while the controller fences this broker.", u64::from(broker.is_fenced)),
+        ("kafka_log_logmanager_offlinelogdirectorycount", "Data folders that have failed.", disk.folders_offline as u64),
         ("ottla_disk_full", "1 while the broker refuses new records because the volume is almost full.", u64::from(disk.is_full)),
     ];
     singles(page, "", Kind::Gauge, gauges);

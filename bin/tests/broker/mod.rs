@@ -83,8 +83,14 @@ impl Broker {
 
     /// Kills the process and starts another one on the same data.
     pub fn restart(&mut self) {
+        self.restart_after(|_| {});
+    }
+
+    /// The same. `change` runs in between, and may change the command.
+    pub fn restart_after(&mut self, change: impl FnOnce(&mut Command)) {
         self.process.kill().expect("it runs");
         self.process.wait().expect("it was started here");
+        change(&mut self.start);
         self.process = self.start.spawn().expect("the program was built for this test");
         self.wait();
     }

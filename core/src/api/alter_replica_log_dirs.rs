@@ -1,23 +1,37 @@
-//! AlterReplicaLogDirs: moves replicas to another data folder. A broker has one data folder, so a request for it succeeds and
-//! changes nothing, and any other folder is unknown.
+//! AlterReplicaLogDirs: moves replicas of this broker to another one of its data folders.
+//!
+//! The answer comes when the moves begin. DescribeLogDirs shows their progress. A move to the present folder cancels an open one.
 //!
 //! Source: KIP-113; Kafka `ReplicaManager.alterReplicaLogDirs`; golden `alter-replica-log-dirs`.
 
 use super::{TopicKey, View};
+use crate::ids::LogId;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::alter_replica_log_dirs::response::{Partitions, Results};
 use crate::protocol::messages::alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
+use std::collections::BTreeMap;
 
-/// Answers a request.
-#[must_use]
-pub fn respond(view: &View<'_>, request: &AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
-    let log_dir = view.log_dir();
-    let look = |path: &str, topic: &str, number: i32| -> Result<(), ErrorCode> {
-        if path != log_dir {
-            return Err(ErrorCode::LogDirNotFound);
-        }
+/// The place of the new folder for each log, and the answer.
+pub(crate) fn decide(
+    view: &View<'_>,
+    request: &AlterReplicaLogDirsRequest,
+) -> (BTreeMap<LogId, usize>, AlterReplicaLogDirsResponse) {
+    let (folders, rules) = (view.log_dirs(), view.cluster.folder_rules(view.broker));
+    let mut moves = BTreeMap::new();
+    let mut look = |path: &str, topic: &str, number: i32| -> Result<(), ErrorCode> {
+        let place = folders.iter().position(|folder| folder.path == path).ok_or(ErrorCode::LogDirNotFound)?;
         let log_id = view.log_of(TopicKey::Name(topic), number)?;
-        view.replica(log_id).map(|_| ()).ok_or_else(|| view.why_no_replica(log_id))
+        if folders[place].is_offline || view.replicas.is_offline(log_id) {
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        // kafka-reassign-partitions asks again on this error, until a reassignment has created the replica.
+        view.replica(log_id).ok_or(ErrorCode::ReplicaNotAvailable)?;
+        let is_there = folders[place].logs.as_ref().is_none_or(|logs| logs.contains(&log_id));
+        if !is_there && rules.is_cordoned(path) {
+            return Err(ErrorCode::InvalidReplicaAssignment);
+        }
+        moves.insert(log_id, place);
+        Ok(())
     };
     let asked = request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (&dir.path, topic)));
     let results = asked.map(|(path, topic)| {
@@ -27,7 +41,8 @@ pub fn respond(view: &View<'_>, request: &AlterReplicaLogDirsRequest) -> AlterRe
         });
         Results { topic_name: topic.name.clone(), partitions: partitions.collect() }
     });
-    AlterReplicaLogDirsResponse { results: results.collect(), ..AlterReplicaLogDirsResponse::default() }
+    let answer = AlterReplicaLogDirsResponse { results: results.collect(), ..AlterReplicaLogDirsResponse::default() };
+    (moves, answer)
 }
 
 #[cfg(test)]

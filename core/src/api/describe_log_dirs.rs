@@ -1,54 +1,72 @@
-//! DescribeLogDirs: how much disk space the replicas of this broker take. A broker has one data folder, so no replica ever moves
-//! to another one.
+//! DescribeLogDirs: the data folders of this broker, and how much disk space the replicas in each take.
 //!
-//! A size is that of the segment files, with raft's own entries. The offset lag is always 0. The shell looks up the size and the
-//! free space of the volume and sends them with the request; -1 stands for unknown, as in Kafka.
+//! A size is that of the segment files, with raft's own entries. A replica that moves also shows in its new folder, as a future
+//! replica. The broker copies files and not records, so it estimates that one's offset lag from the missing bytes. The shell
+//! describes the folders with the request; -1 stands for an unknown size of the volume, as in Kafka.
 //!
 //! Source: KIP-113, KIP-827 (volume), golden `log-dirs-*`.
 
 use super::View;
 use crate::controller::TopicState;
-use crate::protocol::Text;
+use crate::disk::Folder;
+use crate::log::ReplicaLog;
 use crate::protocol::messages::describe_log_dirs::response::{Partitions, Results, Topics};
 use crate::protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use crate::protocol::{ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Answers a request.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    let topics: Vec<Topics> = match &request.topics {
-        None => view.cluster.topics().map(|topic| describe(view, topic, |_| true)).collect(),
-        Some(asked) => {
-            let mut wanted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
-            for topic in asked {
-                wanted.entry(topic.topic.as_str()).or_default().extend(&topic.partitions);
+    let mut wanted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+    for topic in request.topics.iter().flatten() {
+        wanted.entry(topic.topic.as_str()).or_default().extend(&topic.partitions);
+    }
+    let rules = view.cluster.folder_rules(view.broker);
+    let result = |folder: &Folder| {
+        let mut topics: Vec<Topics> = match request.topics {
+            None => view.cluster.topics().map(|topic| describe(view, folder, topic, |_| true)).collect(),
+            Some(_) => {
+                let known = wanted.iter().filter_map(|(name, partitions)| Some((view.cluster.topic(name)?, partitions)));
+                known.map(|(topic, partitions)| describe(view, folder, topic, |number| partitions.contains(&number))).collect()
             }
-            let known = wanted.into_iter().filter_map(|(name, partitions)| Some((view.cluster.topic(name)?, partitions)));
-            known.map(|(topic, partitions)| describe(view, topic, |number| partitions.contains(&number))).collect()
+        };
+        topics.retain(|topic| !topic.partitions.is_empty());
+        Results {
+            error_code: if folder.is_offline { ErrorCode::KafkaStorageError.code() } else { 0 },
+            log_dir: folder.path.as_str().into(),
+            topics,
+            total_bytes: folder.volume.map_or(-1, |volume| as_i64(volume.total_bytes)),
+            usable_bytes: folder.volume.map_or(-1, |volume| as_i64(volume.usable_bytes)),
+            is_cordoned: !view.cluster.takes_replicas(view.broker) || rules.is_cordoned(&folder.path),
         }
     };
-    let result = Results {
-        log_dir: view.log_dir().into(),
-        topics: topics.into_iter().filter(|topic| !topic.partitions.is_empty()).collect(),
-        total_bytes: view.volume.map_or(-1, |volume| as_i64(volume.total_bytes)),
-        usable_bytes: view.volume.map_or(-1, |volume| as_i64(volume.usable_bytes)),
-        is_cordoned: !view.cluster.takes_replicas(view.broker),
-        ..Results::default()
-    };
-    DescribeLogDirsResponse { results: vec![result], ..DescribeLogDirsResponse::default() }
+    DescribeLogDirsResponse { results: view.log_dirs().iter().map(result).collect(), ..DescribeLogDirsResponse::default() }
 }
 
-/// The replicas of a topic on this broker.
-fn describe(view: &View<'_>, topic: &TopicState, is_wanted: impl Fn(i32) -> bool) -> Topics {
+/// The replicas of a topic in a folder.
+fn describe(view: &View<'_>, folder: &Folder, topic: &TopicState, is_wanted: impl Fn(i32) -> bool) -> Topics {
     let numbered = (0..).zip(&topic.partitions).filter(|(number, _)| is_wanted(*number));
-    let here = numbered.filter_map(|(number, partition)| Some((number, view.replica(partition.log_id)?.1)));
-    let partitions = here.map(|(partition_index, raft)| Partitions {
-        partition_index,
-        partition_size: as_i64(raft.log().bytes()),
-        offset_lag: 0,
-        is_future_key: false,
+    let partitions = numbered.filter_map(|(partition_index, partition)| {
+        let log = view.replica(partition.log_id)?.1.log();
+        if folder.logs.as_ref().is_none_or(|logs| logs.contains(&partition.log_id)) {
+            return Some(Partitions {
+                partition_index,
+                partition_size: as_i64(log.bytes()),
+                offset_lag: 0,
+                is_future_key: false,
+            });
+        }
+        let copied = log.bytes().min(*folder.arriving.get(&partition.log_id)?);
+        Some(Partitions { partition_index, partition_size: as_i64(copied), offset_lag: lag(log, copied), is_future_key: true })
     });
     Topics { name: Text::from(&topic.name), partitions: partitions.collect() }
+}
+
+/// The offsets that a copy lacks, if all records have the same size.
+fn lag(log: &ReplicaLog, copied: u64) -> i64 {
+    let offsets = i128::from(log.log_end().0 - log.log_start().0);
+    i64::try_from(offsets * i128::from(log.bytes() - copied) / i128::from(log.bytes().max(1))).unwrap_or(i64::MAX)
 }
 
 /// The largest possible number for a size that does not fit, as in Kafka.
@@ -110,8 +128,9 @@ mod tests {
     fn the_volume_is_told_where_it_is_known() {
         let mut rig = Rig::new();
         let mut told = |volume: Option<Volume>, version: i16| {
+            let folders = || vec![Folder { volume, ..Folder::default() }];
             let number =
-                rig.send_with(&DescribeLogDirsRequest { topics: None }, version, |request| request.tell_volume(|| volume));
+                rig.send_with(&DescribeLogDirsRequest { topics: None }, version, |request| request.tell_folders(folders));
             let answer = rig.answer::<DescribeLogDirsRequest>(number, version).expect("at once");
             (answer.results[0].total_bytes, answer.results[0].usable_bytes)
         };

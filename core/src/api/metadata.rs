@@ -175,9 +175,10 @@ fn found(view: &View<'_>, topic: &TopicState, version: i16, operations: i32) -> 
 /// client came.
 pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &PartitionState, tells_listeners: bool) -> Partitions {
     let is_live = |id: BrokerId| view.cluster.broker(id).is_some_and(|b| !b.is_fenced);
+    let is_offline = |id: BrokerId| !is_live(id) || id == view.broker && view.replicas.is_offline(partition.log_id);
     let leadership = view.leaders.get(partition.log_id);
     // A client can't reach a leader that the list of brokers does not have.
-    let leader = leadership.and_then(|l| l.leader).filter(|id| is_live(*id));
+    let leader = leadership.and_then(|l| l.leader).filter(|id| !is_offline(*id));
     let has_listener = |id: BrokerId| view.cluster.broker(id).is_some_and(|b| b.registration.endpoint(view.listener).is_some());
     let reached = leader.filter(|id| has_listener(*id));
     let code = match (leader, reached) {
@@ -190,7 +191,7 @@ pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &Parti
     let told = if told.is_empty() && leader.is_some() { &partition.replicas[..] } else { told };
     // A fenced broker is out of sync at once, as in Kafka; the leader removes it only after replica.lag.time.max.ms. Without a
     // leader the last list stands: it names the replicas that may lead again.
-    let mut in_sync: Vec<i32> = told.iter().filter(|id| leader.is_none() || is_live(**id)).map(|id| id.0).collect();
+    let mut in_sync: Vec<i32> = told.iter().filter(|id| leader.is_none() || !is_offline(**id)).map(|id| id.0).collect();
     if let Some(assignment) = view.cluster.changed_assignment(partition.log_id) {
         in_sync.retain(|id| assignment.members.is_settled_voter(BrokerId(*id)));
     }
@@ -205,7 +206,7 @@ pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &Parti
         leader_epoch: view.leaders.epoch(partition.log_id).0,
         replica_nodes: partition.replicas.iter().map(|id| id.0).collect(),
         isr_nodes: in_sync,
-        offline_replicas: partition.replicas.iter().filter(|id| !is_live(**id)).map(|id| id.0).collect(),
+        offline_replicas: partition.replicas.iter().filter(|id| is_offline(**id)).map(|id| id.0).collect(),
     }
 }
 

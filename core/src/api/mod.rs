@@ -101,7 +101,7 @@ pub(crate) use view::CONTROLLER_LISTENER;
 use view::READ_COMMITTED;
 pub use view::{Endpoint, TopicKey, View, check_epoch};
 
-use crate::disk::Volume;
+use crate::disk::Folder;
 use crate::ids::{ConnectionId, ListenerId, RequestNumber};
 use crate::limits::FETCH_BYTES_MAX;
 use crate::output::{Output, Outputs};
@@ -119,8 +119,8 @@ pub struct ClientRequest {
     pub listener: ListenerId,
     /// The client's address, if the shell says it.
     pub address: Option<IpAddr>,
-    /// The volume of the data folder, if the API needs it and the shell knows it.
-    pub volume: Option<Box<Volume>>,
+    /// The data folders, if the API needs them and the shell describes them.
+    pub folders: Box<[Folder]>,
     /// The body.
     pub ask: Ask,
 }
@@ -130,13 +130,13 @@ const _: () = assert!(size_of::<Ask>() <= size_of::<crate::protocol::messages::f
 
 impl ClientRequest {
     fn new(header: RequestHeader, ask: Ask) -> ClientRequest {
-        ClientRequest { header, listener: ListenerId::default(), address: None, volume: None, ask }
+        ClientRequest { header, listener: ListenerId::default(), address: None, folders: Box::default(), ask }
     }
 
-    /// Adds the volume of the data folder if the answer tells it; looks only then.
-    pub fn tell_volume(&mut self, look: impl FnOnce() -> Option<Volume>) {
-        if let Ask::AtOnce(AtOnce::DescribeLogDirs(_)) = &self.ask {
-            self.volume = look().map(Box::new);
+    /// Adds the data folders if the answer depends on them; looks only then.
+    pub fn tell_folders(&mut self, look: impl FnOnce() -> Vec<Folder>) {
+        if let Ask::AtOnce(AtOnce::DescribeLogDirs(_)) | Ask::AlterReplicaLogDirs(_) = &self.ask {
+            self.folders = look().into();
         }
     }
 

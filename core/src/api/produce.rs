@@ -247,7 +247,7 @@ fn judge(
     if acks == Acks::All && raft.in_sync(view.now, view.replica_lag_ms_max).len() < partition.replicas_min() {
         return Err(Outcome::failed(ErrorCode::NotEnoughReplicas));
     }
-    if view.is_disk_full {
+    if view.is_full(log_id) {
         return Err(Outcome::failed(ErrorCode::KafkaStorageError));
     }
     let log_start = raft.log().log_start();

@@ -21,12 +21,12 @@ serve! {
         elect_leaders::ElectLeaders: versions(0, 2).large_answer();
         find_coordinator::FindCoordinator: versions(0, 6);
         write_txn_markers::WriteTxnMarkers: versions(1, 2);
+        alter_replica_log_dirs::AlterReplicaLogDirs: versions(1, 2);
     }
     // `respond(view, request)` answers from what this broker knows.
     answered_at_once {
         offset_for_leader_epoch::OffsetForLeaderEpoch: versions(2, 4);
         describe_configs::DescribeConfigs: versions(1, 4).large_answer();
-        alter_replica_log_dirs::AlterReplicaLogDirs: versions(1, 2);
         describe_log_dirs::DescribeLogDirs: versions(1, 5).large_answer();
         list_partition_reassignments::ListPartitionReassignments: versions(0, 0).large_answer();
         describe_cluster::DescribeCluster: versions(0, 2).large_answer();

@@ -5,13 +5,15 @@
 use crate::config::{BrokerLayers, BrokerSettings};
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::partition_for;
-use crate::disk::Volume;
+use crate::disk::Folder;
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Offset, TopicId};
 use crate::mutant::Mutant;
 use crate::partition::{LeaderTable, Partition, Partitions};
 use crate::protocol::ErrorCode;
 use crate::raft::{RaftGroup, Replicas};
 use crate::time::Now;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 /// The isolation level of a client that reads only records of committed transactions.
 pub(super) const READ_COMMITTED: i8 = 1;
@@ -32,8 +34,8 @@ pub struct View<'a> {
     pub version: i16,
     /// Random bits, different for each request.
     pub random: u64,
-    /// The volume of the data folder, if the shell told it with the request.
-    pub volume: Option<&'a Volume>,
+    /// The data folders, if the shell described them with the request.
+    pub folders: &'a [Folder],
     /// 22 characters of base64url.
     pub cluster_id: &'a str,
     /// The settings that the operator gave.
@@ -46,8 +48,10 @@ pub struct View<'a> {
     pub replica_lag_ms_max: u64,
     /// Bytes of records in one Fetch answer: `fetch.max.bytes`. Further records wait for the next request.
     pub fetch_bytes_max: i32,
-    /// Whether the disk is too full for records.
+    /// Whether all data folders are too full for records.
     pub is_disk_full: bool,
+    /// The logs whose own data folder is too full.
+    pub full_logs: &'a BTreeSet<LogId>,
     /// Topics, partitions, brokers.
     pub cluster: &'a ClusterState,
     /// The raft groups of this broker.
@@ -87,10 +91,20 @@ impl<'a> View<'a> {
         self.cluster.broker_layers(self.broker, &self.settings.given)
     }
 
-    /// The data folder, as the operator named it.
+    /// The data folders. A shell that describes none has the one of the settings.
     #[must_use]
-    pub fn log_dir(&self) -> String {
-        self.settings.text("log.dirs").or_else(|| self.settings.text("log.dir")).unwrap_or_default()
+    pub fn log_dirs(&self) -> Cow<'a, [Folder]> {
+        if !self.folders.is_empty() {
+            return self.folders.into();
+        }
+        let path = self.settings.text("log.dirs").or_else(|| self.settings.text("log.dir")).unwrap_or_default();
+        vec![Folder { path, ..Folder::default() }].into()
+    }
+
+    /// Whether the data folder of a log is too full for records.
+    #[must_use]
+    pub fn is_full(&self, log_id: LogId) -> bool {
+        self.is_disk_full || self.full_logs.contains(&log_id)
     }
 
     /// The topic.

@@ -194,7 +194,7 @@ impl Local {
         let is_short = raft.in_sync(now, view.replica_lag_ms_max).len() < partition.replicas_min();
         // Until it has registered, a broker may not know all topics. The coordinator would delete the offsets of the others.
         let is_behind = !self.controller.is_registered();
-        if is_short || is_behind || view.is_disk_full { Err(ErrorCode::CoordinatorNotAvailable) } else { Ok(()) }
+        if is_short || is_behind || view.is_full(log_id) { Err(ErrorCode::CoordinatorNotAvailable) } else { Ok(()) }
     }
 }
 

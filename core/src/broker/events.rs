@@ -10,7 +10,7 @@ use crate::log::Members;
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::partition::{Partition, Producers};
-use crate::raft::{LogEvent, MessageKind, NewReplica, Proposal, RaftGroup, RaftSettings, quorum_of};
+use crate::raft::{LogEvent, MessageKind, NewReplica, Proposal, RaftGroup, RaftSettings, Replicas, quorum_of};
 use crate::time::Now;
 
 /// Milliseconds after which a new leader tells the brokers without a replica. Elections of many logs share one message.
@@ -39,6 +39,10 @@ impl Broker {
                 self.elections_won += u64::from(is_ours);
                 if is_ours {
                     self.spread_at = self.spread_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
+                    if self.members(log_id).is_some_and(|members| members.learners().next().is_some()) {
+                        // The learners need their throttles.
+                        self.members_at = self.members_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
+                    }
                 }
                 self.note_leader(log_id, leader, term);
                 self.lose_earlier(now, log_id, term, is_ours, out);
@@ -171,8 +175,9 @@ impl Broker {
         let is_gone =
             |log_id: &LogId| *log_id != LogId::CONTROLLER && *log_id < state.next_log() && state.partition_of(*log_id).is_none();
         self.local.replicas.remove_unrecorded(is_gone, out);
-        let gone: Vec<LogId> =
-            self.local.replicas.groups().map(RaftGroup::id).chain(self.local.replicas.left()).filter(is_gone).collect();
+        let replicas = &self.local.replicas;
+        let known = replicas.groups().map(RaftGroup::id).chain(replicas.offline()).chain(replicas.left());
+        let gone: Vec<LogId> = known.filter(is_gone).collect();
         for log_id in gone {
             self.cluster_change(now, ClusterChange::ReplicaRemoved { log_id }, out);
         }
@@ -180,6 +185,13 @@ impl Broker {
 
     /// Gives a replica new members. Removes it if they have another replica on this broker, which begins with an empty log.
     fn change_members(&mut self, now: Now, log_id: LogId, members: &Members, out: &mut Outputs) {
+        if self.local.replicas.is_offline(log_id) {
+            let since = |members: &Members| members.since(self.config.broker);
+            if self.local.replicas.recorded_members(log_id).is_some_and(|own| since(own) < since(members)) {
+                self.remove_replica(now, log_id, out);
+            }
+            return;
+        }
         let Some(raft) = self.local.replicas.group(log_id).filter(|raft| raft.members().epoch < members.epoch) else { return };
         let (me, before, label, end) = (self.config.broker, raft.members(), self.label(log_id), raft.log().log_end());
         if log_id != LogId::CONTROLLER && before.since(me) != members.since(me) {
@@ -209,20 +221,31 @@ impl Broker {
 
     /// Removes a replica, because its topic is deleted or its partition goes on without it.
     fn remove_replica(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
-        self.wake(log_id);
-        self.lose_partition(now, log_id, out);
-        self.verification.leadership_changed(log_id);
-        if self.cluster().partition_of(log_id).is_some() {
-            self.local.replicas.leave(log_id, out);
-        } else {
-            self.local.replicas.remove(log_id, out);
-        }
-        self.look_at_coordinator(now, log_id, out);
-        self.look_at_deletions(now, out);
+        let goes_on = self.cluster().partition_of(log_id).is_some();
+        let end = |replicas: &mut Replicas, out: &mut Outputs| {
+            if goes_on { replicas.leave(log_id, out) } else { replicas.remove(log_id, out) }
+        };
+        self.stop_serving(now, log_id, end, out);
         // The replica's own term may be above the leader's, and would hide its news.
         if self.local.leaders.get(log_id).is_some_and(|known| known.leader.is_none_or(|leader| leader == self.config.broker)) {
             self.local.leaders.remove(log_id);
         }
+    }
+
+    /// Answers all that wait for a replica, which `end` takes out of raft.
+    pub(super) fn stop_serving(
+        &mut self,
+        now: Now,
+        log_id: LogId,
+        end: impl FnOnce(&mut Replicas, &mut Outputs),
+        out: &mut Outputs,
+    ) {
+        self.wake(log_id);
+        self.lose_partition(now, log_id, out);
+        self.verification.leadership_changed(log_id);
+        end(&mut self.local.replicas, out);
+        self.look_at_coordinator(now, log_id, out);
+        self.look_at_deletions(now, out);
     }
 
     /// Creates the replicas that waited for the deletion of an earlier one.
@@ -279,7 +302,7 @@ impl Broker {
             }
             ClusterChange::ReplicaElsewhere { log_id, epoch } => {
                 // After a start, the broker applies commands again that are older than its replicas.
-                if self.members(log_id).is_some_and(|members| members.epoch < epoch) {
+                if self.local.replicas.recorded_members(log_id).is_some_and(|members| members.epoch < epoch) {
                     self.notices
                         .tell(format!("{} has moved to other brokers: this broker deletes its replica", self.label(log_id)));
                     self.remove_replica(now, log_id, out);

@@ -4,11 +4,12 @@
 
 use crate::api::{ReplyTo, View};
 use crate::controller::Controller;
-use crate::ids::{BrokerId, ListenerId};
+use crate::ids::{BrokerId, ListenerId, LogId};
 use crate::mutant::Mutant;
 use crate::partition::{LeaderTable, Partitions};
 use crate::raft::Replicas;
 use crate::time::Now;
+use std::collections::BTreeSet;
 
 /// Replicas and metadata of a broker.
 #[derive(Debug)]
@@ -22,8 +23,10 @@ pub(crate) struct Local {
     pub(crate) replica_lag_ms_max: u64,
     /// `fetch.max.bytes`.
     pub(crate) fetch_bytes_max: i32,
-    /// Whether the disk has no room for records.
+    /// Whether no data folder has room for records.
     pub(crate) is_disk_full: bool,
+    /// The logs whose own data folder has none.
+    pub(crate) full_logs: BTreeSet<LogId>,
     pub(crate) replicas: Replicas,
     pub(crate) controller: Controller,
     pub(crate) partitions: Partitions,
@@ -58,7 +61,7 @@ impl Local {
             listener: self.listener(listener),
             version: 0,
             random: 0,
-            volume: None,
+            folders: &[],
             cluster_id: &self.cluster_id,
             settings: self.controller.settings(),
             now,
@@ -68,6 +71,7 @@ impl Local {
             replica_lag_ms_max: self.replica_lag_ms_max,
             fetch_bytes_max: self.fetch_bytes_max,
             is_disk_full: self.is_disk_full,
+            full_logs: &self.full_logs,
             cluster: self.controller.state(),
             replicas: &self.replicas,
             partitions: &self.partitions,

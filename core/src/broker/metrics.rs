@@ -42,6 +42,8 @@ pub struct BrokerMetrics {
     pub cluster_partitions: usize,
     /// Partitions of the cluster without a leader that is alive.
     pub partitions_offline: usize,
+    /// Replicas here whose data folder has failed.
+    pub replicas_offline: usize,
     /// Partitions of the cluster whose leader is not the first of their replicas.
     pub partitions_not_preferred: usize,
     /// Partitions with a replica here.
@@ -175,6 +177,7 @@ impl Broker {
             let leader = self.local.leaders.get(partition.log_id).and_then(|known| known.leader).filter(is_live);
             metrics.partitions_offline += usize::from(leader.is_none());
             metrics.partitions_not_preferred += usize::from(leader.is_some() && leader != partition.replicas.first().copied());
+            metrics.replicas_offline += usize::from(self.local.replicas.is_offline(partition.log_id));
             let here = self.local.partitions.get(partition.log_id);
             let Some((here, raft)) = here.zip(self.local.replicas.group(partition.log_id)) else { continue };
             traffic.get_or_insert_default().add(here.traffic);

@@ -135,6 +135,7 @@ impl Recovery {
                     .and_then(|bytes| bytes.try_into().ok())
                     .unwrap_or(FETCH_BYTES_MAX),
                 is_disk_full: false,
+                full_logs: BTreeSet::new(),
                 replicas,
                 controller,
                 partitions: Partitions::new(producer_rules(&self.settings, self.config.mutant)),
@@ -173,6 +174,7 @@ impl Recovery {
             balance_at: now.monotonic.plus_ms(BALANCE_FIRST_MS),
             members_at: now.monotonic,
             postponed: BTreeSet::new(),
+            folder_rules: Default::default(),
             joining: Default::default(),
             balancing: Default::default(),
             notices: Default::default(),
@@ -187,6 +189,7 @@ impl Recovery {
         };
         let changes = broker.local.controller.recover(now, self.cluster);
         broker.state_replaced(now, changes, out);
+        broker.desert_offline();
         broker
     }
 }

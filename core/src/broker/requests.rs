@@ -34,7 +34,7 @@ impl Broker {
         request: ClientRequest,
         out: &mut Outputs,
     ) {
-        let ClientRequest { header, listener, address, volume, ask } = request;
+        let ClientRequest { header, listener, address, folders, ask } = request;
         let (version, correlation_id) = (header.api_version, header.correlation_id);
         let reply = ReplyTo { connection, number, version, correlation_id, listener };
         let is_for_controllers = matches!(ask, Ask::ApiVersions(_) | Ask::AtOnce(_) | Ask::Controller(_) | Ask::ElectLeaders(_));
@@ -56,9 +56,8 @@ impl Broker {
             Ask::FindCoordinator(request) => self.find_coordinator(now, reply, &request, out),
             Ask::DeleteRecords(request) => self.delete_records(now, reply, request, out),
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
-            Ask::AtOnce(request) => {
-                request.answer(&View { volume: volume.as_deref(), ..self.local.view_for(now, reply) }, reply, out)
-            }
+            Ask::AlterReplicaLogDirs(request) => self.move_replicas(now, reply, &request, &folders, out),
+            Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
             Ask::Controller(job) => self.ask_controller(now, reply, job, out),
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),
             Ask::Coordinators(job) => {

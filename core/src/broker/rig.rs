@@ -128,6 +128,7 @@ impl Rig {
         let inventory = Inventory {
             logs: rig.logs.iter().copied().collect(),
             files: rig.files.iter().map(|(name, data)| (*name, data.len() as u64)).collect(),
+            ..Inventory::default()
         };
         let mut recovery = Recovery::new(config(&[], rig.raft), inventory);
         loop {
@@ -374,7 +375,7 @@ impl Rig {
                         computed.push(compaction);
                     }
                     Output::Codecs(news) => self.codecs.learn(news),
-                    Output::ClusterBegun(_) | Output::Peers(_) => {}
+                    Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("halted: {why}"),
                     Output::Stopped => self.is_stopped = true,

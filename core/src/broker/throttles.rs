@@ -5,7 +5,7 @@
 
 use super::{Balancer, Broker};
 use crate::config::TopicSettings;
-use crate::controller::{ClusterState, ConfigResource};
+use crate::controller::ClusterState;
 use crate::ids::{BrokerId, LogId};
 use crate::raft::Rates;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +24,7 @@ struct Lists<'a> {
 impl Lists<'_> {
     /// The rate of a replica, if it is throttled.
     fn rate(&mut self, (rate, list): Side, log_id: LogId, broker: BrokerId) -> Option<u64> {
-        let of = |resource| self.cluster.configs(&resource).get(rate);
-        let rate = of(ConfigResource::Broker(broker)).or_else(|| of(ConfigResource::AllBrokers))?.trim().parse().ok()?;
+        let rate = self.cluster.rate(broker, rate)?;
         let (topic, number, _) = self.cluster.place_of(log_id)?;
         let items = topic.configs.get(list)?;
         let items = self.read.entry((&topic.name, list)).or_insert_with(|| items.split(',').map(str::trim).collect());

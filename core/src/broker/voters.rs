@@ -27,15 +27,16 @@ impl Broker {
         }
         self.members_at = now.monotonic.plus_ms(LOOK_MS);
         self.look_for_controller(now);
+        self.tell_folder_rules(out);
         if self.cluster().level() == 0 {
             return;
         }
         self.create_postponed(now, out);
+        let mut requests = self.renew_lost(now, out);
         self.update_throttles();
         self.run_balancer(now);
         let next = |raft: &RaftGroup| Some((raft.id(), raft.members().epoch, self.next_change(now, raft)?));
         let changes: Vec<_> = self.local.replicas.groups().filter_map(next).collect();
-        let mut requests = Vec::new();
         for (log_id, epoch, next) in changes {
             match next {
                 NextChange::Ask(change) => requests.push(VoterRequest { log_id, epoch, change }),

@@ -33,9 +33,10 @@ pub static GROUP_SETTINGS: [Setting; 17] = [
 
 /// The rates of throttled replicas. A broker lists them only while they are set.
 #[rustfmt::skip]
-pub static THROTTLE_SETTINGS: [Setting; 2] = [
+pub static THROTTLE_SETTINGS: [Setting; 3] = [
     rw("leader.replication.throttled.rate", Long, "9223372036854775807").at_least(0).used("Bytes per second that a broker sends to throttled replicas."),
     rw("follower.replication.throttled.rate", Long, "9223372036854775807").at_least(0).used("Bytes per second that the throttled replicas of a broker receive."),
+    rw("replica.alter.log.dirs.io.max.bytes.per.second", Long, "9223372036854775807").at_least(0).used("Bytes per second that a broker copies between its data folders."),
 ];
 
 /// Settings of a client metrics subscription.

@@ -4,7 +4,8 @@
 //! answer: the replica sees the command, or asks again. Only one broker's vote changes until a leader has settled that. So any two
 //! majorities that can be at work have a voter in common.
 //!
-//! Bytes of a request: log u64, epoch u64, then u8 1 promote (broker i32), 2 demote (broker i32), 3 settle (term u64), 4 unclean.
+//! Bytes of a request: log u64, epoch u64, then u8 1 promote (broker i32), 2 demote (broker i32), 3 settle (term u64), 4 unclean,
+//! 5 lost.
 
 use super::assignment::Assignment;
 use super::bytes_io::{ByteReader, ByteWriter};
@@ -39,9 +40,11 @@ fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: 
     if request.epoch != members.epoch - 1 && !mutant.is(Mutant::LateChangeAccepted) {
         return None;
     }
-    // The replica that asks knows its promises, so its broker's present folder has it.
-    members.list.iter_mut().find(|member| member.broker == from)?.folder = state.folder_of(from);
+    // Any other replica that asks knows its promises, so its broker's present folder has it.
+    members.list.iter_mut().find(|member| member.broker == from)?.folder =
+        if request.change == VoterChange::Lost { Member::NO_FOLDER } else { state.folder_of(from) };
     match request.change {
+        VoterChange::Lost => {}
         VoterChange::Unclean if state.unclean_leader(request.log_id) == Some(from) => {
             // The other replicas may have committed records that this one lacks, so they begin again with empty logs.
             for member in &mut members.list {
@@ -113,6 +116,7 @@ impl VoterRequest {
                 out.u64(term.0);
             }
             VoterChange::Unclean => out.u8(4),
+            VoterChange::Lost => out.u8(5),
         }
     }
 
@@ -123,6 +127,7 @@ impl VoterRequest {
             2 => VoterChange::Demote(BrokerId(input.i32()?)),
             3 => VoterChange::Settle(Term(input.u64()?)),
             4 => VoterChange::Unclean,
+            5 => VoterChange::Lost,
             _ => return None,
         };
         Some(VoterRequest { log_id, epoch, change })

@@ -6,6 +6,7 @@
 //! - Level 1: brokers join and leave, and members change.
 //!
 //! Bytes of a profile, as a part with a length: highest level u16, address text, then u8 for broker, controller, and full disk.
+//! A broker with several data folders adds their number, u16.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 
@@ -27,11 +28,13 @@ pub struct Profile {
     pub is_controller: bool,
     /// Whether its disk has no room for records.
     pub is_full: bool,
+    /// The number of its data folders.
+    pub folders: u16,
 }
 
 impl Default for Profile {
     fn default() -> Self {
-        Profile { level_max: LEVEL_MAX, address: String::new(), is_broker: true, is_controller: true, is_full: false }
+        Profile { level_max: LEVEL_MAX, address: String::new(), is_broker: true, is_controller: true, is_full: false, folders: 1 }
     }
 }
 
@@ -48,13 +51,18 @@ impl Profile {
             out.u16(self.level_max);
             out.text(&self.address);
             [self.is_broker, self.is_controller, self.is_full].into_iter().for_each(|flag| out.bool(flag));
+            if self.folders > 1 {
+                out.u16(self.folders);
+            }
         });
     }
 
     pub(super) fn read(input: &mut ByteReader<'_>) -> Option<Profile> {
         input.part(|input| {
             let (level_max, address) = (input.u16()?, input.text()?);
-            Some(Profile { level_max, address, is_broker: input.bool()?, is_controller: input.bool()?, is_full: input.bool()? })
+            let (is_broker, is_controller, is_full) = (input.bool()?, input.bool()?, input.bool()?);
+            let folders = if input.end().is_some() { 1 } else { input.u16().filter(|folders| *folders > 1)? };
+            Some(Profile { level_max, address, is_broker, is_controller, is_full, folders })
         })
     }
 }

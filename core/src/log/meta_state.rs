@@ -19,7 +19,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A record of the meta log. Little-endian: kind u8, then the fields in the order of their declaration. Ids are u64 or i32;
-/// strings and lists begin with a u16 count. Kinds from 22 on are free.
+/// strings and lists begin with a u16 count. Kinds from 23 on are free.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum MetaRecord {
     /// Kind 1: this broker got a replica. Kind 9, with `is_asking`: the replica may have existed before the broker lost its disk.
@@ -61,6 +61,8 @@ pub(crate) enum MetaRecord {
     Left { log_id: LogId, since: u64 },
     /// Kind 21: the cluster has finalized this level (u64), so that earlier versions refuse the folder.
     Level { level: u16 },
+    /// Kind 22: the replica has lost its files, and so does not know what it has acknowledged. Members, term and vote stay.
+    Emptied { log_id: LogId },
 }
 
 /// A copied log that replaces another one.
@@ -105,6 +107,27 @@ pub(crate) struct LogMeta {
     pub born_with: Vec<(BrokerId, u64)>,
 }
 
+impl LogMeta {
+    /// A log without entries and without a vote.
+    fn empty(label: String, members: Members, term: Term, promises: Promises) -> LogMeta {
+        LogMeta {
+            label,
+            members,
+            term,
+            vote: None,
+            durable: Index::BIRTH,
+            commit: Index::BIRTH,
+            start: LogStart::BIRTH,
+            archive: ArchiveList::default(),
+            producers: None,
+            install: None,
+            truncations: Vec::new(),
+            promises,
+            born_with: Vec::new(),
+        }
+    }
+}
+
 /// The result of all records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MetaState {
@@ -133,23 +156,15 @@ impl MetaState {
     pub(crate) fn apply(&mut self, record: &MetaRecord) {
         match record {
             MetaRecord::Created { log_id, label, members, is_asking, term } => {
-                let meta = LogMeta {
-                    label: label.clone(),
-                    members: members.clone(),
-                    term: *term,
-                    vote: None,
-                    durable: Index::BIRTH,
-                    commit: Index::BIRTH,
-                    start: LogStart::BIRTH,
-                    archive: ArchiveList::default(),
-                    producers: None,
-                    install: None,
-                    truncations: Vec::new(),
-                    promises: if *is_asking { Promises::Unknown } else { Promises::Known },
-                    born_with: Vec::new(),
-                };
-                self.logs.entry(*log_id).or_insert(meta);
+                let promises = if *is_asking { Promises::Unknown } else { Promises::Known };
+                self.logs.entry(*log_id).or_insert(LogMeta::empty(label.clone(), members.clone(), *term, promises));
                 self.left.remove(log_id);
+            }
+            MetaRecord::Emptied { log_id } => {
+                if let Some(meta) = self.logs.get_mut(log_id) {
+                    let empty = LogMeta::empty(meta.label.clone(), meta.members.clone(), meta.term, Promises::Unknown);
+                    *meta = LogMeta { vote: meta.vote, ..empty };
+                }
             }
             MetaRecord::Members { log_id, members } => {
                 if let Some(meta) = self.logs.get_mut(log_id) {
@@ -426,6 +441,10 @@ impl MetaRecord {
                 out.put_u64_le(log_id.0);
                 out.put_u64_le(*since);
             }
+            MetaRecord::Emptied { log_id } => {
+                out.put_u8(22);
+                out.put_u64_le(log_id.0);
+            }
             MetaRecord::Level { level } => {
                 out.put_u8(21);
                 out.put_u64_le(u64::from(*level));
@@ -528,6 +547,7 @@ impl MetaRecord {
             18 => MetaRecord::Members { log_id, members: Members::decode(input)? },
             19 => MetaRecord::Left { log_id, since: input.try_get_u64_le().ok()? },
             21 => MetaRecord::Level { level: u16::try_from(log_id.0).ok()? },
+            22 => MetaRecord::Emptied { log_id },
             20 => MetaRecord::Cluster { birth: ClusterBirth(log_id.0) },
             _ => return None,
         };

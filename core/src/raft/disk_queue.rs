@@ -33,7 +33,8 @@ pub(crate) enum Owner {
 }
 
 impl Owner {
-    fn group(self) -> Option<LogId> {
+    /// The group whose files the operation uses.
+    pub(crate) fn group(self) -> Option<LogId> {
         match self {
             Owner::Append(log_id)
             | Owner::Group(log_id)

@@ -8,6 +8,7 @@
 //! `core/decisions/2026-12-17-a-start-reads-past-the-page-cache.md`.
 
 use super::group::Start;
+use super::replicas::Offline;
 use super::term_repair::is_impossible;
 use super::{NewReplica, Replicas, ReplicasConfig};
 use crate::disk::{DiskAction, FileName, Inventory};
@@ -18,7 +19,7 @@ use crate::output::Outputs;
 use crate::random::keyed;
 use crate::time::Now;
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The next step of recovery.
 #[derive(Debug, PartialEq, Eq)]
@@ -192,7 +193,8 @@ impl ReplicasRecovery {
             ))),
             None => Stage::Groups,
         };
-        self.queue = self.state.logs.keys().copied().collect();
+        let absent: BTreeSet<&LogId> = self.inventory.offline.iter().chain(&self.inventory.lost).collect();
+        self.queue = self.state.logs.keys().filter(|log_id| !absent.contains(log_id)).copied().collect();
     }
 
     fn next_log(&mut self) {
@@ -253,6 +255,11 @@ impl ReplicasRecovery {
                 replicas.remove_folder(*log_id, out);
             } else if !self.state.logs.contains_key(log_id) {
                 replicas.found_unrecorded(*log_id);
+            }
+        }
+        for (logs, why) in [(&self.inventory.offline, Offline::Failed), (&self.inventory.lost, Offline::Lost { told: None })] {
+            for log_id in logs.iter().filter(|log_id| self.state.logs.contains_key(log_id)) {
+                replicas.found_offline(*log_id, why);
             }
         }
         for (log_id, scanned) in self.scanned {

@@ -13,11 +13,14 @@ mod completing;
 mod connections;
 mod making;
 mod members;
+mod offline;
 mod recalling;
 mod removing;
 mod throttling;
 
 pub use making::NewReplica;
+pub(crate) use offline::Offline;
+pub use offline::Renewal;
 pub use recalling::Recalling;
 
 use self::removing::Removing;
@@ -63,7 +66,7 @@ pub struct ControlMessage {
 pub struct ReadDone {
     /// The token that the caller gave to [`Replicas::read`].
     pub token: u64,
-    /// The requested bytes.
+    /// The requested bytes. Empty if the replica has gone offline.
     pub data: Bytes,
 }
 
@@ -84,6 +87,7 @@ pub struct Replicas {
     config: ReplicasConfig,
     logger: slog::Logger,
     groups: BTreeMap<LogId, RaftGroup>,
+    offline: BTreeMap<LogId, Offline>,
     removing: BTreeMap<LogId, Removing>,
     /// Groups that this broker had removed when it took a snapshot of the cluster's state, with the snapshot's last entry. The
     /// engine forgets them when the meta log has the snapshot.
@@ -125,6 +129,7 @@ impl Replicas {
             config,
             logger: slog::Logger::root(slog::Discard, slog::o!()),
             groups: BTreeMap::new(),
+            offline: BTreeMap::new(),
             removing: BTreeMap::new(),
             covered: None,
             unrecorded: BTreeSet::new(),

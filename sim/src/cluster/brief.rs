@@ -21,11 +21,13 @@ pub(super) fn brief(input: &Input) -> String {
             DiskStage::Written => format!("written {}", done.id),
             DiskStage::Durable => format!("durable {}", done.id),
             DiskStage::Read(data) => format!("read {} {} bytes", done.id, data.len()),
+            DiskStage::Abandoned => format!("abandoned {}", done.id),
             DiskStage::Failed(what) => format!("failed {} {what}", done.id),
         },
         Input::Searched { token, found } => format!("searched {token}: {:?}", found.end),
         Input::Computed(compaction) => format!("computed a step of a compaction of log {}", compaction.log_id()),
         Input::DiskFull { is_full } => (if *is_full { "disk full" } else { "disk has room" }).into(),
+        Input::Folders(news) => format!("{news:?}"),
         Input::Stop => "stop".into(),
     }
 }

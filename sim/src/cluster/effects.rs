@@ -84,7 +84,7 @@ impl Cluster {
                 self.schedule(self.now + us, Event::Computed { node, life, compaction });
             }
             Output::Codecs(news) => self.nodes[node].codecs.learn(news),
-            Output::ClusterBegun(_) | Output::Peers(_) => {}
+            Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
             Output::Halt(Fatal::Unregistered) => self.replace(node),
             Output::Halt(Fatal::Unusable(what)) => {
                 self.fail(
@@ -192,7 +192,7 @@ impl Cluster {
                     DiskStage::Written => 70,
                     DiskStage::Durable => 71,
                     DiskStage::Read(_) => 72,
-                    DiskStage::Failed(_) => 73,
+                    DiskStage::Failed(_) | DiskStage::Abandoned => 73,
                 };
                 let read = if let DiskStage::Read(data) = &done.stage { data.clone() } else { Bytes::new() };
                 if let DiskStage::Failed(what) = &done.stage {

@@ -32,6 +32,7 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
         | Output::Codecs(_)
         | Output::ClusterBegun(_)
         | Output::Peers(_)
+        | Output::Folders(_)
         | Output::Halt(_)
         | Output::Stopped => None,
     }

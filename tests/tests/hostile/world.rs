@@ -185,7 +185,7 @@ impl World {
                         searched.push(Input::Computed(compaction));
                     }
                     Output::Codecs(news) => self.codecs.learn(news),
-                    Output::ClusterBegun(_) | Output::Peers(_) => {}
+                    Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("a client halts the broker: {why}"),
                     Output::Stopped => panic!("a client stops the broker"),

@@ -8,6 +8,7 @@
 //!
 //! Does not check that one segment continues the other: callers do.
 
+use crate::disk::Links;
 use ottla_core::ids::{Index, LogId, Offset};
 use ottla_core::limits;
 use ottla_core::log::{CompactCommand, Until};
@@ -72,10 +73,18 @@ pub(super) struct Batch {
     pub bytes: Vec<u8>,
 }
 
-/// All logs of a data folder, ascending by id.
+/// All logs of a data folder and of its further ones, ascending by id.
 pub(super) fn logs_of(folder: &Path) -> Result<Vec<LogFiles>, String> {
     let mut logs = Vec::new();
-    for path in entries(folder)? {
+    let mut paths = entries(folder)?;
+    for link in Links::of(folder).paths().map_err(|error| format!("{}: can't be listed: {error}", folder.display()))? {
+        if !link.is_dir() {
+            return Err(format!("{}: the data folder of this replica is offline", link.display()));
+        }
+        paths.retain(|path| path.file_name() != link.file_name());
+        paths.push(link);
+    }
+    for path in paths {
         let Some((label, log_id)) = path.file_name().and_then(|name| name.to_str()).and_then(|name| name.rsplit_once('.')) else {
             continue;
         };

@@ -6,7 +6,8 @@
 use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};
 use super::super::profile::Profile;
-use super::{Change, ClusterState, PartitionState, TopicState, bytes};
+use super::{Change, ClusterState, ConfigResource, PartitionState, TopicState, bytes};
+use crate::disk::FolderRules;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::BROKERS_MAX;
 use crate::log::Member;
@@ -81,8 +82,27 @@ impl ClusterState {
     /// Whether a broker may get new replicas. An operator ends that with `cordoned.log.dirs` (KIP-1066).
     #[must_use]
     pub fn takes_replicas(&self, broker: BrokerId) -> bool {
-        let cordoned = self.configs(&super::ConfigResource::Broker(broker)).get("cordoned.log.dirs");
-        self.is_broker(broker) && cordoned.is_none_or(String::is_empty)
+        let rules = self.folder_rules(broker);
+        let folders = self.profile(broker).map_or(1, |profile| usize::from(profile.folders));
+        self.is_broker(broker) && !rules.is_cordoned("*") && rules.cordoned.len() < folders
+    }
+
+    /// The settings of a broker that concern its data folders.
+    #[must_use]
+    pub fn folder_rules(&self, broker: BrokerId) -> FolderRules {
+        let listed = self.configs(&ConfigResource::Broker(broker)).get("cordoned.log.dirs");
+        let paths = listed.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|path| !path.is_empty());
+        FolderRules {
+            cordoned: paths.map(str::to_owned).collect(),
+            move_bytes_per_second: self.rate(broker, "replica.alter.log.dirs.io.max.bytes.per.second"),
+        }
+    }
+
+    /// The bytes per second of a throttle, if it is set for this broker or for all.
+    #[must_use]
+    pub fn rate(&self, broker: BrokerId, setting: &str) -> Option<u64> {
+        let of = |resource| self.configs(&resource).get(setting);
+        of(ConfigResource::Broker(broker)).or_else(|| of(ConfigResource::AllBrokers))?.trim().parse().ok()
     }
 
     /// Whether the operator has unregistered the broker with this data folder.
@@ -198,7 +218,7 @@ impl ClusterState {
         }
         let Some(known) = self.brokers.remove(&broker) else { return Change::Ignored };
         self.elastic.profiles.remove(&broker);
-        self.set_configs(&super::ConfigResource::Broker(broker), BTreeMap::new());
+        self.set_configs(&ConfigResource::Broker(broker), BTreeMap::new());
         self.elastic.unregistered.push_back((broker, known.registration.directory));
         if self.elastic.unregistered.len() > BROKERS_MAX {
             self.elastic.unregistered.pop_front();

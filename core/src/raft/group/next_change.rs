@@ -30,6 +30,8 @@ pub enum VoterChange {
     Settle(Term),
     /// The replica that asks becomes the only voter, although it may lack committed records.
     Unclean,
+    /// The replica that asks has lost its files, although its broker has the same first data folder. No vote changes.
+    Lost,
 }
 
 /// What a replica does next about its members.

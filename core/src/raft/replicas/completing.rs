@@ -32,6 +32,14 @@ impl Replicas {
                 None
             }
             DiskStage::Read(data) => self.read_done(done.id, data, out),
+            DiskStage::Abandoned => {
+                let owner = self.disk.take(done.id)?;
+                let log_id = owner.group()?;
+                assert!(!self.groups.contains_key(&log_id), "the host abandons only operations of offline logs: {log_id}");
+                self.operation_of_removed(log_id, out);
+                let Owner::Client { token, .. } = owner else { return None };
+                Some(ReadDone { token, data: Bytes::new() })
+            }
         }
     }
 

@@ -63,15 +63,20 @@ impl Replicas {
             return;
         }
         let is_asking = promises == Promises::Unknown;
-        let record = MetaRecord::Created { log_id, label: label.clone(), members: members.clone(), is_asking, term };
-        let round = self.meta.record(&record);
-        self.disk.issue(Owner::Group(log_id), DiskAction::CreateLog { log_id, label }, out);
+        let round = self.meta.record(&MetaRecord::Created { log_id, label, members, is_asking, term });
+        self.begin_empty(log_id, round, campaign, out);
+    }
+
+    /// Creates the folder and the group of a log that is empty since this round of the meta log.
+    pub(super) fn begin_empty(&mut self, log_id: LogId, round: u64, campaign: bool, out: &mut Outputs) {
+        let meta = &self.meta.state().logs[&log_id];
+        self.disk.issue(Owner::Group(log_id), DiskAction::CreateLog { log_id, label: meta.label.clone() }, out);
         let start = Start {
             log: ReplicaLog::born(log_id, self.config.segment_bytes_max, self.config.raft.tail_bytes_max),
-            term,
-            vote: None,
+            term: meta.term,
+            vote: meta.vote,
             commit: Index::BIRTH,
-            members,
+            members: meta.members.clone(),
             starts: VecDeque::new(),
             compacts: VecDeque::new(),
             commands: VecDeque::new(),
@@ -82,7 +87,7 @@ impl Replicas {
             operations: 1,
             round,
             campaign,
-            promises,
+            promises: meta.promises,
             born_with: Vec::new(),
         };
         self.add(log_id, start);

@@ -36,7 +36,7 @@ impl Replicas {
 
     /// Removes the replica of a partition that goes on. The broker may get a new one later.
     pub fn leave(&mut self, log_id: LogId, out: &mut Outputs) {
-        if let Some(since) = self.groups.get(&log_id).and_then(|group| group.members().since(self.config.broker)) {
+        if let Some(since) = self.recorded_members(log_id).and_then(|members| members.since(self.config.broker)) {
             self.end(log_id, &MetaRecord::Left { log_id, since }, out);
         }
     }
@@ -53,15 +53,23 @@ impl Replicas {
     }
 
     fn end(&mut self, log_id: LogId, record: &MetaRecord, out: &mut Outputs) {
-        let Some(removed) = self.groups.remove(&log_id) else { return };
-        self.intake.recount(removed.counted, 0);
-        self.copies.remove(&log_id);
-        self.cleaner.end(log_id);
-        self.recalls.end(log_id);
+        if !self.drop_group(log_id) && self.offline.remove(&log_id).is_none() {
+            return;
+        }
         self.unrecorded.remove(&log_id);
         let round = self.meta.record(record);
         self.removing.insert(log_id, Removing::Waiting { left: self.disk.under_way(log_id), round });
         self.remove_files(log_id, out);
+    }
+
+    /// Ends all work of a group. Returns whether there was one.
+    pub(super) fn drop_group(&mut self, log_id: LogId) -> bool {
+        let Some(dropped) = self.groups.remove(&log_id) else { return false };
+        self.intake.recount(dropped.counted, 0);
+        self.copies.remove(&log_id);
+        self.cleaner.end(log_id);
+        self.recalls.end(log_id);
+        true
     }
 
     /// Notes a folder that was found at startup and whose group the meta log does not know.
@@ -71,7 +79,8 @@ impl Replicas {
 
     /// Deletes the folders of such groups if their topic no longer exists.
     pub fn remove_unrecorded(&mut self, is_gone: impl Fn(&LogId) -> bool, out: &mut Outputs) {
-        let unrecorded = core::mem::take(&mut self.unrecorded).into_iter().filter(|log_id| !self.groups.contains_key(log_id));
+        let unrecorded =
+            core::mem::take(&mut self.unrecorded).into_iter().filter(|log_id| self.recorded_members(*log_id).is_none());
         let (gone, left) = unrecorded.partition(is_gone);
         self.unrecorded = left;
         let gone: BTreeSet<LogId> = gone;

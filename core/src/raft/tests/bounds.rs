@@ -59,6 +59,7 @@ fn take(alone: &mut Alone, mut out: Outputs) {
             | Output::Codecs(_)
             | Output::ClusterBegun(_)
             | Output::Peers(_)
+            | Output::Folders(_)
             | Output::Halt(_)
             | Output::Stopped => unreachable!("{output:?}"),
         }

@@ -287,6 +287,7 @@ impl Cluster {
                 | Output::Codecs(_)
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)
+                | Output::Folders(_)
                 | Output::Stopped => {
                     unreachable!("the engine does not answer clients")
                 }

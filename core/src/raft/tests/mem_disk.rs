@@ -156,6 +156,7 @@ impl MemDisk {
         Inventory {
             logs: self.groups.iter().copied().collect(),
             files: self.files.iter().map(|(file, mem)| (*file, mem.data.len() as u64)).collect(),
+            ..Inventory::default()
         }
     }
 }

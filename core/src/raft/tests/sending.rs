@@ -110,6 +110,7 @@ impl Alone {
                 | Output::Codecs(_)
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)
+                | Output::Folders(_)
                 | Output::Halt(_)
                 | Output::Stopped => {
                     unreachable!("the engine neither stops nor answers clients")

@@ -65,7 +65,7 @@ fn meta_file(term: Term, promises: Promises) -> Bytes {
 }
 
 fn inventory(number: u32, file: &Bytes) -> Inventory {
-    Inventory { files: vec![(FileName::Meta(number), file.len() as u64)], logs: vec![GROUP] }
+    Inventory { files: vec![(FileName::Meta(number), file.len() as u64)], logs: vec![GROUP], ..Inventory::default() }
 }
 
 /// Polls until there is nothing more to read.

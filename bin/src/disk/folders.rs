@@ -1,0 +1,344 @@
+//! [`Folders`]: all data folders of a running broker. Hands each operation to the folder that has its log.
+//!
+//! A new log goes to the folder with the most free space for each of its logs. If a further folder fails, its logs are offline
+//! until the next start, and the other folders go on.
+//!
+//! Invariant: a log is in the layout of one folder, or absent, or unknown.
+//!
+//! Source: KIP-112; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
+
+mod copy;
+mod moves;
+#[cfg(test)]
+mod tests;
+
+use super::flush::Kernel;
+use super::layout::name_of;
+use super::links::Link;
+use super::room::{Room, is_no_room, volume_of};
+use super::{FileDisk, Flushes, Layout, Links, Report, ignore_missing, sync_folder};
+use moves::Moves;
+use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Folder, FolderNews, FolderOrder, FolderRules};
+use ottla_core::ids::{DiskId, LogId};
+use ottla_core::input::Input;
+use ottla_net::{Disk, Inbox};
+use slog::{Logger, error, info, warn};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::path::PathBuf;
+
+/// A data folder as the start has found it.
+#[derive(Debug)]
+pub struct FolderSpec {
+    /// Its path in `log.dirs`.
+    pub path: String,
+    /// The path that links have.
+    pub root: PathBuf,
+    /// Its `directory.id`.
+    pub id: String,
+    /// Its lock. `None` if the folder has failed, so that the operator can unmount it.
+    pub lock: Option<File>,
+}
+
+/// The data folders.
+#[derive(Debug)]
+pub struct Folders {
+    /// The first folder comes first.
+    places: Vec<Place>,
+    links: Links,
+    /// Logs in folders that have failed or are given up.
+    absent: BTreeMap<LogId, Absent>,
+    rules: FolderRules,
+    moves: Moves,
+    /// What the core knows about free space: whether all folders are full, and the logs of the full ones.
+    is_full: bool,
+    full_logs: BTreeSet<LogId>,
+    /// Whether a log has come, gone or moved since.
+    are_logs_new: bool,
+    inbox: Inbox,
+    log: Logger,
+}
+
+#[derive(Debug)]
+struct Place {
+    spec: FolderSpec,
+    /// `None` after a failure.
+    disk: Option<FileDisk>,
+    is_full: bool,
+}
+
+#[derive(Debug)]
+struct Absent {
+    /// The name of its link.
+    name: String,
+    /// Whether the core has known that since the start. Then a `CreateLog` is for a new replica, and not a repair.
+    is_from_start: bool,
+}
+
+impl Folders {
+    /// Starts the threads of all folders, after the core has accepted the scanned `layout`. Completions go to `inbox`. At most about
+    /// twice `handles_max` files are open. A folder is full when its volume has less than `reserve` free bytes.
+    ///
+    /// # Errors
+    /// No thread could be started, or the links can't be read.
+    pub fn start(
+        specs: Vec<FolderSpec>,
+        layout: &Layout,
+        inbox: Inbox,
+        (handles_max, reserve): (usize, u64),
+        log: Logger,
+    ) -> io::Result<Folders> {
+        let (first, handles_max) = (Report::first(inbox.clone()), (handles_max / specs.len()).max(1));
+        let mut places = Vec::new();
+        for spec in specs {
+            let report = if places.is_empty() { first.clone() } else { first.further() };
+            let mut start = || {
+                let room = Room::watch(spec.root.clone(), reserve, inbox.clone())?;
+                FileDisk::start(layout.part(&spec.root), report.clone(), handles_max, room, Box::new(Kernel))
+            };
+            let disk = spec.lock.is_some().then(&mut start).transpose()?;
+            places.push(Place { spec, disk, is_full: false });
+        }
+        let links = Links::of(layout.root());
+        let absent = links.logs()?.into_iter().filter(|(log_id, _)| layout.log_folder(*log_id).is_none());
+        let absent = absent.map(|(log_id, link)| (log_id, Absent { name: link.name, is_from_start: true })).collect();
+        let (rules, moves, full_logs) = Default::default();
+        let mut folders =
+            Folders { places, links, absent, rules, moves, is_full: false, full_logs, are_logs_new: false, inbox, log };
+        for (log_id, path) in layout.logs() {
+            assert!(folders.place_of(log_id).is_some(), "{} is in no data folder, and would be deleted", path.display());
+        }
+        folders.resume_moves();
+        Ok(folders)
+    }
+
+    /// The durations of all fsyncs.
+    #[must_use]
+    pub fn flushes(&self) -> Flushes {
+        self.first().report.flushes()
+    }
+
+    fn first(&self) -> &FileDisk {
+        self.places[0].disk.as_ref().expect("the broker stops without its first folder")
+    }
+
+    fn disks(&self) -> impl Iterator<Item = (usize, &FileDisk)> {
+        self.places.iter().enumerate().filter_map(|(place, one)| Some((place, one.disk.as_ref()?)))
+    }
+
+    fn disk(&mut self, place: usize) -> &mut FileDisk {
+        self.places[place].disk.as_mut().expect("the caller has seen that the folder is online")
+    }
+
+    /// The online folder that has a log, and the name of the log's folder.
+    fn find(&self, log_id: LogId) -> Option<(usize, String)> {
+        self.disks().find_map(|(place, disk)| Some((place, name_of(disk.layout.log_folder(log_id)?))))
+    }
+
+    fn place_of(&self, log_id: LogId) -> Option<usize> {
+        self.disks().find(|(_, disk)| disk.layout.log_folder(log_id).is_some()).map(|(place, _)| place)
+    }
+
+    fn route(&mut self, operation: DiskOp) {
+        let Some(log_id) = log_of(&operation.action) else { return self.disk(0).take(operation) };
+        let Some(operation) = self.moves.pass_or_hold(log_id, operation) else { return };
+        let place = self.place_of(log_id);
+        let is_new = place.is_none() && self.absent.get(&log_id).is_none_or(|absent| absent.is_from_start);
+        if let DiskAction::RemoveLog { .. } = operation.action {
+            self.remove(log_id, operation);
+        } else if is_new && let DiskAction::CreateLog { label, .. } = &operation.action {
+            self.create(operation.id, log_id, label);
+        } else if self.absent.contains_key(&log_id) {
+            // The core may have created the replica after it got the list of the folder's logs.
+            self.abandon(vec![log_id], [operation.id]);
+        } else {
+            self.disk(place.unwrap_or(0)).take(operation);
+        }
+    }
+
+    /// The folder for a new log.
+    fn roomiest(&self) -> usize {
+        let rank = |(place, disk): &(usize, &FileDisk)| {
+            let usable = volume_of(disk.layout.root()).map_or(0, |volume| volume.usable_bytes);
+            let is_open = !self.rules.is_cordoned(&self.places[*place].spec.path);
+            (is_open, !disk.room.is_full(), usable / (disk.layout.logs().len() as u64 + 1))
+        };
+        self.disks().filter(|(_, disk)| !disk.report.has_failed()).max_by_key(rank).map_or(0, |(place, _)| place)
+    }
+
+    fn create(&mut self, id: DiskId, log_id: LogId, label: &str) {
+        self.are_logs_new = true;
+        // Rare, and it has to be durable first: the link would hide a new folder in the first one.
+        if let Some(Absent { name, .. }) = self.absent.remove(&log_id)
+            && let Err(error) = self.links.remove(&name).and_then(|()| self.links.sync())
+        {
+            return self.first().report.failed(id, format!("the link of {name} can't be removed: {error}"));
+        }
+        while let place @ 1.. = if log_id == LogId::CONTROLLER { 0 } else { self.roomiest() } {
+            let (folder, report) = (self.disk(place).layout.add_log(log_id, label), self.disk(place).report.clone());
+            if let Err(error) = fs::create_dir(&folder) {
+                self.disk(place).release(log_id);
+                report.broke(format!("{} can't be made: {error}", folder.display()));
+                continue;
+            }
+            let FolderSpec { root, id: folder_id, .. } = &self.places[place].spec;
+            match self.links.add(&Link { name: name_of(&folder), folder_id: folder_id.clone() }) {
+                Ok(()) => {}
+                Err(error) if is_no_room(&error) && fs::remove_dir(&folder).is_ok() => {
+                    self.disk(place).release(log_id);
+                    break;
+                }
+                Err(error) => return self.first().report.failed(id, format!("{label} can't be linked: {error}")),
+            }
+            let (root, links) = (root.clone(), self.links.clone());
+            return self.first().chore(id, move || {
+                sync_folder(&root).unwrap_or_else(|error| report.broke(format!("it can't be flushed: {error}")));
+                links.sync()
+            });
+        }
+        self.disk(0).take(DiskOp { id, action: DiskAction::CreateLog { log_id, label: label.to_owned() } });
+    }
+
+    /// Removes the link first. The next start deletes a folder that is left without one.
+    fn remove(&mut self, log_id: LogId, operation: DiskOp) {
+        self.are_logs_new = true;
+        self.cancel_move(log_id);
+        let (name, files) = match (self.absent.remove(&log_id), self.find(log_id)) {
+            (Some(Absent { name, .. }), _) => (name, None),
+            (None, Some((place @ 1.., name))) => {
+                (name, self.disk(place).release(log_id).zip(Some(self.disk(place).report.clone())))
+            }
+            (None, Some((0, _)) | None) => return self.disk(0).take(operation),
+        };
+        let links = self.links.clone();
+        self.first().chore(operation.id, move || {
+            links.remove(&name)?;
+            links.sync()?;
+            if let Some((folder, report)) = &files
+                && let Err(error) = ignore_missing(fs::remove_dir_all(folder))
+            {
+                report.broke(format!("{name} can't be deleted: {error}"));
+            }
+            Ok(())
+        });
+    }
+
+    fn abandon(&self, logs: Vec<LogId>, operations: impl IntoIterator<Item = DiskId>) {
+        self.inbox.send(Input::Folders(FolderNews::Offline(logs)));
+        operations.into_iter().for_each(|id| self.inbox.send(Input::Disk(DiskDone { id, stage: DiskStage::Abandoned })));
+    }
+
+    /// Takes the logs of a further folder offline, if it has failed.
+    fn look_for_failure(&mut self, place: usize) {
+        let Place { spec, disk, .. } = &mut self.places[place];
+        let Some(failure) = disk.as_ref().and_then(|disk| disk.report.take_failure()) else { return };
+        let layout = disk.take().expect("it was just looked at").layout;
+        spec.lock = None;
+        error!(self.log, "the data folder {} has failed, and its replicas are offline until the broker restarts: {}", spec.path, failure.reason;
+            "replicas" => layout.logs().len());
+        self.absent
+            .extend(layout.logs().map(|(log_id, folder)| (log_id, Absent { name: name_of(folder), is_from_start: false })));
+        self.abandon(layout.logs().map(|(log_id, _)| log_id).collect(), failure.open);
+        self.are_logs_new = true;
+    }
+
+    /// Tells the core which logs have to refuse records.
+    fn look_for_room(&mut self) {
+        let (is_alone, mut has_news) = (self.places.len() == 1, std::mem::take(&mut self.are_logs_new));
+        for Place { spec, disk, is_full } in &mut self.places {
+            let Some(disk) = disk.as_ref().filter(|disk| disk.room.is_full() != *is_full) else { continue };
+            (*is_full, has_news) = (disk.room.is_full(), true);
+            if !is_alone && *is_full {
+                warn!(self.log, "the data folder {} is almost full: its partitions refuse new records", spec.path);
+            } else if !is_alone {
+                info!(self.log, "the data folder {} has space again", spec.path);
+            }
+        }
+        // While the meta log waits for space, no replica gets far.
+        let is_full = self.is_waiting() || self.disks().all(|(place, _)| self.places[place].is_full);
+        if is_full != std::mem::replace(&mut self.is_full, is_full) {
+            self.inbox.send(Input::DiskFull { is_full });
+        }
+        if has_news && !is_alone {
+            let full = self.disks().filter(|(place, _)| self.places[*place].is_full);
+            let logs: BTreeSet<LogId> = full.flat_map(|(_, disk)| disk.layout.logs()).map(|(log_id, _)| log_id).collect();
+            if logs != self.full_logs {
+                self.full_logs.clone_from(&logs);
+                self.inbox.send(Input::Folders(FolderNews::Full(logs)));
+            }
+        }
+    }
+}
+
+impl Disk for Folders {
+    fn submit(&mut self, operations: Vec<DiskOp>) {
+        if self.places.len() == 1 && self.absent.is_empty() {
+            return self.disk(0).submit(operations);
+        }
+        self.disk(0).try_again();
+        operations.into_iter().for_each(|operation| self.route(operation));
+        self.disks().for_each(|(_, disk)| disk.flusher.go());
+    }
+
+    fn folders(&self) -> Vec<Folder> {
+        let describe = |(place, Place { spec, disk, .. }): (usize, &Place)| {
+            let logs = disk.iter().flat_map(|disk| disk.layout.logs()).map(|(log_id, _)| log_id);
+            Folder {
+                path: spec.path.clone(),
+                is_offline: disk.is_none(),
+                volume: disk.as_ref().and_then(|_| volume_of(&spec.root)),
+                logs: (self.places.len() > 1).then(|| logs.collect()),
+                arriving: self.moves.arriving(place),
+            }
+        };
+        self.places.iter().enumerate().map(describe).collect()
+    }
+
+    fn order(&mut self, order: FolderOrder) {
+        match order {
+            FolderOrder::Move(log_id, place) => self.want_move(log_id, place),
+            FolderOrder::Rules(rules) => self.rules = rules,
+        }
+    }
+
+    fn attend(&mut self) {
+        (1..self.places.len()).for_each(|place| self.look_for_failure(place));
+        self.run_moves();
+        self.look_for_room();
+    }
+
+    fn is_waiting(&self) -> bool {
+        !self.first().waiting.is_empty()
+    }
+}
+
+/// The log that an operation belongs to. `None` for the meta log.
+fn log_of(action: &DiskAction) -> Option<LogId> {
+    match action {
+        DiskAction::CreateLog { log_id, .. } | DiskAction::RemoveLog { log_id } => Some(*log_id),
+        DiskAction::Append { file, .. } | DiskAction::Read { file, .. } | DiskAction::Truncate { file, .. } => file.log_id(),
+        DiskAction::Remove { files } => files.first()?.log_id(),
+        DiskAction::Rename { files } => files.first()?.0.log_id(),
+    }
+}
+
+#[cfg(test)]
+impl Folders {
+    /// The folders of a test, without a log.
+    pub fn of_test(roots: &[&std::path::Path], inbox: Inbox, reserve: u64) -> Folders {
+        let specs: Vec<FolderSpec> = roots.iter().map(|root| FolderSpec::of_test(root)).collect();
+        fs::create_dir_all(roots[0].join(super::META)).expect("writable");
+        specs[1..].iter().for_each(|spec| Links::of(roots[0]).set_folder(&spec.id, &spec.root).expect("writable"));
+        let (layout, _) = Layout::scan(roots[0]).expect("readable");
+        Folders::start(specs, &layout, inbox, (12, reserve), Logger::root(slog::Discard, slog::o!())).expect("threads start")
+    }
+}
+
+#[cfg(test)]
+impl FolderSpec {
+    /// A folder without an identity. Its id is the last part of its path.
+    fn of_test(root: &std::path::Path) -> FolderSpec {
+        FolderSpec { path: root.display().to_string(), root: root.to_path_buf(), id: name_of(root), lock: File::open(root).ok() }
+    }
+}

@@ -1,0 +1,246 @@
+//! Several folders on a real file system.
+
+use super::*;
+use crate::disk::tests::next;
+use crate::disk::{META, partitions_in};
+use crate::scratch::Scratch;
+use bytes::Bytes;
+use ottla_core::disk::FileName;
+use ottla_core::ids::{Index, Offset};
+use ottla_core::random::Random;
+use ottla_net::InboxReceiver;
+use std::path::Path;
+
+const LOG: LogId = LogId(7);
+const NAME: &str = "orders-0.7";
+
+fn segment(log_id: LogId, base: u64) -> FileName {
+    FileName::Segment { log_id, base_offset: Offset(0), base_index: Index(base) }
+}
+
+struct Fixture {
+    folders: Folders,
+    inbox: InboxReceiver,
+    scratch: [Scratch; 3],
+    issued: u64,
+    /// The last stage of each operation, and the news.
+    done: BTreeMap<DiskId, DiskStage>,
+    news: Vec<FolderNews>,
+}
+
+impl Fixture {
+    fn new() -> Fixture {
+        Fixture::on([Scratch::new(), Scratch::new(), Scratch::new()], 0)
+    }
+
+    fn on(scratch: [Scratch; 3], reserve: u64) -> Fixture {
+        let (sender, inbox) = Inbox::new();
+        let folders = Folders::of_test(&scratch.each_ref().map(Scratch::path), sender, reserve);
+        Fixture { folders, inbox, scratch, issued: 0, done: BTreeMap::new(), news: Vec::new() }
+    }
+
+    /// With one log of three bytes in this folder.
+    fn with_log_in(place: usize) -> Fixture {
+        let mut fixture = Fixture::new();
+        fixture.create_in(place, LOG);
+        assert_eq!(fixture.run(append(segment(LOG, 1), 0, b"abc")), DiskStage::Durable);
+        fixture
+    }
+
+    fn restart(self) -> Fixture {
+        drop(self.folders);
+        Fixture::on(self.scratch, 0)
+    }
+
+    fn root(&self, place: usize) -> &Path {
+        self.scratch[place].path()
+    }
+
+    fn create_in(&mut self, place: usize, log_id: LogId) {
+        let cordoned = (0..3).filter(|other| *other != place).map(|other| self.root(other).display().to_string()).collect();
+        self.folders.order(FolderOrder::Rules(FolderRules { cordoned, move_bytes_per_second: None }));
+        assert_eq!(self.run(DiskAction::CreateLog { log_id, label: "orders-0".to_owned() }), DiskStage::Durable);
+        assert_eq!(self.folders.place_of(log_id), Some(place));
+    }
+
+    fn submit(&mut self, action: DiskAction) -> DiskId {
+        self.issued += 1;
+        self.folders.submit(vec![DiskOp { id: DiskId(self.issued), action }]);
+        DiskId(self.issued)
+    }
+
+    fn run(&mut self, action: DiskAction) -> DiskStage {
+        let id = self.submit(action);
+        self.until(|fixture| fixture.done.contains_key(&id));
+        self.done[&id].clone()
+    }
+
+    /// Runs rounds as a node does.
+    fn until(&mut self, is_over: impl Fn(&Fixture) -> bool) {
+        let began = std::time::Instant::now();
+        while !is_over(self) {
+            assert!(began.elapsed().as_secs() < 30, "the folders make no progress");
+            self.folders.attend();
+            self.folders.inbox.send(Input::Stop);
+            loop {
+                match next(&mut self.inbox).expect("the folders have the sender") {
+                    Input::Stop => break,
+                    Input::Disk(DiskDone { stage: DiskStage::Written, .. }) | Input::Tick | Input::DiskFull { .. } => {}
+                    Input::Disk(DiskDone { id, stage }) => {
+                        assert!(stage != DiskStage::Abandoned || !self.news.is_empty(), "the news come first");
+                        assert_eq!(self.done.insert(id, stage), None, "an operation completes once");
+                    }
+                    Input::Folders(news) => self.news.push(news),
+                    other => panic!("{other:?}"),
+                }
+            }
+            std::thread::sleep(std::time::Duration::from_micros(200));
+        }
+    }
+
+    fn finish_moves(&mut self) {
+        self.until(|fixture| fixture.folders.moves.is_idle());
+    }
+
+    /// The places that have a folder of a log or of a copy.
+    fn traces(&self) -> Vec<usize> {
+        let has = |root: &Path| [root.to_path_buf(), root.join("future")].iter().any(|at| at.join(NAME).exists());
+        (0..3).filter(|place| has(self.root(*place)) || self.root(*place).join("trash").exists()).collect()
+    }
+
+    /// The files of the log as the next start finds them.
+    fn found(&self) -> BTreeMap<FileName, Vec<u8>> {
+        let (layout, inventory) = Layout::scan(self.root(0)).expect("readable");
+        let read = |file| fs::read(layout.path(file).expect("it was found")).expect("readable");
+        inventory.files.iter().map(|(file, _)| (*file, read(*file))).collect()
+    }
+}
+
+fn append(file: FileName, position: u64, data: &[u8]) -> DiskAction {
+    DiskAction::Append { file, position, data: vec![Bytes::copy_from_slice(data)], is_awaited: true }
+}
+
+#[test]
+fn new_logs_spread_over_the_folders_and_leave_nothing_behind() {
+    let mut fixture = Fixture::new();
+    for id in 0..9 {
+        fixture.run(DiskAction::CreateLog { log_id: LogId(id), label: format!("orders-{id}") });
+    }
+    let counts = |fixture: &Fixture| [0, 1, 2].map(|place| partitions_in(fixture.root(place)).expect("readable").len());
+    assert_eq!((counts(&fixture), fixture.folders.place_of(LogId::CONTROLLER)), ([3, 3, 3], Some(0)));
+    let mut fixture = fixture.restart();
+    for id in 0..9 {
+        assert_eq!(fixture.run(DiskAction::RemoveLog { log_id: LogId(id) }), DiskStage::Durable);
+    }
+    assert_eq!((counts(&fixture), Layout::scan(fixture.root(0)).expect("readable").1.logs), ([0, 0, 0], Vec::new()));
+}
+
+#[test]
+fn a_failed_folder_takes_only_its_own_logs_offline_and_completes_their_operations() {
+    let mut fixture = Fixture::with_log_in(1);
+    fixture.create_in(2, LogId(8));
+    let failing = fixture.submit(append(segment(LOG, 2), 5, b"no such file"));
+    let later = fixture.submit(append(segment(LOG, 1), 3, b"def"));
+    fixture.until(|fixture| fixture.done.contains_key(&later));
+    assert_eq!([&fixture.done[&failing], &fixture.done[&later]], [&DiskStage::Abandoned; 2]);
+    assert_eq!(fixture.news, [FolderNews::Offline(vec![LOG])]);
+    assert_eq!(fixture.run(append(segment(LogId(8), 1), 0, b"x")), DiskStage::Durable);
+    let offline: Vec<bool> = fixture.folders.folders().iter().map(|folder| folder.is_offline).collect();
+    assert_eq!(offline, [false, true, false]);
+    // The repair of a start must not give the log an empty folder elsewhere.
+    assert_eq!(fixture.run(DiskAction::CreateLog { log_id: LOG, label: "orders-0".to_owned() }), DiskStage::Abandoned);
+    assert_eq!(fixture.found()[&segment(LOG, 1)], b"abc");
+    assert_eq!(fixture.run(DiskAction::RemoveLog { log_id: LOG }), DiskStage::Durable);
+    fixture.create_in(0, LOG);
+    assert_eq!(fixture.restart().traces(), [0], "the start deletes the old replica when the folder is back");
+}
+
+#[test]
+fn a_failure_of_the_first_folder_stops_the_broker() {
+    let mut fixture = Fixture::new();
+    fs::remove_dir(fixture.root(0).join(META)).expect("it is empty");
+    assert!(matches!(fixture.run(append(FileName::Meta(1), 0, b"x")), DiskStage::Failed(_)));
+}
+
+#[test]
+fn the_core_learns_the_logs_of_full_folders() {
+    let scratch = Fixture::with_log_in(1).scratch;
+    let mut fixture = Fixture::on(scratch, u64::MAX / 2);
+    fixture.until(|fixture| fixture.folders.is_full && !fixture.news.is_empty());
+    assert_eq!(fixture.news, [FolderNews::Full([LOG].into())]);
+}
+
+#[test]
+fn a_log_keeps_its_bytes_while_it_moves_and_changes() {
+    let (mut fixture, mut random) = (Fixture::with_log_in(0), Random::stream(1, 1));
+    let mut model = BTreeMap::from([(segment(LOG, 1), b"abc".to_vec())]);
+    for to in [1, 2, 0, 2, 1, 0] {
+        // The first pass takes long enough for many changes.
+        fixture.folders.order(FolderOrder::Rules(FolderRules { move_bytes_per_second: Some(20_000), ..FolderRules::default() }));
+        fixture.folders.order(FolderOrder::Move(LOG, to));
+        for step in 0..400 {
+            let (file, other) = (segment(LOG, random.below(3)), segment(LOG, 3));
+            let length = model.get(&file).map_or(0, Vec::len);
+            let action = match if step < 60 && length > 0 { random.below(6) } else { 5 } {
+                0 => {
+                    model.remove(&file);
+                    DiskAction::Remove { files: vec![file] }
+                }
+                1 => {
+                    model.entry(file).or_default().truncate(length / 2);
+                    DiskAction::Truncate { file, length: length as u64 / 2 }
+                }
+                2 => {
+                    let moved = model.remove(&file).unwrap_or_default();
+                    model.insert(other, moved);
+                    DiskAction::Rename { files: vec![(file, other)] }
+                }
+                _ => {
+                    let data = random.below(u64::MAX).to_le_bytes().repeat(4);
+                    model.entry(file).or_default().extend(&data);
+                    append(file, length as u64, &data)
+                }
+            };
+            assert_eq!(fixture.run(action), DiskStage::Durable);
+            if step == 60 {
+                fixture.folders.order(FolderOrder::Rules(FolderRules::default()));
+            }
+            if fixture.folders.moves.is_idle() {
+                break;
+            }
+        }
+        fixture.finish_moves();
+        assert_eq!((fixture.folders.place_of(LOG), fixture.traces()), (Some(to), vec![to]));
+        assert!(fixture.found() == model, "the files differ after the move to folder {to}");
+    }
+}
+
+#[test]
+fn a_throttled_move_can_be_cancelled() {
+    let mut fixture = Fixture::with_log_in(1);
+    fixture.run(append(segment(LOG, 1), 3, &[0; 1000]));
+    fixture.folders.order(FolderOrder::Rules(FolderRules { move_bytes_per_second: Some(10), ..FolderRules::default() }));
+    fixture.folders.order(FolderOrder::Move(LOG, 2));
+    fixture.until(|fixture| fixture.folders.folders()[2].arriving[&LOG] > 0);
+    fixture.folders.order(FolderOrder::Move(LOG, 1));
+    fixture.finish_moves();
+    assert_eq!((fixture.folders.place_of(LOG), fixture.traces()), (Some(1), vec![1]));
+}
+
+#[test]
+fn a_start_believes_the_link_and_goes_on_with_a_move() {
+    let mut fixture = Fixture::with_log_in(1);
+    fixture.folders.order(FolderOrder::Move(LOG, 2));
+    // What crashes leave: an old copy, a complete copy without its link, and a copy that has wrong bytes.
+    let file = fixture.folders.disk(1).path(segment(LOG, 1)).map(|path| name_of(&path)).expect("it has a folder");
+    for folder in
+        [fixture.root(0).join(NAME), fixture.root(2).join(NAME), fixture.root(2).join("future").join(NAME).join("files")]
+    {
+        fs::create_dir_all(&folder).and_then(|()| fs::write(folder.join(&file), b"old")).expect("writable");
+    }
+    fs::create_dir(fixture.root(2).join("backup.2026")).expect("writable");
+    let mut fixture = fixture.restart();
+    fixture.finish_moves();
+    assert_eq!((fixture.traces(), fixture.found()[&segment(LOG, 1)].as_slice()), (vec![2], &b"abc"[..]));
+    assert!(fixture.root(2).join("backup.2026").exists(), "the broker deletes only what it has named");
+}

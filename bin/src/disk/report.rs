@@ -1,0 +1,112 @@
+//! [`Report`]: tells the core about the completions of one data folder.
+//!
+//! It is silent after a failure. A failure of the first folder stops the broker. A further folder keeps its failure and its open
+//! operations for `folders`, which takes its logs offline.
+
+use ottla_core::disk::{DiskDone, DiskStage};
+use ottla_core::ids::DiskId;
+use ottla_core::input::Input;
+use ottla_net::{Inbox, Timing};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Durations of fsyncs.
+pub type Flushes = Arc<Mutex<Timing>>;
+
+/// The reporting end that all threads of a folder share.
+#[derive(Clone, Debug)]
+pub(super) struct Report {
+    inbox: Inbox,
+    flushes: Flushes,
+    has_failed: Arc<AtomicBool>,
+    /// `None` for the first folder.
+    further: Option<Arc<Mutex<Failure>>>,
+}
+
+/// What a further folder leaves behind.
+#[derive(Debug, Default)]
+pub(super) struct Failure {
+    pub reason: String,
+    /// Operations that are not complete.
+    pub open: BTreeSet<DiskId>,
+}
+
+impl Report {
+    /// For the first folder.
+    pub fn first(inbox: Inbox) -> Report {
+        Report { inbox, flushes: Flushes::default(), has_failed: Arc::default(), further: None }
+    }
+
+    /// For a further folder of the same broker.
+    pub fn further(&self) -> Report {
+        Report { has_failed: Arc::default(), further: Some(Arc::default()), ..self.clone() }
+    }
+
+    pub fn is_further(&self) -> bool {
+        self.further.is_some()
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Acquire)
+    }
+
+    pub fn flushes(&self) -> Flushes {
+        self.flushes.clone()
+    }
+
+    /// The folder has taken an operation.
+    pub fn opened(&self, id: DiskId) {
+        if let Some(mut further) = self.lock() {
+            further.open.insert(id);
+        }
+    }
+
+    /// Reports completions, unless there was a failure.
+    pub fn all(&self, completions: impl Iterator<Item = (DiskId, DiskStage)>) {
+        // With the lock, an operation is either reported or left open, never both.
+        let mut further = self.lock();
+        for (id, stage) in completions.take_while(|_| !self.has_failed()) {
+            if let Some(further) = further.as_mut().filter(|_| stage != DiskStage::Written) {
+                further.open.remove(&id);
+            }
+            self.inbox.send(Input::Disk(DiskDone { id, stage }));
+        }
+    }
+
+    /// A file was flushed; `since_start_s` are the seconds that the flusher runs.
+    pub fn flushed(&self, took: Duration, since_start_s: u64) {
+        let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        self.flushes.lock().unwrap_or_else(PoisonError::into_inner).record(us, since_start_s);
+    }
+
+    /// Reports the first failure.
+    pub fn failed(&self, id: DiskId, reason: String) {
+        let further = self.lock();
+        if self.has_failed.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        match further {
+            None => self.inbox.send(Input::Disk(DiskDone { id, stage: DiskStage::Failed(reason) })),
+            Some(mut further) => {
+                further.reason = reason;
+                self.inbox.send(Input::Tick);
+            }
+        }
+    }
+
+    /// The same for work that the core has not asked for.
+    pub fn broke(&self, reason: String) {
+        self.failed(DiskId(0), reason);
+    }
+
+    /// Takes the failure of a further folder.
+    pub fn take_failure(&self) -> Option<Failure> {
+        self.has_failed().then(|| self.lock())?.map(|mut further| std::mem::take(&mut *further))
+    }
+
+    fn lock(&self) -> Option<MutexGuard<'_, Failure>> {
+        self.further.as_ref().map(|further| further.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,100 @@
+//! The broker's part in several data folders: stops the replicas of a failed one, renews lost replicas, and passes the operator's
+//! orders on to the host.
+//!
+//! Does not know which folder has a log. `raft/replicas/offline.rs` has the steps of a lost replica.
+
+use super::Broker;
+use crate::api::{ReplyTo, View, alter_replica_log_dirs};
+use crate::controller::VoterRequest;
+use crate::disk::{Folder, FolderNews, FolderOrder};
+use crate::ids::LogId;
+use crate::output::{Output, Outputs};
+use crate::protocol::messages::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
+use crate::raft::{Renewal, VoterChange};
+use crate::time::Now;
+
+impl Broker {
+    /// Takes the host's news.
+    pub(super) fn folder_news(&mut self, now: Now, news: FolderNews, out: &mut Outputs) {
+        match news {
+            FolderNews::Offline(logs) => logs.into_iter().for_each(|log_id| self.take_offline(now, log_id, out)),
+            FolderNews::Full(logs) => {
+                self.local.full_logs = logs;
+                self.set_disk_full(self.local.is_disk_full);
+            }
+        }
+    }
+
+    /// All data folders are full, or not. Compactions pause as soon as one is.
+    pub(super) fn set_disk_full(&mut self, is_full: bool) {
+        self.local.is_disk_full = is_full;
+        self.local.replicas.set_disk_full(is_full || !self.local.full_logs.is_empty());
+        self.local.controller.set_disk_full(is_full);
+    }
+
+    fn take_offline(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
+        assert!(log_id != LogId::CONTROLLER, "the controller's log is in the first folder");
+        let Some(raft) = self.local.replicas.group(log_id) else { return };
+        if raft.is_leader() {
+            self.local.leaders.desert(log_id, raft.term(), self.config.broker);
+        }
+        self.stop_serving(now, log_id, |replicas, _| replicas.take_offline(log_id), out);
+    }
+
+    /// At a start: the other brokers may still take this one for the leader of its offline replicas.
+    pub(super) fn desert_offline(&mut self) {
+        let (me, replicas) = (self.config.broker, &self.local.replicas);
+        for log_id in replicas.offline() {
+            let is_only_voter = replicas.recorded_members(log_id).is_some_and(|members| members.voters().eq([me]));
+            if let Some(term) = replicas.recorded_term(log_id).filter(|_| is_only_voter) {
+                self.local.leaders.desert(log_id, term, me);
+            }
+        }
+    }
+
+    /// Takes each lost replica one step further. Returns their requests to the controller.
+    pub(super) fn renew_lost(&mut self, now: Now, out: &mut Outputs) -> Vec<VoterRequest> {
+        let mut requests = Vec::new();
+        if !self.local.controller.is_registered() {
+            return requests;
+        }
+        for log_id in self.local.replicas.offline().collect::<Vec<_>>() {
+            let Some(assignment) = self.local.controller.state().assignment(log_id) else { continue };
+            let epoch = assignment.members.epoch;
+            match self.local.replicas.renew(log_id, &assignment.members, out) {
+                Renewal::Tell => requests.push(VoterRequest { log_id, epoch, change: VoterChange::Lost }),
+                Renewal::Wait => {}
+                Renewal::Done => {
+                    self.postponed.insert(log_id);
+                    self.create_postponed(now, out);
+                    self.notices.tell(format!("{} has lost its data folder, and begins with an empty log", self.label(log_id)));
+                }
+            }
+        }
+        requests
+    }
+
+    /// Tells the host if the settings of folders have changed.
+    pub(super) fn tell_folder_rules(&mut self, out: &mut Outputs) {
+        let rules = self.cluster().folder_rules(self.config.broker);
+        if rules != self.folder_rules {
+            self.folder_rules.clone_from(&rules);
+            out.push(Output::Folders(FolderOrder::Rules(rules)));
+        }
+    }
+
+    /// Answers AlterReplicaLogDirs, and has the host begin the moves.
+    pub(super) fn move_replicas(
+        &mut self,
+        now: Now,
+        reply: ReplyTo,
+        request: &AlterReplicaLogDirsRequest,
+        folders: &[Folder],
+        out: &mut Outputs,
+    ) {
+        self.tell_folder_rules(out);
+        let (moves, answer) = alter_replica_log_dirs::decide(&View { folders, ..self.local.view_for(now, reply) }, request);
+        moves.into_iter().for_each(|(log_id, place)| out.push(Output::Folders(FolderOrder::Move(log_id, place))));
+        reply.answer(&answer, out);
+    }
+}

@@ -1,0 +1,68 @@
+//! Several data folders (`log.dirs`) as values. The host decides which folder has a log, and moves logs between folders.
+//!
+//! The core knows only which logs it can't use. The first folder has the meta log and the controller's log, so the broker stops if
+//! that one fails.
+//!
+//! Source: KIP-112, KIP-113, KIP-1066; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
+
+use crate::ids::LogId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The volume with a data folder.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Volume {
+    /// Its size.
+    pub total_bytes: u64,
+    /// Bytes that the broker may still write.
+    pub usable_bytes: u64,
+}
+
+/// One data folder, as the host describes it for a request.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Folder {
+    /// Its path in `log.dirs`.
+    pub path: String,
+    /// Whether it has failed.
+    pub is_offline: bool,
+    /// Its volume, if the system says.
+    pub volume: Option<Volume>,
+    /// Its logs. `None` if it is the only folder, and so has all.
+    pub logs: Option<BTreeSet<LogId>>,
+    /// The logs that move here, with the bytes that have arrived.
+    pub arriving: BTreeMap<LogId, u64>,
+}
+
+/// What the host says about the logs of some folders.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum FolderNews {
+    /// The folder of these logs has failed. They stay offline until the broker starts again.
+    Offline(Vec<LogId>),
+    /// These are all logs whose folder has less free space than its reserve.
+    Full(BTreeSet<LogId>),
+}
+
+/// What the operator wants of the folders.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum FolderOrder {
+    /// Move a log to the folder at this place in the host's description. Its present folder cancels a move.
+    Move(LogId, usize),
+    /// The settings have changed.
+    Rules(FolderRules),
+}
+
+/// The settings that concern folders.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct FolderRules {
+    /// `cordoned.log.dirs`: paths that get no new logs, or `*`.
+    pub cordoned: BTreeSet<String>,
+    /// `replica.alter.log.dirs.io.max.bytes.per.second`.
+    pub move_bytes_per_second: Option<u64>,
+}
+
+impl FolderRules {
+    /// Whether a folder gets no new logs.
+    #[must_use]
+    pub fn is_cordoned(&self, path: &str) -> bool {
+        self.cordoned.contains("*") || self.cordoned.contains(path)
+    }
+}

@@ -1,0 +1,93 @@
+//! Replicas whose data folder has failed. To the other brokers, such a replica is like one on a broker that is down.
+//!
+//! The meta log keeps its members, term and vote, so it continues at the next start if the folder is back. If the operator gives the
+//! folder up, the replica begins again like one of a broker that lost its disk (`raft/recalls.rs`):
+//! 1. It tells the controller, until the members have a newer epoch. That voids the requests of the lost replica.
+//! 2. It records that its log is empty.
+//! 3. When that record is durable, it gets a new folder. In the other order, a crash would leave a log that looks damaged.
+
+use super::Replicas;
+use crate::ids::{LogId, Term};
+use crate::log::{Members, MetaRecord};
+use crate::output::Outputs;
+
+/// Why a replica takes no part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Offline {
+    /// Its folder has failed.
+    Failed,
+    /// Its folder is given up. `told` is the epoch of the members in its first request to the controller.
+    Lost { told: Option<u64> },
+    /// This round of the meta log records that its log is empty.
+    Emptied { round: u64 },
+}
+
+/// The progress of a lost replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Renewal {
+    /// The broker has to tell the controller of the loss.
+    Tell,
+    /// The replica waits for the disk, or is not lost.
+    Wait,
+    /// The replica has an empty log, and asks the other voters what it has promised.
+    Done,
+}
+
+impl Replicas {
+    /// Stops a replica whose folder has failed. Does nothing if there is no replica.
+    pub fn take_offline(&mut self, log_id: LogId) {
+        if self.drop_group(log_id) {
+            self.offline.insert(log_id, Offline::Failed);
+        }
+    }
+
+    /// Notes a replica whose files the start did not find.
+    pub(crate) fn found_offline(&mut self, log_id: LogId, why: Offline) {
+        self.offline.insert(log_id, why);
+    }
+
+    /// The offline replicas, ascending.
+    pub fn offline(&self) -> impl ExactSizeIterator<Item = LogId> {
+        self.offline.keys().copied()
+    }
+
+    /// Whether this broker has a replica of a log, and can't use it.
+    #[must_use]
+    pub fn is_offline(&self, log_id: LogId) -> bool {
+        self.offline.contains_key(&log_id)
+    }
+
+    /// The members that a replica has, also if it is offline.
+    #[must_use]
+    pub fn recorded_members(&self, log_id: LogId) -> Option<&Members> {
+        self.meta.state().logs.get(&log_id).map(|meta| &meta.members)
+    }
+
+    /// The term of a replica in the meta log.
+    #[must_use]
+    pub fn recorded_term(&self, log_id: LogId) -> Option<Term> {
+        self.meta.state().logs.get(&log_id).map(|meta| meta.term)
+    }
+
+    /// Takes a lost replica one step further. `members` are the controller's, from a state with this start's registration.
+    pub fn renew(&mut self, log_id: LogId, members: &Members, out: &mut Outputs) -> Renewal {
+        let is_known_as_lost = members.get(self.config.broker).is_some_and(|own| own.folder != self.folder());
+        match self.offline.get_mut(&log_id) {
+            Some(Offline::Lost { told }) => {
+                if members.epoch == *told.get_or_insert(members.epoch) || !is_known_as_lost {
+                    return Renewal::Tell;
+                }
+                let round = self.meta.record(&MetaRecord::Emptied { log_id });
+                self.offline.insert(log_id, Offline::Emptied { round });
+                Renewal::Wait
+            }
+            Some(Offline::Emptied { round }) if *round <= self.meta.round_durable() => {
+                let round = *round;
+                self.offline.remove(&log_id);
+                self.begin_empty(log_id, round, false, out);
+                Renewal::Done
+            }
+            Some(Offline::Emptied { .. } | Offline::Failed) | None => Renewal::Wait,
+        }
+    }
+}
