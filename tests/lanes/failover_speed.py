@@ -21,7 +21,7 @@ import time
 from bench import run_json
 from brokers import Cluster, LaneFailed, binary, say, wait_registered
 from figures import shown
-from move_speed import ottla
+from move_speed import bench, figure, ottla
 
 TOPIC = "failover"
 
@@ -96,6 +96,22 @@ def row(partitions, options):
     say("| %d | %d | %s |" % (partitions, len(times), " | ".join(cells)))
 
 
+def full_speed(minutes):
+    """Counts the elections while a producer writes as fast as it can, and no broker dies."""
+    settings = ["log.retention.bytes=67108864", "log.segment.bytes=33554432", "log.retention.check.interval.ms=1000",
+                "log.initial.task.delay.ms=0", "auto.leader.rebalance.enable=false"]
+    with Cluster(3, settings) as cluster:
+        wait_registered(cluster.bootstrap)
+        ottla(cluster, "topic create %s --partitions 10 --replication-factor 3" % TOPIC)
+        balance(cluster)
+
+        def epochs():
+            return sum(p["epoch"] for p in described(cluster))
+        before = epochs()
+        load = bench(cluster, "produce --topic %s --acks all --in-flight 16 --connections 10 --seconds %d" % (TOPIC, 60 * minutes))
+        say("%g minutes at %.0f MB/s: %d elections" % (minutes, figure(load, "MB/s"), epochs() - before))
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--partitions", default="10,1000")
@@ -103,7 +119,10 @@ def main():
     parser.add_argument("--broker", metavar="BINARY", help="another build of ottla for the brokers")
     parser.add_argument("--freeze", action="store_true", help="send SIGSTOP, so that no connection breaks")
     parser.add_argument("--moving", action="store_true", help="kill the leaders during a reassignment")
+    parser.add_argument("--full-speed", type=float, metavar="MINUTES", help="kill no broker, and count the elections under load")
     options = parser.parse_args()
+    if options.full_speed:
+        return full_speed(options.full_speed)
     say("| partitions | kills | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|")
     for partitions in options.partitions.split(","):
         row(int(partitions), options)
