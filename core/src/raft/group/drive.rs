@@ -111,6 +111,7 @@ impl RaftGroup {
             // No follower has more entries than its leader, but raft would believe this answer.
             return false;
         }
+        self.break_silence(from, &message);
         if self.outranks(now, from, &message) {
             return true;
         }
@@ -193,7 +194,7 @@ impl RaftGroup {
             has_work = true;
         } else if self.is_leader() || self.is_idle_on_disk() {
             let was_leader = self.is_leader();
-            has_work |= self.raw.tick();
+            has_work |= self.notice_silence(config, now) | self.raw.tick();
             if !was_leader && matches!(self.role(), Role::PreCandidate | Role::Candidate) {
                 // Without a new timeout, two candidates would collide again in the next election.
                 self.retry += u64::from(self.raw.raft.election_elapsed == 0);

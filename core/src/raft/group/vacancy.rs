@@ -9,6 +9,9 @@
 //! - Messages of the leader do not end the vacancy: a dead process's last frames may arrive after its connection broke.
 //!   They can make a follower refuse the vote that it promised. Then it runs itself.
 //!
+//! A paused process or a dead machine closes no connection. So a vacancy also begins after the shortest election timeout without a
+//! message of the leader. Any such message ends that one.
+//!
 //! The vacancy ends with a new leader, when the old one connects again, or after an election timeout. It changes only when
 //! replicas ask for votes and when they listen, never who may win.
 //!
@@ -25,7 +28,7 @@ use raft::eraftpb::{Message, MessageType};
 /// Milliseconds between the first requests of two followers.
 const TURN_MS: u64 = 10;
 
-/// A follower has lost the connection to its leader.
+/// A follower has lost its leader.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Vacancy {
     leader: BrokerId,
@@ -35,6 +38,8 @@ pub(super) struct Vacancy {
     /// Milliseconds until it asks again. They double each time.
     pause_ms: u64,
     ends_at: Instant,
+    /// Whether the leader is only silent.
+    is_silence: bool,
 }
 
 impl RaftGroup {
@@ -52,8 +57,24 @@ impl RaftGroup {
             asks_at: now.plus_ms(TURN_MS * before as u64),
             pause_ms: 2 * TURN_MS,
             ends_at: now.plus_ms(config.raft.tick_ms * config.raft.election_ticks as u64),
+            is_silence: false,
         });
         true
+    }
+
+    /// Begins a vacancy if this tick completes the shortest election timeout. Returns whether the group needs a visit.
+    pub(super) fn notice_silence(&mut self, config: &ReplicasConfig, now: Instant) -> bool {
+        let is_due = self.raw.raft.election_elapsed + 1 == config.raft.election_ticks;
+        let begins = self.leader().is_some_and(|leader| is_due && leader != self.me && self.begin_vacancy(config, now, leader));
+        if let Some(vacancy) = self.vacancy.as_mut().filter(|_| begins) {
+            vacancy.is_silence = true;
+        }
+        begins
+    }
+
+    /// Ends the vacancy of a silent leader if this message is from that leader.
+    pub(super) fn break_silence(&mut self, from: BrokerId, message: &Message) {
+        self.vacancy.take_if(|vacancy| vacancy.is_silence && (vacancy.leader, vacancy.term.0) == (from, message.term));
     }
 
     /// Trusts the leader again if it is `peer`, which has connected. Returns whether the group needs a visit.

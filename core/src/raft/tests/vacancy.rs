@@ -173,3 +173,29 @@ fn dropped_frames_do_not_depose_a_living_leader() {
         three.assert_leader_stays();
     });
 }
+
+#[test]
+fn the_follower_with_the_longer_log_replaces_a_silent_leader_after_the_shortest_timeout() {
+    both_ways(|mut three| {
+        three.cluster.cut_links.insert((id(three.leader).0, id(three.other).0));
+        assert!(three.cluster.propose(three.leader));
+        three.pass(0);
+        three.kill_leader();
+        assert_eq!(three.successor_within(920), three.one);
+    });
+}
+
+#[test]
+fn followers_that_miss_the_leader_one_after_the_other_do_not_depose_it() {
+    both_ways(|mut three| {
+        let link = |three: &Three, follower| (id(three.leader).0, id(follower).0);
+        three.cluster.cut_links.insert(link(&three, three.one));
+        three.pass(300);
+        three.cluster.cut_links.insert(link(&three, three.other));
+        three.pass(400);
+        three.cluster.cut_links.remove(&link(&three, three.one));
+        three.pass(600);
+        three.cluster.cut_links.clear();
+        three.assert_leader_stays();
+    });
+}
