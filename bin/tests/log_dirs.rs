@@ -73,3 +73,27 @@ fn a_replica_moves_to_a_second_folder_which_fails_returns_and_is_given_up() {
     broker.restart();
     assert_eq!((read(&broker, "moved", "1"), read(&broker, "kept", "2")), ("anew\n".to_owned(), "one\ntwo\n".to_owned()));
 }
+
+#[test]
+fn a_cordon_holds_at_once_and_only_for_the_folders_that_it_names() {
+    let mut broker = Broker::start("cordons");
+    let [first, second] = ["data", "second"].map(|name| broker.folder.join(name).display().to_string());
+    broker.restart_after(|start| _ = start.env("KAFKA_LOG_DIRS", format!("{first},{second}")));
+    let cordon = |list: String| {
+        let words =
+            ["kafka-configs", "--alter", "--entity-type", "brokers", "--entity-name", "1", "--bootstrap-server", &broker.address];
+        let done =
+            ottla().args(words).arg("--add-config").arg(format!("cordoned.log.dirs=[{list}]")).output().expect("it was built");
+        assert!(done.status.success(), "{done:?}");
+    };
+    cordon(format!("{second},/gone"));
+    broker.print(&["topic", "create", "orders", "--partitions", "4"]);
+    wait_for(&broker, [(0, "orders"), (0, "")]);
+    assert_eq!(move_to(&broker, "orders", Path::new(&second)), 39, "INVALID_REPLICA_ASSIGNMENT");
+    cordon(format!("{first},{second}"));
+    let is_refused = |number: u32| {
+        std::thread::sleep(Duration::from_millis(200));
+        String::from_utf8_lossy(&broker.tool(&["topic", "create", &format!("more-{number}")]).stderr).contains("cordoned")
+    };
+    assert!((0..50).any(is_refused), "the controller still places replicas on this broker");
+}

@@ -142,7 +142,6 @@ impl NodeConfiguration {
             address: address.map(|address| address.to_string()).unwrap_or_default(),
             is_broker: reader.has_role("broker"),
             is_controller: reader.has_role("controller") || as_voter.is_some(),
-            folders: data.as_ref().and_then(|folders| u16::try_from(folders.len()).ok()).unwrap_or(1),
             ..Profile::default()
         };
         Some(NodeConfiguration {

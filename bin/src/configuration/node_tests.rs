@@ -160,6 +160,6 @@ fn each_listener_has_its_own_advertised_address() {
 fn log_dirs_names_several_folders_up_to_a_limit() {
     let with =
         |count: usize| read(&format!("node.id=1\nlog.dirs={}", (0..count).map(|n| format!("/d{n}, ")).collect::<String>()));
-    assert_eq!(with(2).map(|node| (node.data, node.profile.folders)), Ok((vec!["/d0".into(), "/d1".into()], 2)));
+    assert_eq!(with(2).map(|node| node.data), Ok(vec!["/d0".into(), "/d1".into()]));
     assert!(with(FOLDERS_MAX).is_ok() && with(FOLDERS_MAX + 1).is_err());
 }

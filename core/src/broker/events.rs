@@ -196,7 +196,7 @@ impl Broker {
         let (me, before, label, end) = (self.config.broker, raft.members(), self.label(log_id), raft.log().log_end());
         if log_id != LogId::CONTROLLER && before.since(me) != members.since(me) {
             self.notices.warn(format!(
-                "{label} went on without this broker, which replaces its records before offset {end} with the leader's"
+                "{label} continued without this broker: the broker deletes its replica (log end offset {end}) and copies the leader's log"
             ));
             return self.remove_replica(now, log_id, out);
         }
@@ -271,6 +271,7 @@ impl Broker {
                 earlier_epoch_max,
                 settings,
             } => {
+                self.tell_folder_rules(out);
                 self.change_members(now, log_id, &members, out);
                 if self.local.replicas.is_removing(log_id) {
                     self.postponed.insert(log_id);

@@ -78,6 +78,8 @@ impl Broker {
     pub(super) fn tell_folder_rules(&mut self, out: &mut Outputs) {
         let rules = self.cluster().folder_rules(self.config.broker);
         if rules != self.folder_rules {
+            let paths = self.settings.text("log.dirs").unwrap_or_default();
+            self.local.controller.set_cordoned(paths.split(',').all(|path| rules.cordoned.contains(path)));
             self.folder_rules.clone_from(&rules);
             out.push(Output::Folders(FolderOrder::Rules(rules)));
         }

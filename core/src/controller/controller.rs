@@ -265,6 +265,11 @@ impl Controller {
         self.profile.is_full = is_full;
     }
 
+    /// The next heartbeat says whether all data folders are cordoned.
+    pub fn set_cordoned(&mut self, is_cordoned: bool) {
+        self.profile.is_cordoned = is_cordoned;
+    }
+
     /// Who leads log 0, as far as this broker knows. `serving`: this broker leads and has committed an entry of its own term.
     pub fn leadership(&mut self, now: Now, leader: Option<BrokerId>, term: Term, serving: bool) {
         let is_mine = serving && leader == Some(self.registration.id);

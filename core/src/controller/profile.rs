@@ -6,7 +6,7 @@
 //! - Level 1: brokers join and leave, and members change.
 //!
 //! Bytes of a profile, as a part with a length: highest level u16, address text, then u8 for broker, controller, and full disk.
-//! A broker with several data folders adds their number, u16.
+//! A broker whose folders are all cordoned adds a u8 that is 1.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 
@@ -28,13 +28,20 @@ pub struct Profile {
     pub is_controller: bool,
     /// Whether its disk has no room for records.
     pub is_full: bool,
-    /// The number of its data folders.
-    pub folders: u16,
+    /// Whether `cordoned.log.dirs` names all its data folders.
+    pub is_cordoned: bool,
 }
 
 impl Default for Profile {
     fn default() -> Self {
-        Profile { level_max: LEVEL_MAX, address: String::new(), is_broker: true, is_controller: true, is_full: false, folders: 1 }
+        Profile {
+            level_max: LEVEL_MAX,
+            address: String::new(),
+            is_broker: true,
+            is_controller: true,
+            is_full: false,
+            is_cordoned: false,
+        }
     }
 }
 
@@ -51,8 +58,8 @@ impl Profile {
             out.u16(self.level_max);
             out.text(&self.address);
             [self.is_broker, self.is_controller, self.is_full].into_iter().for_each(|flag| out.bool(flag));
-            if self.folders > 1 {
-                out.u16(self.folders);
+            if self.is_cordoned {
+                out.bool(true);
             }
         });
     }
@@ -61,8 +68,8 @@ impl Profile {
         input.part(|input| {
             let (level_max, address) = (input.u16()?, input.text()?);
             let (is_broker, is_controller, is_full) = (input.bool()?, input.bool()?, input.bool()?);
-            let folders = if input.end().is_some() { 1 } else { input.u16().filter(|folders| *folders > 1)? };
-            Some(Profile { level_max, address, is_broker, is_controller, is_full, folders })
+            let is_cordoned = input.end().is_none() && input.bool().filter(|flag| *flag)?;
+            Some(Profile { level_max, address, is_broker, is_controller, is_full, is_cordoned })
         })
     }
 }

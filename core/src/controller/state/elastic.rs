@@ -82,9 +82,9 @@ impl ClusterState {
     /// Whether a broker may get new replicas. An operator ends that with `cordoned.log.dirs` (KIP-1066).
     #[must_use]
     pub fn takes_replicas(&self, broker: BrokerId) -> bool {
-        let rules = self.folder_rules(broker);
-        let folders = self.profile(broker).map_or(1, |profile| usize::from(profile.folders));
-        self.is_broker(broker) && !rules.is_cordoned("*") && rules.cordoned.len() < folders
+        // Only the broker knows its folders, so a list of paths counts with its next heartbeat.
+        self.profile(broker).is_none_or(|profile| profile.is_broker && !profile.is_cordoned)
+            && !self.folder_rules(broker).is_cordoned("*")
     }
 
     /// The settings of a broker that concern its data folders.
