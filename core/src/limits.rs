@@ -148,9 +148,6 @@ pub const SNAPSHOT_PART_BYTES_MAX: u32 = 1024 * 1024;
 /// Partitions that a broker copies by snapshot at the same time. Each has one part in progress, so these take at most 4 MiB.
 /// Further partitions wait.
 pub const SNAPSHOT_COPIES_MAX: usize = 4;
-
-/// Data folders of a broker. Each has 13 threads.
-pub const FOLDERS_MAX: usize = 64;
 /// Segments of a snapshot: 30 TB at Kafka's default of 1 GiB each. A follower that needs a snapshot of a longer log stays behind
 /// until retention has shortened the log.
 pub const SNAPSHOT_FILES_MAX: usize = 30_000;
@@ -169,6 +166,8 @@ pub const SNAPSHOT_RETRY_MS: u64 = 1_000;
 pub const TAILS_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Brokers and controllers of a cluster. The controller registers no further one. It remembers as many that it has unregistered.
 pub const BROKERS_MAX: usize = 1_000;
+/// Data folders of a broker. Each has 13 threads.
+pub const FOLDERS_MAX: usize = 64;
 /// Questions or answers in one message about the promises of a broker that lost its disk: 37 KB at 37 bytes each. The rest goes
 /// into the next message. The receiver drops a larger message as damaged.
 pub const RECALL_ITEMS_MAX: usize = 1_000;

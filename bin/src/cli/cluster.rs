@@ -30,7 +30,7 @@ pub enum ClusterCommand {
     },
     /// Move all replicas off a broker, and say when you may stop it.
     ///
-    /// The broker gets no new replicas afterwards, until you delete its setting cordoned.log.dirs. If you interrupt the command, the
+    /// A running broker gets no new replicas afterwards, until you delete its setting cordoned.log.dirs. If you interrupt the command, the
     /// moves that have begun go on. Run it again for the rest.
     #[command(after_help = "Examples:\n  ottla cluster drain 3 --dry-run\n  ottla cluster drain 3")]
     Drain {

@@ -1,7 +1,7 @@
 //! DescribeQuorum: the voters of the controller's log, and how far each has replicated it. Only the leader of that log knows, so
 //! the request goes to it.
 //!
-//! Brokers without a vote are observers. Directory ids are zero, because a node id has one data folder. The answer takes the address
+//! Brokers without a vote are observers. Directory ids are zero, because a node id has one first folder. The answer takes the address
 //! of a voter from its profile or from `controller.quorum.voters`, and the name of its listener from `controller.listener.names`.
 //!
 //! Source: KIP-595, KIP-836, KIP-853; golden `quorum-*`, `cli/*/quorum-*`.

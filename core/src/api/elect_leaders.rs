@@ -1,4 +1,4 @@
-//! ElectLeaders: gives partitions back to their preferred leaders.
+//! ElectLeaders: gives partitions back to their preferred leaders, or holds unclean elections.
 //!
 //! The present leader transfers its leadership to the first replica, if that one is live and in sync. The request waits until
 //! this broker sees all new leaders, at most for its timeout. In an unclean election, a live replica of a partition without a

@@ -1,6 +1,6 @@
 //! RemoveRaftVoter: takes the vote from a controller. The answer comes when the quorum no longer needs it.
 //!
-//! A node id has one data folder, so the cluster ignores the directory id of the request.
+//! A node id has one first folder, so the cluster ignores the directory id of the request.
 //!
 //! Source: KIP-853.
 

@@ -13,7 +13,7 @@
 //! 1. `request.rs`: a [`ControllerRequest`] and a [`ControllerResponse`]; `request_bytes.rs`: their bytes, because a broker may
 //!    forward them.
 //! 2. `plan_<change>.rs`: what the leader decides, and the commands that follow; one arm in `lead.rs` calls it.
-//! 3. Only if no command says it yet, `command.rs`: a [`Command`] with a new number; `state.rs`: what it changes.
+//! 3. If no existing command fits, add a [`Command`] with a new number to `command.rs`, and apply it in `state.rs`.
 
 mod assignment;
 pub mod balancer;

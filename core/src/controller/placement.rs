@@ -1,6 +1,7 @@
 //! Chooses the brokers for the replicas of a new partition.
 //!
-//! The choice depends on the log id alone, which grows by one with every partition of the cluster. So leaders go round over all
+//! Among the brokers with room, the choice depends only on the log id,
+//! which grows by one with every partition of the cluster. So leaders go round over all
 //! brokers, and the next topic continues where the last one ended. After each round the followers are one broker further from
 //! their leader: when a broker fails, its load spreads over the others. Two replicas share a rack only if there are too few
 //! racks. A broker with a full disk gets a replica only if there are too few others, and a cordoned one never.
@@ -77,7 +78,7 @@ pub(super) fn check_reachable(state: &ClusterState, factor: usize) -> Result<(),
     }
     // Without a live majority the partition could not elect a leader. In Kafka one live broker is enough, because the controller
     // names leaders.
-    if live < factor / 2 + 1 {
+    if live < crate::log::majority(factor) {
         return bad_factor(format!(
             "Unable to replicate the partition {factor} time(s): a majority of the replicas must be on live brokers, but only \
              {live} of {registered} broker(s) are not fenced."

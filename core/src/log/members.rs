@@ -20,7 +20,7 @@ pub struct Member {
     pub broker: BrokerId,
     /// The epoch in which the replica began with an empty log. It tells two replicas of the same broker apart.
     pub since: u64,
-    /// The id of the data folder that has the replica. A broker with another folder has lost it.
+    /// The id of its broker's first data folder. A broker with another first folder has lost the replica.
     pub folder: u64,
     /// Whether it votes. Otherwise it is a learner, which only copies the log.
     pub is_voter: bool,

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `replica_log` | the log of one replica: segments of plain Kafka v2 batches, which are also raft's log |
 //! | `segment`, `segment_index`, `tail`, `epochs` | a segment and its sparse index; the newest entries in memory; leader epochs |
+//! | `members` | which brokers have a replica of a log, and which of them vote |
 //! | `scan` | reads a log back at startup |
 //! | `archive`, `archive_index`, `archive_list` | the older part of a log that was compacted |
 //! | `compaction`, `compact_command` | computes a new archive; the entry with which a leader asks for that |

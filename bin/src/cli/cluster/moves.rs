@@ -20,7 +20,7 @@ pub struct Moving {
     /// Show the moves, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Move so many partitions at a time
+    /// Move this many partitions at a time
     #[arg(long, value_name = "PARTITIONS", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..))]
     at_once: u16,
     #[command(flatten)]
@@ -87,7 +87,7 @@ impl Moving {
     /// The cluster as it is when the earlier moves are complete.
     fn planner(&self, client: &mut Client) -> Result<Planner, Failed> {
         if self.dry_run && !client.reassignments()?.is_empty() {
-            return Err(Failed("replicas are moving; try again when they have arrived".into()));
+            return Err(Failed("replicas are moving; try again when the reassignments are complete".into()));
         }
         wait(client)?;
         Ok(client.persist(look)?)

@@ -183,7 +183,7 @@ impl Verdict {
 
     fn line(&self, folders: usize) -> String {
         let mut line = format!(
-            "{} log {}: {} segments, {} batches, offset end {}, last epoch {}",
+            "{} log {}: {} segments, {} batches, log end offset {}, last leader epoch {}",
             self.label, self.log_id, self.segments, self.batches, self.offset_end, self.last_epoch
         );
         if self.archived.batches > 0 {

@@ -67,7 +67,7 @@ fn an_intact_folder_has_a_line_per_log() {
     fs::create_dir_all(whole.join("meta")).expect("a folder that is no log");
     let (text, outcome) = run(&[whole]);
     assert_eq!(outcome, Ok(()));
-    assert_eq!(text, "orders-0 log 3: 2 segments, 5 batches, offset end 6, last epoch 1\n");
+    assert_eq!(text, "orders-0 log 3: 2 segments, 5 batches, log end offset 6, last leader epoch 1\n");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn compacted_records_are_verified_compared_and_dumped() {
     let (a, b) = (of("a", batch(2, 0, "b")), of("b", batch(2, 0, "b")));
     let (text, outcome) = run(&[a.clone(), b]);
     assert_eq!(outcome, Ok(()));
-    assert!(text.contains("offset end 6, last epoch 1, 1 compacted batches, 2 replicas equal\n"), "{text}");
+    assert!(text.contains("log end offset 6, last leader epoch 1, 1 compacted batches, 2 replicas equal\n"), "{text}");
     let (text, outcome) = run(&[a.clone(), of("c", batch(2, 0, "X"))]);
     let sentence = outcome.expect_err("a difference");
     assert!(text.contains("2 replicas DIFFERENT") && sentence.contains("the archives of index 5 differ"), "{text}{sentence}");

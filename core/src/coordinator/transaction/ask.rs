@@ -1,4 +1,4 @@
-//! [`Ask`] and [`Answer`]: the questions about transactional ids, of clients and of the broker itself.
+//! [`Ask`] and [`Answer`]: the requests that clients and this broker send to the transaction coordinator.
 
 use super::{End, Filter, NamedPartition, Producer, TransactionVersion};
 use crate::coordinator::answers::answers;
