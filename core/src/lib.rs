@@ -31,6 +31,8 @@ pub mod controller;
 pub mod coordinator;
 pub mod disk;
 pub mod error;
+#[cfg(test)]
+mod golden;
 pub mod ids;
 pub mod input;
 pub mod invariants;

@@ -151,6 +151,9 @@ mod tests {
         let refusal = Refusal::new(ErrorCode::TopicAlreadyExists, "there");
         let answer = |response| Message::Response { id, index: Index(9), response };
         let request = |request| Message::Request { id, request };
+        use crate::ids::{LogId, Term};
+        use crate::raft::VoterChange::{Demote, Lost, Promote, Settle, Unclean};
+        let changes = [Promote(BrokerId(1)), Demote(BrokerId(2)), Settle(Term(4)), Unclean, Lost];
         vec![
             request(ControllerRequest::CreateTopics {
                 topics: vec![new_topic, NewTopic::default()],
@@ -201,6 +204,10 @@ mod tests {
             answer(ControllerResponse::ProducerIds { first: 1000, length: 1000 }),
             answer(ControllerResponse::Failed(ErrorCode::RequestTimedOut)),
             Message::NotLeader { id },
+            Message::Voters {
+                directory: 5,
+                requests: changes.map(|change| VoterRequest { log_id: LogId(7), epoch: 3, change }).into(),
+            },
             Message::Heartbeat(Registration {
                 id: BrokerId(1),
                 incarnation: 2,
@@ -229,6 +236,7 @@ mod tests {
     #[test]
     fn a_message_comes_back_as_it_was() {
         for message in samples() {
+            crate::golden::check("controller", &message.encode(), |bytes| Message::decode(&bytes).is_some());
             assert_eq!(Message::decode(&message.encode()), Some(message));
         }
     }

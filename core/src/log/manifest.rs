@@ -216,6 +216,7 @@ mod tests {
     fn a_manifest_survives_encoding_and_a_short_one_is_refused() {
         let (manifest, bytes) = (manifest(), manifest().encode());
         let ranges_end = bytes.len() - manifest.producers.len();
+        crate::golden::check("manifest", &manifest.encode(), |bytes| Manifest::decode(bytes).is_some());
         assert_eq!(Manifest::decode(bytes.clone()), Some(manifest));
         for length in 0..ranges_end {
             assert_eq!(Manifest::decode(bytes.slice(..length)), None, "cut to {length}");
@@ -229,6 +230,7 @@ mod tests {
         let mut manifest = Manifest { archive, ..manifest() };
         assert_eq!(Manifest::decode(manifest.encode()), None, "the log start is not in the archive");
         manifest.start.offset = Offset(1);
+        crate::golden::check("manifest", &manifest.encode(), |bytes| Manifest::decode(bytes).is_some());
         assert_eq!(Manifest::decode(manifest.encode()), Some(manifest.clone()));
         assert_eq!((manifest.encode()[0], manifest.all_files().count()), (2, 3));
         manifest.archive = ArchiveList::default();

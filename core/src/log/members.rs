@@ -151,3 +151,18 @@ impl Members {
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_keep_their_bytes() {
+        let mut members = Members { epoch: 4, pending: Some(BrokerId(2)), ..Members::first(&[BrokerId(1), BrokerId(2)]) };
+        members.list[1] = Member { broker: BrokerId(2), since: 3, folder: 77, is_voter: false };
+        let mut bytes = Vec::new();
+        members.encode(&mut bytes);
+        crate::golden::check("members", &bytes, |mut bytes| Members::decode(&mut bytes).is_some());
+        assert_eq!(Members::decode(&mut &bytes[..]), Some(members));
+    }
+}

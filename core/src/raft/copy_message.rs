@@ -112,6 +112,7 @@ mod tests {
             CopyMessage::Over { is_done: false },
         ] {
             let bytes = message.encode(name);
+            crate::golden::check("copy", &bytes, |bytes| CopyMessage::decode(bytes).is_some());
             assert_eq!(CopyMessage::decode(bytes.clone()), Some((name, message)));
             for length in 0..bytes.len() {
                 assert_eq!(CopyMessage::decode(bytes.slice(..length)), None, "cut to {length}");

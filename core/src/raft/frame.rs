@@ -356,6 +356,7 @@ mod tests {
 
     #[test]
     fn a_frame_gives_its_messages_back() {
+        crate::golden::check("frame", &sample(), |bytes| decode(BrokerId(0), BrokerId(1), &bytes).is_ok());
         let messages = decode(BrokerId(0), BrokerId(1), &sample()).expect("it is a frame");
         let [PeerMessage::Raft(LogId(3), append), PeerMessage::Other(other), PeerMessage::Raft(LogId(4), vote)] = &messages[..]
         else {

@@ -186,6 +186,7 @@ mod tests {
             RecallMessage::Tell { folder: 1, life: 2, teller: 3, told },
         ] {
             let bytes = message.encode();
+            crate::golden::check("recall", &bytes, |bytes| RecallMessage::decode(bytes).is_some());
             assert_eq!(RecallMessage::decode(bytes.clone()), Some(message));
             for length in 0..bytes.len() {
                 assert_eq!(RecallMessage::decode(bytes.slice(..length)), None, "cut to {length}");
