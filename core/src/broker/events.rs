@@ -257,6 +257,21 @@ impl Broker {
         }
     }
 
+    /// Stops a node that is only a controller and has partitions. It would lead them, and no client could reach it.
+    fn check_roles(&self, out: &mut Outputs) {
+        if self.config.profile.is_broker || !self.local.controller.is_registered() {
+            return;
+        }
+        let me = self.config.broker;
+        let replicas = self.cluster().replicas_on(me);
+        if replicas > 0 {
+            out.push(Output::Halt(Fatal::Unusable(format!(
+                "node {me} has {replicas} replica(s), but its process.roles lacks broker; add that role, and run \
+                 `ottla cluster drain {me}` before you remove it"
+            ))));
+        }
+    }
+
     fn cluster_change(&mut self, now: Now, change: ClusterChange, out: &mut Outputs) {
         match change {
             ClusterChange::ReplicaAssigned {
@@ -360,7 +375,24 @@ impl Broker {
                 Err(fatal) => out.push(Output::Halt(fatal)),
             },
             ClusterChange::LostEpochMax { epoch } => self.local.replicas.lost_term_known(now, epoch.term()),
+            ClusterChange::BrokerChanged { broker } if broker == self.config.broker => self.check_roles(out),
             ClusterChange::BrokerChanged { .. } => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::broker::rig::Rig;
+
+    #[test]
+    #[should_panic(expected = "node 1 has 2 replica(s), but its process.roles lacks broker")]
+    fn a_node_with_partitions_does_not_run_as_only_a_controller() {
+        let mut rig = Rig::new();
+        rig.broker.config.profile.is_broker = false;
+        rig.topic("orders", 2, &[]);
+        // A higher leader epoch makes the node register again, as a start does.
+        rig.broker.local.controller.leader_epoch_seen(crate::ids::LeaderEpoch(1_000));
+        rig.advance(3_000);
     }
 }

@@ -164,7 +164,7 @@ impl ClusterState {
     }
 
     /// How many partitions have a replica on a broker.
-    pub(in crate::controller) fn replicas_on(&self, broker: BrokerId) -> usize {
+    pub(crate) fn replicas_on(&self, broker: BrokerId) -> usize {
         self.topics().flat_map(|topic| &topic.partitions).filter(|partition| partition.replicas.contains(&broker)).count()
     }
 
