@@ -202,3 +202,17 @@ fn an_unclean_election_prefers_an_old_replica_to_an_empty_new_one() {
     cluster.0.advance(15_000);
     assert_eq!((cluster.elect_uncleanly(), cluster.write_after(3_000)), (0, Some(1)));
 }
+
+#[test]
+fn the_only_replica_survives_a_restart_during_a_move_off_a_replaced_disk() {
+    let mut cluster = Cluster::new(&[1], &[]);
+    assert_eq!((cluster.reassign(Some(&[2])), cluster.write_after(3_000)), (0, Some(1)));
+    cluster.0.wipe(2);
+    cluster.0.restart(2);
+    assert_eq!(cluster.write_after(3_000), Some(0));
+    cluster.0.kill(3);
+    assert_eq!((cluster.reassign(Some(&[3])), cluster.write_after(1_000)), (0, Some(1)));
+    cluster.0.kill(2);
+    cluster.0.restart(2);
+    assert_eq!(cluster.write_after(3_000), Some(2));
+}

@@ -35,7 +35,9 @@ impl Broker {
         let mut requests = self.renew_lost(now, out);
         self.update_throttles();
         self.run_balancer(now);
-        let next = |raft: &RaftGroup| Some((raft.id(), raft.members().epoch, self.next_change(now, raft)?));
+        let next = |raft: &RaftGroup| {
+            Some((raft.id(), raft.members().epoch, self.next_change(now, raft).or_else(|| self.report_recovery(raft))?))
+        };
         let changes: Vec<_> = self.local.replicas.groups().filter_map(next).collect();
         for (log_id, epoch, next) in changes {
             match next {
@@ -73,6 +75,12 @@ impl Broker {
             (is_due && self.cluster().unclean_leader(raft.id()) == Some(self.config.broker))
                 .then_some(NextChange::Ask(VoterChange::Unclean))
         })
+    }
+
+    /// Tells the controller that a replica is back after the loss of its disk. Otherwise it would count as lost for ever.
+    fn report_recovery(&self, raft: &RaftGroup) -> Option<NextChange> {
+        (self.cluster().names_lost_folder(raft.id(), self.config.broker) && raft.is_recovered())
+            .then_some(NextChange::Ask(VoterChange::Recovered))
     }
 
     /// A client wants this broker's replicas to lead these logs (u64 each), whatever records they lack.

@@ -152,8 +152,8 @@ mod tests {
         let answer = |response| Message::Response { id, index: Index(9), response };
         let request = |request| Message::Request { id, request };
         use crate::ids::{LogId, Term};
-        use crate::raft::VoterChange::{Demote, Lost, Promote, Settle, Unclean};
-        let changes = [Promote(BrokerId(1)), Demote(BrokerId(2)), Settle(Term(4)), Unclean, Lost];
+        use crate::raft::VoterChange::{Demote, Lost, Promote, Recovered, Settle, Unclean};
+        let changes = [Promote(BrokerId(1)), Demote(BrokerId(2)), Settle(Term(4)), Unclean, Lost, Recovered];
         vec![
             request(ControllerRequest::CreateTopics {
                 topics: vec![new_topic, NewTopic::default()],

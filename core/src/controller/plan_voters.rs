@@ -5,7 +5,7 @@
 //! majorities that can be at work have a voter in common.
 //!
 //! Bytes of a request: log u64, epoch u64, then u8 1 promote (broker i32), 2 demote (broker i32), 3 settle (term u64), 4 unclean,
-//! 5 lost.
+//! 5 lost, 6 recovered.
 
 use super::assignment::Assignment;
 use super::bytes_io::{ByteReader, ByteWriter};
@@ -54,7 +54,8 @@ fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: 
             members.term = state.epoch_max_of(state.place_of(request.log_id)?.0).term().max(Term(members.term.0 + 1));
             members.pending = None;
         }
-        VoterChange::Unclean => return None,
+        VoterChange::Recovered if state.names_lost_folder(request.log_id, from) => {}
+        VoterChange::Unclean | VoterChange::Recovered => return None,
         _ if !members.is_voter(from) => return None,
         VoterChange::Settle(term) => {
             members.pending.take()?;
@@ -73,6 +74,16 @@ fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: 
 }
 
 impl ClusterState {
+    /// Whether the members of a partition have a broker's replica in a data folder that the broker has lost.
+    #[must_use]
+    pub fn names_lost_folder(&self, log_id: LogId, broker: BrokerId) -> bool {
+        let is_lost = match self.changed_assignment(log_id) {
+            Some(known) => known.members.get(broker).is_some_and(|member| member.folder != self.folder_of(broker)),
+            None => self.broker(broker).is_some_and(|known| log_id < known.logs_from),
+        };
+        is_lost && log_id != LogId::CONTROLLER
+    }
+
     /// The live replica that leads if the partition needs an unclean election. Voters come first, and replicas that a reassignment
     /// is adding come last. The controller does not know how long their logs are.
     #[must_use]
@@ -117,6 +128,7 @@ impl VoterRequest {
             }
             VoterChange::Unclean => out.u8(4),
             VoterChange::Lost => out.u8(5),
+            VoterChange::Recovered => out.u8(6),
         }
     }
 
@@ -128,6 +140,7 @@ impl VoterRequest {
             3 => VoterChange::Settle(Term(input.u64()?)),
             4 => VoterChange::Unclean,
             5 => VoterChange::Lost,
+            6 => VoterChange::Recovered,
             _ => return None,
         };
         Some(VoterRequest { log_id, epoch, change })

@@ -21,6 +21,8 @@ pub(crate) struct Promised {
     pub(crate) vote: Option<BrokerId>,
     /// All voters.
     pub(crate) voters: Vec<BrokerId>,
+    /// The number of the other members.
+    pub(crate) learners: usize,
     /// The epoch of the members.
     pub(crate) epoch: u64,
     /// The last recorded mark: entries up to here were durable, so damage there is not a torn tail.
@@ -65,6 +67,7 @@ impl Promised {
     fn take(&mut self, mut bytes: &[u8]) -> Option<()> {
         let members = Members::decode(&mut bytes).filter(|members| members.epoch >= self.epoch)?;
         (self.epoch, self.voters) = (members.epoch, members.voters().collect());
+        self.learners = members.learners().count();
         if members.term > self.term {
             (self.term, self.vote) = (members.term, None);
         }

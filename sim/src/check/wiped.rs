@@ -40,7 +40,7 @@ impl Watch {
         let meta = std::mem::take(&mut watched.meta);
         for (log_id, _) in meta
             .logs()
-            .filter(|(log_id, promised)| *log_id != LogId::CONTROLLER && (promised.voters.len(), promised.epoch) == (1, 0))
+            .filter(|(log_id, promised)| *log_id != LogId::CONTROLLER && (promised.voters.len(), promised.learners) == (1, 0))
         {
             // No other broker has these records.
             lost.forget(log_id);

@@ -32,6 +32,8 @@ pub enum VoterChange {
     Unclean,
     /// The replica that asks has lost its files, although its broker has the same first data folder. No vote changes.
     Lost,
+    /// The replica that asks has recovered from the loss of its disk. The members name its new data folder.
+    Recovered,
 }
 
 /// What a replica does next about its members.
@@ -93,6 +95,11 @@ impl RaftGroup {
     pub(crate) fn timeouts_without_leader(&self, config: &ReplicasConfig) -> Option<u64> {
         let ticks = self.ticks - self.membership.led_at.max(self.membership.changed_at);
         (self.is_open && self.promises == Promises::Known && !self.is_leader()).then(|| ticks / config.raft.election_ticks as u64)
+    }
+
+    /// Whether the members may name this data folder. The only voter has to lead first: another folder may have its records.
+    pub(crate) fn is_recovered(&self) -> bool {
+        self.is_open && self.promises == Promises::Known && (self.is_leader() || !self.members.depends_on(self.me))
     }
 
     /// The next step towards a goal.
