@@ -216,3 +216,16 @@ fn the_only_replica_survives_a_restart_during_a_move_off_a_replaced_disk() {
     cluster.0.restart(2);
     assert_eq!(cluster.write_after(3_000), Some(2));
 }
+
+#[test]
+fn an_unclean_election_counts_a_replaced_disk_only_after_its_recovery() {
+    for (recovery_ms, expected) in [(0, 0), (3_000, 84)] {
+        let mut cluster = Cluster::new(&[1, 2, 3], &[("min.insync.replicas", "2")]);
+        cluster.0.wipe(2);
+        cluster.0.restart(2);
+        cluster.0.advance(recovery_ms);
+        cluster.0.kill(1);
+        cluster.0.advance(15_000);
+        assert_eq!((cluster.elect_uncleanly(), cluster.write_after(3_000)), (expected, Some(1)));
+    }
+}

@@ -89,23 +89,23 @@ impl ClusterState {
     #[must_use]
     pub fn unclean_leader(&self, log_id: LogId) -> Option<BrokerId> {
         let known = self.assignment(log_id).filter(|_| self.needs_unclean_election(log_id))?;
-        // If the only voter is live, it has lost its disk.
-        let live =
-            known.members.list.iter().filter(|member| self.is_live(member.broker) && !known.members.depends_on(member.broker));
-        let best = live.min_by_key(|Member { broker, folder, is_voter, .. }| {
-            (!is_voter && !known.origin.contains(broker), *folder != self.folder_of(*broker), !is_voter)
-        });
+        let usable = known.members.list.iter().filter(|member| self.is_usable(member));
+        let best = usable.min_by_key(|Member { broker, is_voter, .. }| (!is_voter && !known.origin.contains(broker), !is_voter));
         Some(best?.broker)
     }
 
-    /// Whether a partition can't elect a leader: it lacks a majority of live voters, or its only voter has lost its disk.
+    /// Whether a partition can't elect a leader: it lacks a majority of voters that are live and have their logs.
     #[must_use]
     pub fn needs_unclean_election(&self, log_id: LogId) -> bool {
         let Some(assignment) = self.assignment(log_id).filter(|_| self.level() > 0) else { return false };
         let members = &assignment.members;
-        let is_lost = |member: &Member| members.depends_on(member.broker) && member.folder != self.folder_of(member.broker);
-        let live = members.voters().filter(|voter| self.is_live(*voter)).count();
-        members.list.len() > 1 && (live < majority(members.voters().count()) || members.list.iter().any(is_lost))
+        let usable = members.list.iter().filter(|member| member.is_voter && self.is_usable(member)).count();
+        members.list.len() > 1 && usable < majority(members.voters().count())
+    }
+
+    /// A replica that has lost its disk can't lead until it has recovered, and for that it needs all other voters.
+    fn is_usable(&self, member: &Member) -> bool {
+        self.is_live(member.broker) && member.folder == self.folder_of(member.broker)
     }
 }
 
