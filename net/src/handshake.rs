@@ -277,7 +277,10 @@ pub(crate) mod tests {
             pending().await
         }
         async fn connect(&self, _: &str) -> io::Result<(Pipe, Pipe)> {
-            pending().await
+            // Broker 3 answers at every address.
+            let (ours, mut theirs) = ends();
+            theirs.write(vec![hello(3, 1).encode()]).await.map_err(io::Error::other)?;
+            Ok((ours.reader, ours.writer))
         }
         async fn resolve(&self, _: &str) -> io::Result<Vec<IpAddr>> {
             pending().await

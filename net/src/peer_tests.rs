@@ -18,7 +18,7 @@ fn unauthenticated_connections_of_one_broker_are_bounded() {
 fn peers() -> Peers {
     let book = PeerBook {
         address: String::new(),
-        bootstrap: Vec::new(),
+        bootstrap: vec!["new:9093".to_string()],
         cluster_id: "cluster".to_string(),
         broker: BrokerId(1),
         boot: 1,
@@ -59,4 +59,12 @@ fn connections_of_a_second_process_or_another_cluster_are_closed() {
     link.control_in.replace(process(7, 3));
     peers.belong(ClusterBirth(4));
     assert_eq!((link.control_in.process.get(), link.data_in.process.get()), (None, process(7, 0)));
+}
+
+#[test]
+fn a_bootstrap_address_replaces_a_remembered_one_that_does_not_answer() {
+    let peers = peers();
+    let link = peers.meet(&Streams, BrokerId(3), "old:9093").expect("there is room");
+    directory::seek(peers, Streams).now_or_never();
+    assert_eq!(*link.address.borrow(), "new:9093");
 }

@@ -24,13 +24,13 @@ pub async fn identity_at<H: Host>(host: &H, me: BrokerId, address: &str) -> Resu
     Ok((hello.from, hello.cluster_id))
 }
 
-/// Connects to the bootstrap addresses whenever this broker has no connection at all.
+/// Connects to the bootstrap addresses whenever this broker has no connection at all. They replace those that it remembers, because
+/// all nodes may have moved while the cluster was down.
 pub(super) async fn seek<H: Host>(peers: Peers, host: H) {
     let book = &peers.0.book;
     for address in book.bootstrap.iter().cycle() {
         if peers.metrics().connected == 0
             && let Ok((peer, _)) = identity_at(&host, book.broker, address).await
-            && peers.link(peer).is_none()
         {
             peers.meet(&host, peer, address);
         }
