@@ -24,6 +24,8 @@ mod config_resource;
 mod controller;
 mod internal_topics;
 mod lead;
+#[cfg(test)]
+mod members_tests;
 mod mentions;
 mod message;
 mod output;

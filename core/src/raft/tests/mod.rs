@@ -4,6 +4,7 @@ mod bounds;
 mod cluster;
 mod copying;
 mod mem_disk;
+mod members;
 mod probing;
 mod recalling;
 mod sending;
