@@ -5,7 +5,7 @@
 use crate::timing::Timing;
 use futures_channel::oneshot;
 use ottla_core::broker::BrokerMetrics;
-use ottla_core::disk::{DiskDone, DiskStage};
+use ottla_core::disk::{DiskDone, DiskStage, FolderNews};
 use ottla_core::input::Input;
 use ottla_core::protocol::ApiKey;
 use ottla_core::time::Instant;
@@ -90,6 +90,7 @@ pub(crate) struct Watch {
     done: u64,
     since: Instant,
     is_full: bool,
+    has_full_logs: bool,
     /// Whether operations wait for room on the volume.
     is_waiting: bool,
     pub(crate) rounds: u64,
@@ -119,9 +120,10 @@ impl Watch {
             | Input::PeerDown { .. }
             | Input::Searched { .. }
             | Input::Computed(_)
-            | Input::Folders(_)
+            | Input::Folders(FolderNews::Offline(_))
             | Input::Stop => {}
             Input::DiskFull { is_full } => self.is_full = *is_full,
+            Input::Folders(FolderNews::Full(logs)) => self.has_full_logs = !logs.is_empty(),
         }
     }
 
@@ -148,7 +150,13 @@ impl Watch {
 
     pub(crate) fn disk(&self, now: Instant) -> DiskMetrics {
         let silent_ms = if self.open == 0 || self.is_waiting { 0 } else { now.since_us(self.since) / 1000 };
-        DiskMetrics { open: self.open, done: self.done, silent_ms, is_full: self.is_full, folders_offline: 0 }
+        DiskMetrics {
+            open: self.open,
+            done: self.done,
+            silent_ms,
+            is_full: self.is_full || self.has_full_logs,
+            folders_offline: 0,
+        }
     }
 }
 

@@ -110,7 +110,7 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
             partitions += 1;
             named.extend(&partition.replica_nodes);
             let missing = partition.replica_nodes.iter().filter(|id| !partition.isr_nodes.contains(id)).count();
-            let trouble = if partition.leader_id < 0 {
+            let mut trouble = if partition.leader_id < 0 {
                 leaderless += 1;
                 "no leader".to_owned()
             } else if missing > 0 {
@@ -119,6 +119,9 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
             } else {
                 continue;
             };
+            for broker in partition.offline_replicas.iter().filter(|id| online.contains(id)) {
+                trouble += &format!(", data folder offline on broker {broker}");
+            }
             troubled.row(vec![
                 topic.name.as_deref().unwrap_or("").into(),
                 partition.partition_index.into(),

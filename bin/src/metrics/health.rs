@@ -40,6 +40,11 @@ pub fn live(node: &NodeMetrics) -> Verdict {
             disk.silent_ms / 1000
         ));
     }
+    if disk.folders_offline > 0 {
+        // A restart would not bring the folder back.
+        let (folders, replicas) = (disk.folders_offline, node.broker.replicas_offline);
+        return Verdict::well(format!("The broker runs, but {folders} data folder(s) with {replicas} replica(s) are offline."));
+    }
     Verdict::well("The broker's loop answers and its disk works.")
 }
 
@@ -56,6 +61,8 @@ pub fn ready(node: &NodeMetrics) -> Verdict {
         Verdict::ill("The broker is not registered with the controller yet.")
     } else if broker.is_fenced {
         Verdict::ill("The controller fenced this broker: it received no heartbeat for broker.session.timeout.ms.")
+    } else if node.disk.folders_offline > 0 {
+        live
     } else {
         Verdict::well("The broker is registered, not fenced, and its disk works.")
     }

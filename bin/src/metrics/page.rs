@@ -277,7 +277,7 @@ fn ours(node: &NodeMetrics, page: &mut Exposition) {
         ("ottla_requests_held", "Requests that wait for the broker's registration.", broker.requests_held as u64),
         ("ottla_fenced", "1 while the controller fences this broker.", u64::from(broker.is_fenced)),
         ("kafka_log_logmanager_offlinelogdirectorycount", "Data folders that have failed.", disk.folders_offline as u64),
-        ("ottla_disk_full", "1 while the broker refuses new records because the volume is almost full.", u64::from(disk.is_full)),
+        ("ottla_disk_full", "1 while the broker refuses new records because a volume is almost full.", u64::from(disk.is_full)),
     ];
     singles(page, "", Kind::Gauge, gauges);
     let silent = milliseconds(disk.silent_ms);

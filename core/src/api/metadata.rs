@@ -175,7 +175,7 @@ fn found(view: &View<'_>, topic: &TopicState, version: i16, operations: i32) -> 
 /// client came.
 pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &PartitionState, tells_listeners: bool) -> Partitions {
     let is_live = |id: BrokerId| view.cluster.broker(id).is_some_and(|b| !b.is_fenced);
-    let is_offline = |id: BrokerId| !is_live(id) || id == view.broker && view.replicas.is_offline(partition.log_id);
+    let is_offline = |id: BrokerId| !is_live(id) || view.is_offline(id, partition.log_id);
     let leadership = view.leaders.get(partition.log_id);
     // A client can't reach a leader that the list of brokers does not have.
     let leader = leadership.and_then(|l| l.leader).filter(|id| !is_offline(*id));

@@ -8,7 +8,7 @@ use crate::coordinator::partition_for;
 use crate::disk::Folder;
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Offset, TopicId};
 use crate::mutant::Mutant;
-use crate::partition::{LeaderTable, Partition, Partitions};
+use crate::partition::{LeaderTable, OfflineTable, Partition, Partitions};
 use crate::protocol::ErrorCode;
 use crate::raft::{RaftGroup, Replicas};
 use crate::time::Now;
@@ -60,6 +60,8 @@ pub struct View<'a> {
     pub partitions: &'a Partitions,
     /// The leaders of all partitions.
     pub leaders: &'a LeaderTable,
+    /// The offline replicas of other brokers.
+    pub offline: &'a OfflineTable,
 }
 
 /// How a request names a topic: older versions by name, newer ones by id.
@@ -99,6 +101,12 @@ impl<'a> View<'a> {
         }
         let path = self.settings.text("log.dirs").or_else(|| self.settings.text("log.dir")).unwrap_or_default();
         vec![Folder { path, ..Folder::default() }].into()
+    }
+
+    /// Whether the data folder of a broker's replica has failed.
+    #[must_use]
+    pub fn is_offline(&self, broker: BrokerId, log_id: LogId) -> bool {
+        if broker == self.broker { self.replicas.is_offline(log_id) } else { self.offline.has(broker, log_id) }
     }
 
     /// Whether the data folder of a log is too full for records.

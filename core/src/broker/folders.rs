@@ -9,8 +9,9 @@ use crate::controller::VoterRequest;
 use crate::disk::{Folder, FolderNews, FolderOrder};
 use crate::ids::LogId;
 use crate::output::{Output, Outputs};
+use crate::partition::{Leadership, Tell};
 use crate::protocol::messages::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
-use crate::raft::{Renewal, VoterChange};
+use crate::raft::{MessageKind, Renewal, VoterChange};
 use crate::time::Now;
 
 impl Broker {
@@ -36,19 +37,17 @@ impl Broker {
         assert!(log_id != LogId::CONTROLLER, "the controller's log is in the first folder");
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         if raft.is_leader() {
-            self.local.leaders.desert(log_id, raft.term(), self.config.broker);
+            let in_sync = raft.in_sync(now, self.settings.replica_lag_time_max_ms);
+            self.local.leaders.observe(log_id, Leadership { term: raft.term(), leader: None, in_sync }, Tell::Nobody);
         }
         self.stop_serving(now, log_id, |replicas, _| replicas.take_offline(log_id), out);
     }
 
-    /// At a start: the other brokers may still take this one for the leader of its offline replicas.
-    pub(super) fn desert_offline(&mut self) {
-        let (me, replicas) = (self.config.broker, &self.local.replicas);
-        for log_id in replicas.offline() {
-            let is_only_voter = replicas.recorded_members(log_id).is_some_and(|members| members.voters().eq([me]));
-            if let Some(term) = replicas.recorded_term(log_id).filter(|_| is_only_voter) {
-                self.local.leaders.desert(log_id, term, me);
-            }
+    /// Tells the other brokers which replicas are offline here, so that their Metadata answers say so.
+    pub(super) fn spread_offline(&mut self, now: Now) {
+        let Some(message) = self.local.offline.tick(now.monotonic, self.local.replicas.offline()) else { return };
+        for peer in &self.peers_up {
+            self.local.replicas.send(*peer, MessageKind::Offline, message.clone());
         }
     }
 
@@ -80,6 +79,9 @@ impl Broker {
         if rules != self.folder_rules {
             let paths = self.settings.text("log.dirs").unwrap_or_default();
             self.local.controller.set_cordoned(paths.split(',').all(|path| rules.cordoned.contains(path)));
+            for unknown in rules.cordoned.iter().filter(|path| *path != "*" && !paths.split(',').any(|own| own == *path)) {
+                self.notices.warn(format!("cordoned.log.dirs has no effect for {unknown}, because log.dirs is {paths}"));
+            }
             self.folder_rules.clone_from(&rules);
             out.push(Output::Folders(FolderOrder::Rules(rules)));
         }

@@ -6,7 +6,7 @@ use crate::api::{ReplyTo, View};
 use crate::controller::Controller;
 use crate::ids::{BrokerId, ListenerId, LogId};
 use crate::mutant::Mutant;
-use crate::partition::{LeaderTable, Partitions};
+use crate::partition::{LeaderTable, OfflineTable, Partitions};
 use crate::raft::Replicas;
 use crate::time::Now;
 use std::collections::BTreeSet;
@@ -31,6 +31,7 @@ pub(crate) struct Local {
     pub(crate) controller: Controller,
     pub(crate) partitions: Partitions,
     pub(crate) leaders: LeaderTable,
+    pub(crate) offline: OfflineTable,
     /// Names of the listeners for clients.
     pub(crate) listeners: Vec<String>,
 }
@@ -76,6 +77,7 @@ impl Local {
             replicas: &self.replicas,
             partitions: &self.partitions,
             leaders: &self.leaders,
+            offline: &self.offline,
         }
     }
 }

@@ -36,6 +36,7 @@ impl Broker {
                 Some(MessageKind::Joining) => _ = self.joining_message(now, from, message.body, out),
                 Some(MessageKind::Sizes) => self.sizes_message(message.body),
                 Some(MessageKind::UncleanElections) => self.unclean_message(now, message.body),
+                Some(MessageKind::Offline) => self.local.offline.merge(now.monotonic, from, message.body),
                 // Raft has taken its own; others are of a later version, and nothing here depends on them.
                 Some(MessageKind::Copy | MessageKind::Recall | MessageKind::Members) | None => {}
             }

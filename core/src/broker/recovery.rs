@@ -140,6 +140,7 @@ impl Recovery {
                 controller,
                 partitions: Partitions::new(producer_rules(&self.settings, self.config.mutant)),
                 leaders: LeaderTable::default(),
+                offline: Default::default(),
                 listeners: self
                     .config
                     .listeners
@@ -189,7 +190,6 @@ impl Recovery {
         };
         let changes = broker.local.controller.recover(now, self.cluster);
         broker.state_replaced(now, changes, out);
-        broker.desert_offline();
         broker
     }
 }

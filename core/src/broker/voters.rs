@@ -28,6 +28,7 @@ impl Broker {
         self.members_at = now.monotonic.plus_ms(LOOK_MS);
         self.look_for_controller(now);
         self.tell_folder_rules(out);
+        self.spread_offline(now);
         if self.cluster().level() == 0 {
             return;
         }

@@ -54,8 +54,6 @@ pub struct LeaderTable {
     unsaid: BTreeSet<LogId>,
     /// The epoch of the last known leader, of logs that have lost it.
     lost: BTreeMap<LogId, LeaderEpoch>,
-    /// Logs that this broker led until its replica went offline, and that have no new leader yet.
-    deserted: BTreeSet<LogId>,
 }
 
 impl LeaderTable {
@@ -80,17 +78,6 @@ impl LeaderTable {
         self.logs.remove(&log_id);
         self.unsaid.remove(&log_id);
         self.lost.remove(&log_id);
-        self.deserted.remove(&log_id);
-    }
-
-    /// This broker led `log_id` in `term`, and its replica is offline. The other brokers have to learn that, because no election
-    /// may follow.
-    pub fn desert(&mut self, log_id: LogId, term: Term, leader: BrokerId) {
-        let in_sync = self.get(log_id).map_or_else(|| vec![leader], |known| known.in_sync.clone());
-        if self.replace(log_id, Leadership { term, leader: None, in_sync }).is_some() {
-            self.unsaid.insert(log_id);
-            self.deserted.insert(log_id);
-        }
     }
 
     /// Takes in what this broker's own replica knows. With [`Tell::Everyone`] the next delta includes the entry; only the leader
@@ -115,7 +102,6 @@ impl LeaderTable {
         if seen.term < known.term || *known == seen {
             return None;
         }
-        self.deserted.remove(&log_id);
         if seen.leader.is_some() {
             self.lost.remove(&log_id);
         } else if known.leader.is_some() {
@@ -136,11 +122,10 @@ impl LeaderTable {
         self.encode(unsaid.into_iter())
     }
 
-    /// Everything `leader` (this broker) leads or has deserted, for a peer that may know nothing; `None` if that is nothing.
+    /// Everything `leader` (this broker) leads, for a peer that may know nothing; `None` if that is nothing.
     #[must_use]
     pub fn full(&self, leader: BrokerId) -> Option<Bytes> {
-        let led = self.logs.iter().filter(|(_, l)| l.leader == Some(leader)).map(|(log_id, _)| *log_id);
-        self.encode(led.chain(self.deserted.iter().copied()))
+        self.encode(self.logs.iter().filter(|(_, l)| l.leader == Some(leader)).map(|(log_id, _)| *log_id))
     }
 
     fn encode(&self, logs: impl Iterator<Item = LogId>) -> Option<Bytes> {

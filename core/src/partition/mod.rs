@@ -3,6 +3,7 @@
 mod acks;
 mod asker;
 mod leader_table;
+mod offline_table;
 #[expect(clippy::module_inception, reason = "one main type per file, and this is the folder's")]
 mod partition;
 mod partitions;
@@ -13,6 +14,7 @@ mod traffic;
 pub use acks::{AckQueue, AppendEnd, Appended};
 pub use asker::Asker;
 pub use leader_table::{LeaderTable, Leadership, REPEAT_MS, SPREAD_MS, Tell};
+pub use offline_table::OfflineTable;
 pub use partition::{Acks, Partition, PendingBatch};
 pub use partitions::Partitions;
 pub use producers::{Producers, Source, Verdict};

@@ -29,6 +29,8 @@ pub enum MessageKind {
     Sizes = 12,
     /// Unclean elections that a client asks for.
     UncleanElections = 13,
+    /// The replicas of the sender whose data folder has failed.
+    Offline = 14,
 }
 
 impl MessageKind {
@@ -42,7 +44,7 @@ impl MessageKind {
     #[must_use]
     pub fn of(number: u8) -> Option<MessageKind> {
         use MessageKind::{
-            Compaction, Controller, Copy, Elections, GroupLag, Joining, Leaders, Markers, Members, Recall, Sizes,
+            Compaction, Controller, Copy, Elections, GroupLag, Joining, Leaders, Markers, Members, Offline, Recall, Sizes,
             UncleanElections, Verification,
         };
         [
@@ -59,6 +61,7 @@ impl MessageKind {
             Joining,
             Sizes,
             UncleanElections,
+            Offline,
         ]
         .into_iter()
         .find(|kind| kind.number() == number)

@@ -7,7 +7,7 @@
 //! 3. When that record is durable, it gets a new folder. In the other order, a crash would leave a log that looks damaged.
 
 use super::Replicas;
-use crate::ids::{LogId, Term};
+use crate::ids::LogId;
 use crate::log::{Members, MetaRecord};
 use crate::output::Outputs;
 
@@ -61,12 +61,6 @@ impl Replicas {
     #[must_use]
     pub fn recorded_members(&self, log_id: LogId) -> Option<&Members> {
         self.meta.state().logs.get(&log_id).map(|meta| &meta.members)
-    }
-
-    /// The term of a replica in the meta log.
-    #[must_use]
-    pub fn recorded_term(&self, log_id: LogId) -> Option<Term> {
-        self.meta.state().logs.get(&log_id).map(|meta| meta.term)
     }
 
     /// Takes a lost replica one step further. `members` are the controller's, from a state with this start's registration.

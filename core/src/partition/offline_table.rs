@@ -1,0 +1,68 @@
+//! The replicas that are offline on brokers that run, for Metadata.
+//!
+//! A broker with a failed data folder repeats its list, and the others forget a list that they no longer hear. So a lost message
+//! and a restart need no rule. Nothing but Metadata depends on the table.
+//!
+//! Message: the ids of the logs, u64 little-endian each.
+
+use crate::ids::{BrokerId, LogId};
+use crate::time::Instant;
+use bytes::{Buf, Bytes};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Milliseconds between two messages.
+const REPEAT_MS: u64 = 500;
+/// Milliseconds for which a list holds.
+const HOLDS_MS: u64 = 4 * REPEAT_MS;
+
+/// The lists of the other brokers.
+#[derive(Clone, Debug, Default)]
+pub struct OfflineTable {
+    lists: BTreeMap<BrokerId, (Instant, BTreeSet<LogId>)>,
+    tell_at: Instant,
+}
+
+impl OfflineTable {
+    /// Whether another broker has said that its replica of a log is offline.
+    #[must_use]
+    pub fn has(&self, broker: BrokerId, log_id: LogId) -> bool {
+        self.lists.get(&broker).is_some_and(|(_, logs)| logs.contains(&log_id))
+    }
+
+    /// Takes the list of another broker.
+    pub fn merge(&mut self, now: Instant, from: BrokerId, mut message: Bytes) {
+        let logs = core::iter::from_fn(|| message.try_get_u64_le().ok().map(LogId)).collect();
+        self.lists.insert(from, (now.plus_ms(HOLDS_MS), logs));
+    }
+
+    /// Forgets old lists. Returns the message with this broker's own list, if one is due.
+    pub fn tick(&mut self, now: Instant, own: impl ExactSizeIterator<Item = LogId>) -> Option<Bytes> {
+        self.lists.retain(|_, (until, _)| now < *until);
+        if own.len() == 0 || now < self.tell_at {
+            return None;
+        }
+        self.tell_at = now.plus_ms(REPEAT_MS);
+        Some(own.flat_map(|log_id| log_id.0.to_le_bytes()).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_holds_as_long_as_its_broker_repeats_it() {
+        let (mut sender, mut receiver, from) = (OfflineTable::default(), OfflineTable::default(), BrokerId(2));
+        let mut is_offline_at = |ms: u64, own: &[LogId]| {
+            let now = Instant(0).plus_ms(ms);
+            if let Some(message) = sender.tick(now, own.iter().copied()) {
+                receiver.merge(now, from, message);
+            }
+            assert_eq!(receiver.tick(now, core::iter::empty()), None);
+            assert!(!receiver.has(from, LogId(8)) && !receiver.has(BrokerId(3), LogId(7)));
+            receiver.has(from, LogId(7))
+        };
+        assert!((0..50).all(|step| is_offline_at(100 * step, &[LogId(5), LogId(7)])));
+        assert_eq!([is_offline_at(5_000, &[]), is_offline_at(5_000 + HOLDS_MS, &[])], [true, false]);
+    }
+}
