@@ -5,6 +5,7 @@
 //!
 //! ```text
 //! <data folder>/identity.properties   format.version, cluster.id, node.id, directory.id; first.directory.id in a further folder
+//! <data folder>/meta.properties       the same ids in Kafka's form, which `kafka-metadata-quorum add-controller` reads
 //! <data folder>/lock                  held by the process that uses the folder
 //! <data folder>/meta/                 see `disk`
 //! ```
@@ -62,6 +63,9 @@ impl DataFolder {
                 cluster_id
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                if path.join("meta.properties").exists() && !path.join(META).exists() {
+                    return Err(format!("The data folder {shown} belongs to Apache Kafka; give Ottla an empty folder."));
+                }
                 if path.join(META).exists() {
                     return Err(format!("The data folder {shown} contains data, but no {IDENTITY}; restore that file."));
                 }
@@ -73,6 +77,7 @@ impl DataFolder {
             Err(error) => return Err(format!("{} can't be read: {error}.", identity.display())),
         };
         fs::create_dir_all(path.join(META)).map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
+        write_for_kafka(path).map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
         Ok(DataFolder { cluster_id, lock })
     }
 }
@@ -149,6 +154,17 @@ pub fn claim(path: &Path, broker: BrokerId, cluster_id: &str, directory_id: &str
     replace_identity(path, &text)
 }
 
+/// Writes the ids for Kafka's tools, if they are not there. The broker never reads them, and a full disk does not stop it.
+fn write_for_kafka(path: &Path) -> io::Result<()> {
+    let ids = identity_of(path).unwrap_or_default().into_iter().filter(|(name, _)| name.ends_with(".id"));
+    let text = ids.fold("version=1\n".to_owned(), |text, (name, value)| format!("{text}{name}={value}\n"));
+    let file = path.join("meta.properties");
+    if fs::read_to_string(&file).is_ok_and(|found| found == text) {
+        return Ok(());
+    }
+    fs::write(file, text).or_else(|error| if error.kind() == io::ErrorKind::StorageFull { Ok(()) } else { Err(error) })
+}
+
 /// A first folder gets further ones.
 pub fn mark_as_one_of_several(path: &Path) -> io::Result<()> {
     upgrade(path, &fs::read_to_string(path.join(IDENTITY))?, FORMAT_VERSION, FORMAT_VERSION_SEVERAL)
@@ -191,6 +207,16 @@ mod tests {
         assert!(refused.contains("belongs to broker 1, but this is broker 2"), "{refused}");
         let refused = open(&folder, 1, Some("other")).expect_err("another cluster's");
         assert!(refused.contains("belongs to cluster fresh, but this broker to cluster other"), "{refused}");
+    }
+
+    #[test]
+    fn kafkas_tools_find_their_ids_and_a_folder_of_kafka_is_refused() {
+        let (ours, kafkas) = (Scratch::new(), Scratch::new());
+        drop(open(&ours, 1, None).expect("fresh"));
+        let text = fs::read_to_string(ours.path().join("meta.properties")).expect("written");
+        assert_eq!(text, "version=1\ncluster.id=fresh\nnode.id=1\ndirectory.id=dir\n");
+        fs::write(kafkas.path().join("meta.properties"), text).expect("writable");
+        assert!(open(&kafkas, 1, None).expect_err("not ours").contains("belongs to Apache Kafka"));
     }
 
     #[test]
