@@ -56,7 +56,7 @@ impl DataFolders {
         let logs = links.logs().map_err(unusable(first))?;
         for (id, root) in listed {
             if logs.values().any(|link| link.folder_id == id) {
-                folders.add_offline(&root, id, "it has replicas, but log.dirs does not name it");
+                folders.add_offline(&root, id, "log.dirs no longer names it; add it again");
             } else {
                 links.forget_folder(&id).map_err(unusable(first))?;
             }
@@ -110,7 +110,9 @@ impl DataFolders {
     fn open_unlisted(&mut self, path: &Path, broker: BrokerId, listed: &mut BTreeMap<String, PathBuf>) -> Result<(), String> {
         let root = absolute(path)?;
         if let Some((id, _)) = listed.extract_if(.., |_, known| *known == root).next() {
-            self.add_offline(path, id, "it is empty, missing or not readable");
+            let found =
+                if identity_of(path).is_some() { "has another disk than before" } else { "is empty, missing or not readable" };
+            self.add_offline(path, id, &format!("it {found}"));
             return Ok(());
         }
         fs::create_dir_all(path).map_err(unusable(path))?;
@@ -145,7 +147,7 @@ impl DataFolders {
     fn warn(&mut self, place: usize, reason: &str) {
         let (first, path) = (&self.specs[0].path, &self.specs[place].path);
         self.warnings.push(format!(
-            "the data folder {path} and its replicas are offline: {reason}; if its data is gone for good, stop the broker and run \
+            "the data folder {path} and its replicas are offline: {reason}. Repair that and restart the broker. Only if its data is gone for good, stop the broker and run \
              `ottla log give-up {first} {path}`"
         ));
     }
@@ -174,7 +176,7 @@ fn check_order(first: &Path, further: &[PathBuf]) -> Result<(), String> {
             (Some(_), owner) if owner == identity_value(first, ID) => {}
             (Some(_), Some(_)) => {
                 return Err(format!(
-                    "The data folder {other} belongs to another first folder than {shown}; mount that one, or empty all folders if it is lost."
+                    "The data folder {other} belongs to another first folder than {shown}; check the first path in log.dirs and its mount. Only if that disk is lost, empty all folders."
                 ));
             }
         }
@@ -191,7 +193,7 @@ pub fn give_up(first: &Path, lost: &Path) -> Result<usize, String> {
     let listed = links.folders().map_err(unusable(first))?;
     let Some((id, _)) = listed.iter().find(|(_, known)| **known == root) else {
         return Err(format!(
-            "{} is no further data folder of {}; name the first folder of log.dirs, then the lost one.",
+            "{} is no further data folder of {}; name the first folder of log.dirs, then one that you have not given up yet.",
             lost.display(),
             first.display()
         ));

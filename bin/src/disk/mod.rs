@@ -199,7 +199,10 @@ impl FileDisk {
                     if is_no_room(&error) {
                         Trouble::NoRoom
                     } else {
-                        Trouble::Failed(format!("{file:?} can't be written: {error}"))
+                        Trouble::Failed(format!(
+                            "{} can't be written: {error}",
+                            self.layout.path(*file).unwrap_or_default().display()
+                        ))
                     }
                 })
             }

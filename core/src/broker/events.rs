@@ -206,7 +206,7 @@ impl Broker {
                 self.notices.warn(format!(
                     "unclean election: {label} loses the records from offset {end} on, which brokers {old} may have"
                 ));
-            } else if members.voters().eq([me]) && members.list.len() > 1 {
+            } else if members.voters().eq([me]) && members.list.len() > 1 && self.local.controller.is_registered() {
                 self.notices.warn(format!("only this broker is in sync for {label} now; its voters were brokers {old}"));
             } else if raft.is_leader() || members.depends_on(me) {
                 self.notices.tell(format!("the voters of {label} change from brokers {old} to {new}"));

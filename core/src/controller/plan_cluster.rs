@@ -34,7 +34,7 @@ pub(super) fn plan_controller(state: &ClusterState, broker: BrokerId, is_voter: 
     } else if state.profile(broker).is_some_and(|profile| profile.is_controller) {
         next.target.push(broker);
     } else {
-        return invalid(format!("Node {broker} is no controller. Add controller to its process.roles, and restart it."));
+        return invalid(format!("Node {broker} has process.roles=broker. Add controller to it, and restart it."));
     }
     if 2 * next.target.iter().filter(|voter| state.is_live(**voter)).count() <= next.target.len() {
         return invalid(format!("With this change of node {broker}, the cluster would lack a majority of running controllers."));

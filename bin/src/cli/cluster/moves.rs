@@ -46,7 +46,7 @@ impl Moving {
         let plan = |client: &mut Client| {
             self.planner(client)?.drain(BrokerId(broker)).map_err(|Load { topic, partition, .. }| {
                 Failed(format!(
-                    "no other broker can take the replica of {topic}-{partition}; add a broker, or lower the replication factor"
+                    "no other broker can take the replica of {topic}-{partition}; add a broker that is not drained, or lower the replication factor"
                 ))
             })
         };
@@ -74,7 +74,7 @@ impl Moving {
         }
         if client.controllers()?.current_voters.iter().any(|voter| voter.replica_id == broker) {
             eprintln!(
-                "Broker {broker} has no replicas, but it is a controller. Run `ottla cluster remove-controller {broker}` before you stop it."
+                "Broker {broker} has no replicas, but it is a controller. Add another one, and run `ottla cluster remove-controller {broker}` before you stop it."
             );
         } else {
             eprintln!(
