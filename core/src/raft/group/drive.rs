@@ -216,7 +216,7 @@ impl RaftGroup {
         has_work
     }
 
-    fn may_lead(&self) -> bool {
+    pub(super) fn may_lead(&self) -> bool {
         self.promises == Promises::Known && self.members.is_voter(self.me) && !self.is_in_wrong_folder()
     }
 

@@ -228,8 +228,8 @@ impl RaftGroup {
         }
         if is_of_leader(kind) && message.term >= self.raw.raft.term {
             self.membership.led_at = self.ticks;
-        } else if kind == MessageType::MsgHeartbeat && !self.members.is_voter(self.me) {
-            // A learner never runs for leader, so only an answer tells the leader of its later term.
+        } else if kind == MessageType::MsgHeartbeat && !self.may_lead() {
+            // A learner or a lost replica does not run for leader, so only an answer tells the leader of its later term.
             self.answer_unasked(from, MessageType::MsgAppendResponse);
         } else if kind == MessageType::MsgRequestVote && message.term < self.raw.raft.term && !self.members.is_voter(from) {
             // Nobody asks a stand-in for its vote, so only an answer tells it the current term.
