@@ -60,7 +60,8 @@ impl Broker {
         for log_id in self.local.replicas.offline().collect::<Vec<_>>() {
             let Some(assignment) = self.local.controller.state().assignment(log_id) else { continue };
             let epoch = assignment.members.epoch;
-            match self.local.replicas.renew(log_id, &assignment.members, out) {
+            let changing = Some(&assignment.members).filter(|_| self.local.controller.state().level() > 0);
+            match self.local.replicas.renew(log_id, changing, out) {
                 Renewal::Tell => requests.push(VoterRequest { log_id, epoch, change: VoterChange::Lost }),
                 Renewal::Wait => {}
                 Renewal::Done => {

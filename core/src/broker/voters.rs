@@ -29,11 +29,11 @@ impl Broker {
         self.look_for_controller(now);
         self.tell_folder_rules(out);
         self.spread_offline(now);
+        let mut requests = self.renew_lost(now, out);
         if self.cluster().level() == 0 {
             return;
         }
         self.create_postponed(now, out);
-        let mut requests = self.renew_lost(now, out);
         self.update_throttles();
         self.run_balancer(now);
         let next = |raft: &RaftGroup| {

@@ -64,11 +64,15 @@ impl Replicas {
     }
 
     /// Takes a lost replica one step further. `members` are the controller's, from a state with this start's registration.
-    pub fn renew(&mut self, log_id: LogId, members: &Members, out: &mut Outputs) -> Renewal {
-        let is_known_as_lost = members.get(self.config.broker).is_some_and(|own| own.folder != self.folder());
+    /// `None` at level 0, where members never change: the lost replica has made no requests.
+    pub fn renew(&mut self, log_id: LogId, members: Option<&Members>, out: &mut Outputs) -> Renewal {
+        let (me, folder) = (self.config.broker, self.folder());
         match self.offline.get_mut(&log_id) {
             Some(Offline::Lost { told }) => {
-                if members.epoch == *told.get_or_insert(members.epoch) || !is_known_as_lost {
+                let is_told = members.is_none_or(|members| {
+                    members.epoch != *told.get_or_insert(members.epoch) && members.get(me).is_some_and(|own| own.folder != folder)
+                });
+                if !is_told {
                     return Renewal::Tell;
                 }
                 let round = self.meta.record(&MetaRecord::Emptied { log_id });
