@@ -178,11 +178,21 @@ pub enum Mutant {
     RemovedBeforeSettled,
     /// 108: dead replicas lose their votes whatever `min.insync.replicas` says.
     ShrunkBelowMinimum,
+    /// 140: a replica of a lost folder votes at once, as if it had acknowledged nothing.
+    LostReplicaVotes,
+    /// 141: a lost replica gets its new folder before the meta log has the loss on disk.
+    EmptiedNotAwaited,
+    /// 142: a lost replica begins again without telling the controller.
+    LossNotTold,
+    /// 143: a start takes a failed folder for one that is given up.
+    OfflineTakenForLost,
+    /// 144: the broker does not answer the requests that wait for a replica that goes offline.
+    OfflineKeepsWaiters,
 }
 
 impl Mutant {
     /// All bugs, in the order of the catalogue.
-    pub const ALL: [(u32, Mutant); 84] = [
+    pub const ALL: [(u32, Mutant); 89] = [
         (1, Mutant::VoteNotSynced),
         (2, Mutant::HardStateAfterSend),
         (3, Mutant::AckBeforeFsync),
@@ -267,6 +277,11 @@ impl Mutant {
         (106, Mutant::LateChangeAccepted),
         (107, Mutant::RemovedBeforeSettled),
         (108, Mutant::ShrunkBelowMinimum),
+        (140, Mutant::LostReplicaVotes),
+        (141, Mutant::EmptiedNotAwaited),
+        (142, Mutant::LossNotTold),
+        (143, Mutant::OfflineTakenForLost),
+        (144, Mutant::OfflineKeepsWaiters),
     ];
 
     /// Whether `other` is active. Always false without the feature `mutants`.

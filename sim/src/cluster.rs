@@ -11,6 +11,7 @@ mod brief;
 mod damage;
 mod effects;
 mod event;
+mod folders;
 mod groups;
 mod life;
 mod links;
@@ -334,6 +335,10 @@ impl Cluster {
             }
             Event::PowerCut { node, down_us } => {
                 self.crash(node, CrashKind::PowerCut, Some(down_us));
+                None
+            }
+            Event::FolderBack { node } => {
+                self.folder_back(node);
                 None
             }
             Event::Room { node } => {

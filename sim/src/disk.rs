@@ -13,6 +13,7 @@ mod change;
 mod crash;
 mod damage;
 mod file;
+mod further;
 mod misread;
 mod settings;
 #[cfg(test)]
@@ -27,6 +28,7 @@ use crate::dice::{Draw, Stream, draw};
 use bytes::Bytes;
 use damage::Lie;
 use file::SimFile;
+use further::Further;
 use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};
 use ottla_core::ids::{DiskId, LogId};
 use ottla_core::mutant::Mutant;
@@ -43,6 +45,8 @@ struct Folder {
 struct Pending {
     action: DiskAction,
     is_applied: bool,
+    /// Whether its log is offline.
+    is_abandoned: bool,
     end: u64,
     fails: bool,
     is_full: bool,
@@ -60,6 +64,7 @@ pub struct SimDisk {
     settings: DiskSettings,
     files: BTreeMap<FileName, SimFile>,
     logs: BTreeMap<LogId, Folder>,
+    further: Further,
     pending: BTreeMap<DiskId, Pending>,
     broken: Option<String>,
     /// Whether a sync of a name or a length failed. The file system then stops until a mount, which empties the page cache.
@@ -103,6 +108,7 @@ impl SimDisk {
             settings,
             files: BTreeMap::new(),
             logs: BTreeMap::new(),
+            further: Further::default(),
             pending: BTreeMap::new(),
             broken: None,
             is_stopped: false,
@@ -148,6 +154,7 @@ impl SimDisk {
         assert!(self.pending.is_empty(), "only a broker that is down loses its disk");
         self.files.clear();
         self.logs.clear();
+        self.further = Further::default();
         self.damage.clear();
         self.lies.clear();
     }
@@ -190,7 +197,11 @@ impl SimDisk {
         for folder in self.logs.values_mut() {
             folder.is_named = true;
         }
-        self.inventory()
+        let Further { offline, is_failed, is_from_start, lost } = &mut self.further;
+        offline.retain(|log_id| *is_failed && self.logs.contains_key(log_id));
+        lost.retain(|log_id| self.logs.contains_key(log_id));
+        *is_from_start = true;
+        self.listed()
     }
 
     /// The logs and files on the disk.
@@ -269,6 +280,9 @@ impl SimDisk {
             return Vec::new();
         }
         let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, op.id.0]);
+        if self.abandoned_log(&op.action).is_some() {
+            return self.refuse(now + dice.below(self.settings.write_us_max), op);
+        }
         let mut extra = 0;
         if dice.ppm(self.settings.stall_ppm) {
             extra += dice.log_between(1_000, self.settings.stall_us_max.max(1_000));
@@ -306,8 +320,10 @@ impl SimDisk {
             | DiskAction::Rename { .. }
             | DiskAction::Remove { .. } => events.push(DiskEvent { at: now + write + sync, id, is_written: false }),
         }
-        let earlier =
-            self.pending.insert(id, Pending { action: op.action, is_applied: false, end, fails, is_full, is_lie, misread });
+        let earlier = self.pending.insert(
+            id,
+            Pending { action: op.action, is_applied: false, is_abandoned: false, end, fails, is_full, is_lie, misread },
+        );
         assert!(earlier.is_none(), "disk operation {id} was issued twice");
         events
     }
@@ -321,6 +337,9 @@ impl SimDisk {
             return Ok(None);
         }
         let Some(mut pending) = self.pending.remove(&id) else { return Ok(None) };
+        if pending.is_abandoned {
+            return Ok(Some((DiskDone { id, stage: DiskStage::Abandoned }, Vec::new())));
+        }
         let is_append = matches!(pending.action, DiskAction::Append { .. });
         if !is_written && (pending.fails || self.fail_next_sync) && !matches!(pending.action, DiskAction::Read { .. }) {
             self.fail_next_sync = false;
@@ -373,6 +392,12 @@ impl SimDisk {
         }
         match &pending.action {
             DiskAction::CreateLog { log_id, label } => {
+                if (self.further.is_from_start || self.further.lost.contains(log_id)) && self.further.forget(*log_id) {
+                    // The log begins in another folder.
+                    self.logs.remove(log_id);
+                    self.files.retain(|name, _| !is_of(*name, *log_id));
+                    changes.push(DiskChange::LogRemoved { log_id: *log_id });
+                }
                 let folder = self.logs.entry(*log_id).or_insert(Folder { label: label.clone(), is_named: false });
                 folder.label.clone_from(label);
                 changes.push(DiskChange::LogMade { log_id: *log_id });
@@ -380,12 +405,13 @@ impl SimDisk {
             DiskAction::RemoveLog { log_id } => {
                 let log_id = *log_id;
                 self.logs.remove(&log_id);
+                self.further.forget(log_id);
                 self.files.retain(|name, _| !is_of(*name, log_id));
                 changes.push(DiskChange::LogRemoved { log_id });
             }
             DiskAction::Append { file, position, data, .. } => {
                 if let Some(log_id) = file.log_id()
-                    && !self.logs.contains_key(&log_id)
+                    && (!self.logs.contains_key(&log_id) || self.further.lost.contains(&log_id))
                 {
                     return Err(format!("append to {file:?} before the folder of its log exists"));
                 }

@@ -6,6 +6,7 @@
 //! bugs in promises that a broker makes too early (`simulation.md` section 5.3).
 
 mod fault;
+mod folders;
 mod links;
 
 pub(crate) use fault::{Fault, FaultKind};
@@ -94,6 +95,7 @@ impl Plan {
         if !is_stale && brokers >= 3 {
             wipe(seed, brokers, heal_at, &mut topics, &mut shape.net, &mut faults);
         }
+        folders::add(seed, brokers, heal_at, &mut faults);
         links::add(seed, brokers, clients, heal_at, &mut faults);
         if faults.iter().any(|fault| {
             matches!(
@@ -120,7 +122,7 @@ impl Plan {
 /// Lets brokers join later, or begin with the previous release. If a disk gets lost, it must not have the only copy of a record.
 fn elastic(seed: u64, faults: &[Fault], shape: &mut Shape) {
     let mut dice = draw(seed, Stream::Swarm, &[100]);
-    let loses_disk = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Wipe { .. }));
+    let loses_disk = faults.iter().any(|fault| fault.kind.is_loss());
     let keeps_two = shape.settings.iter().any(|(name, _)| name == "min.insync.replicas");
     shape.upkeep.shrinks = dice.below(8) != 0 && (keeps_two || !loses_disk);
     match dice.below(12) {
@@ -438,7 +440,7 @@ fn damage(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
 /// the broker with the newest records is down while one that lacks them meets the one that lost its disk.
 fn wipe(seed: u64, brokers: usize, heal_at: u64, topics: &mut [TopicPlan], net: &mut NetSettings, faults: &mut Vec<Fault>) {
     let mut dice = draw(seed, Stream::Faults, &[4]);
-    if dice.below(4) != 0 {
+    if dice.below(4) != 0 && !folders::loses_one(seed) {
         return;
     }
     net.replay_ppm = 0;
@@ -453,16 +455,7 @@ fn wipe(seed: u64, brokers: usize, heal_at: u64, topics: &mut [TopicPlan], net: 
             topic.is_frail = true;
         }
     }
-    faults.retain(|fault| {
-        !matches!(
-            fault.kind,
-            FaultKind::Rot { .. }
-                | FaultKind::RotLive { .. }
-                | FaultKind::Unreadable { .. }
-                | FaultKind::Misdirect { .. }
-                | FaultKind::LieSync { .. }
-        )
-    });
+    faults.retain(|fault| !fault.kind.is_damage());
     let at = dice.between(2 * SECOND, heal_at - 1_000_000);
     let node = index(&mut dice, brokers);
     let down_us = if dice.below(3) == 0 { dice.log_between(3_000, 4 * SECOND) } else { dice.between(500, 10_000) };

@@ -205,6 +205,10 @@ counters! {
     resets,
     /// Disks that were lost.
     wipes,
+    /// Further data folders that failed.
+    folders_failed,
+    /// Further data folders that the operator gave up.
+    folders_lost,
     /// Logs lost with the disk of their only replica.
     logs_lost,
     /// Voters of partitions that lost their vote because they were dead or slow.

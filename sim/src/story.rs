@@ -236,6 +236,30 @@ impl World {
         assert!(self.cluster.wipe(broker, None), "one lost disk at a time: {forgetful:?}");
     }
 
+    /// The further data folder with this log fails. Each start finds it failed until [`World::mend_folder`].
+    pub fn fail_folder(&mut self, broker: usize, log_id: LogId) {
+        self.cluster.fail_folder(broker, 1 << (log_id.0 % 64), None);
+    }
+
+    /// The next start of a broker finds its failed folder working.
+    pub fn mend_folder(&mut self, broker: usize) {
+        self.cluster.mend_folder(broker);
+    }
+
+    /// Kills a broker, and gives up the further data folder with this log. The broker stays down until [`World::restart`].
+    ///
+    /// # Panics
+    /// As [`World::wipe`].
+    pub fn lose_folder(&mut self, broker: usize, log_id: LogId) {
+        assert!(self.cluster.lose_folder(broker, 1 << (log_id.0 % 64), None), "one loss at a time");
+    }
+
+    /// Whether the disk of a broker has the folder of a log.
+    #[must_use]
+    pub fn has_log(&self, broker: usize, log_id: LogId) -> bool {
+        self.cluster.disk(broker).label(log_id).is_some()
+    }
+
     /// Kills the process of a broker. Its machine keeps the page cache. The broker stays down until [`World::restart`].
     pub fn kill(&mut self, broker: usize) {
         self.cluster.crash(broker, CrashKind::Kill, None);

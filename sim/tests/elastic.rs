@@ -2,6 +2,8 @@
 //!
 //! Broker 0 is the only controller, and has no replica of the topic.
 
+mod folders;
+
 use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::protocol::messages::{
     alter_partition_reassignments as moves, create_topics, elect_leaders, incremental_alter_configs as configs,

@@ -8,6 +8,7 @@ use crate::api::{ReplyTo, View, alter_replica_log_dirs};
 use crate::controller::VoterRequest;
 use crate::disk::{Folder, FolderNews, FolderOrder};
 use crate::ids::LogId;
+use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::partition::{Leadership, Tell};
 use crate::protocol::messages::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
@@ -39,6 +40,9 @@ impl Broker {
         if raft.is_leader() {
             let in_sync = raft.in_sync(now, self.settings.replica_lag_time_max_ms);
             self.local.leaders.observe(log_id, Leadership { term: raft.term(), leader: None, in_sync }, Tell::Nobody);
+        }
+        if self.config.mutant.is(Mutant::OfflineKeepsWaiters) {
+            return self.local.replicas.take_offline(log_id);
         }
         self.stop_serving(now, log_id, |replicas, _| replicas.take_offline(log_id), out);
     }

@@ -30,6 +30,8 @@ struct Decided {
 pub(super) struct MembersSeen {
     /// The last entry of the controller's log that a broker has applied.
     applied: Index,
+    /// The finalized level at that entry.
+    level: u16,
     logs: BTreeMap<LogId, Decided>,
     /// The last epoch of each replica that a broker has removed.
     pub(super) left: BTreeMap<(usize, LogId), u64>,
@@ -48,7 +50,7 @@ impl Watch {
         else {
             return Ok(());
         };
-        self.members.applied = view.commit;
+        (self.members.applied, self.members.level) = (view.commit, cluster.level());
         for log_id in (0..cluster.next_log().0).map(LogId) {
             let epoch = cluster.changed_assignment(log_id).map_or(0, |known| known.members.epoch);
             if log_id != LogId::CONTROLLER && cluster.partition_of(log_id).is_none() {
@@ -157,6 +159,11 @@ impl Watch {
     /// Whether the controller's decisions about this log are known.
     pub(super) fn has_members(&self, log_id: LogId) -> bool {
         self.members.logs.contains_key(&log_id)
+    }
+
+    /// The epoch of the controller's last decision about a log. `None` at level 0, where it decides nothing.
+    pub(super) fn decided_epoch(&self, log_id: LogId) -> Option<u64> {
+        (self.members.level > 0).then(|| self.members.logs.get(&log_id).map_or(0, |known| known.members.epoch))
     }
 
     /// Whether a replica still has the log from before an unclean election. Fails if it has moved away.

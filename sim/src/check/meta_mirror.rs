@@ -3,7 +3,7 @@
 //! `core/src/log/meta_log.rs` draws the format: a 32-byte header with a salt, then frames of length, CRC, sequence, durable count
 //! and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3 (mark), 4 (removed), 5 and 6
 //! (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker knows its earlier promises),
-//! 17 and 18 (members), 19 (moved away).
+//! 17 and 18 (members), 19 (moved away), 22 (emptied).
 
 use crate::batch::crc32c;
 use ottla_core::disk::FileName;
@@ -64,6 +64,12 @@ const HEADER: usize = 32;
 const FRAME: usize = 24;
 
 impl Promised {
+    /// The replica has no entries, and does not know what it has acknowledged.
+    fn empty(&mut self) {
+        let Promised { term, vote, voters, learners, epoch, .. } = std::mem::take(self);
+        *self = Promised { term, vote, voters, learners, epoch, is_forgetful: true, ..Promised::default() };
+    }
+
     fn take(&mut self, mut bytes: &[u8]) -> Option<()> {
         let members = Members::decode(&mut bytes).filter(|members| members.epoch >= self.epoch)?;
         (self.epoch, self.voters) = (members.epoch, members.voters().collect());
@@ -137,6 +143,10 @@ impl MetaMirror {
                 let promised = self.logs.entry(log_id).or_default();
                 promised.term = promised.term.max(term);
                 promised.is_forgetful = is_forgetful;
+                if is_forgetful {
+                    // A checkpoint may take the place of record 22.
+                    promised.empty();
+                }
                 if record[0] == 17 {
                     return promised.take(rest.get(2 + label..)?);
                 }
@@ -199,6 +209,7 @@ impl MetaMirror {
             }
             10 => self.logs.entry(log_id).or_default().is_forgetful = *record.get(9)? != 0,
             11 => self.logs.entry(log_id).or_default().is_forgetful = false,
+            22 => self.logs.get_mut(&log_id)?.empty(),
             _ => {}
         }
         Some(())

@@ -69,6 +69,8 @@ pub(super) struct WatchedNode {
     pub(super) meta: MetaMirror,
     /// The logs on the disk that it lost, until it has caught up.
     pub(super) lost: Option<NodeMirror>,
+    /// Logs of a folder that is given up, until the meta log knows that. Each has the epoch of its members at the loss.
+    pub(super) given_up: BTreeMap<LogId, Option<u64>>,
     pub(super) said: BTreeMap<LogId, Said>,
     /// Its last claims, so that equal ones need no check. Empty while a new leader is not yet proved.
     pub(super) seen: Vec<LogSeen>,
@@ -194,8 +196,9 @@ impl Watch {
         for (log_id, promised) in before.logs() {
             let after = watched.meta.log(log_id);
             let is_kept = after.is_none_or(|a| {
+                let is_emptied = a.is_forgetful && watched.given_up.contains_key(&log_id);
                 (a.term, a.vote.is_some()) >= (promised.term, promised.vote.is_some())
-                    && (a.start, a.start_offset) >= (promised.start, promised.start_offset)
+                    && (is_emptied || (a.start, a.start_offset) >= (promised.start, promised.start_offset))
             });
             if !is_kept {
                 return breach(
@@ -216,7 +219,7 @@ impl Watch {
         for (log_id, first, last) in found {
             self.entries_durable(node, log_id, first, last)?;
         }
-        Ok(())
+        self.look_if_emptied(node)
     }
 
     /// A broker created the folder of a log.
@@ -252,6 +255,7 @@ impl Watch {
             for (log_id, bases) in self.nodes[node].meta.take_installed() {
                 self.installed(node, log_id, &bases)?;
             }
+            self.look_if_emptied(node)?;
             self.look_if_regained(node);
         }
         match self.nodes[node].mirror.synced(file, end) {

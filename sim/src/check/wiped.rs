@@ -2,6 +2,7 @@
 //!
 //! - I19: a broker votes once in a term, even if it loses its disk in between.
 //! - I22: a partition with one replica loses its records with the disk, but its leader epochs never go back.
+//! - I24: a replica of a lost folder tells the controller, then records that it is empty, and then gets a new folder.
 //!
 //! An entry may be committed with the acknowledgement of the lost copy. Where a check needs a quorum of disks, it counts that
 //! copy until the broker has caught up. The check that every later leader has the entry (I3), and the final reads, ignore the
@@ -11,12 +12,15 @@ use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;
 use super::watch::Watch;
 use ottla_core::ids::{LogId, Term};
+use std::collections::BTreeSet;
 
 impl Watch {
     /// Whether all replicas of a broker know their promises, according to its meta log.
     pub(crate) fn is_whole(&self, node: usize) -> bool {
         let meta = &self.nodes[node].meta;
-        meta.log(LogId::CONTROLLER).is_some() && meta.logs().all(|(_, promised)| !promised.is_forgetful)
+        self.nodes[node].given_up.is_empty()
+            && meta.log(LogId::CONTROLLER).is_some()
+            && meta.logs().all(|(_, promised)| !promised.is_forgetful)
     }
 
     /// The replicas that lost their promises with a disk, according to the meta logs.
@@ -35,13 +39,30 @@ impl Watch {
 
     /// A broker loses its disk.
     pub(crate) fn wiped(&mut self, node: usize) {
+        self.lose(node, |_| true);
+        let watched = &mut self.nodes[node];
+        watched.meta = Default::default();
+        watched.given_up.clear();
+        watched.forget_life();
+    }
+
+    /// A broker that is down loses these logs, and keeps its meta log. The caller then shows its disk again.
+    pub(crate) fn gave_up(&mut self, node: usize, logs: &BTreeSet<LogId>) {
+        self.lose(node, |log_id| logs.contains(&log_id));
+        let recorded = logs.iter().filter(|log_id| self.promised(node, **log_id).is_some());
+        self.nodes[node].given_up = recorded.map(|log_id| (*log_id, self.decided_epoch(*log_id))).collect();
+    }
+
+    fn lose(&mut self, node: usize, is_lost: impl Fn(LogId) -> bool) {
         let watched = &mut self.nodes[node];
         let mut lost = std::mem::take(&mut watched.mirror);
-        let meta = std::mem::take(&mut watched.meta);
-        for (log_id, _) in meta
-            .logs()
-            .filter(|(log_id, promised)| *log_id != LogId::CONTROLLER && (promised.voters.len(), promised.learners) == (1, 0))
-        {
+        for log_id in lost.logs().filter(|log_id| !is_lost(*log_id)).collect::<Vec<_>>() {
+            lost.forget(log_id);
+        }
+        for (log_id, promised) in watched.meta.logs().filter(|(log_id, _)| *log_id != LogId::CONTROLLER && is_lost(*log_id)) {
+            if (promised.voters.len(), promised.learners) != (1, 0) {
+                continue;
+            }
             // No other broker has these records.
             lost.forget(log_id);
             if let Some(truth) = self.truth.get_mut(&log_id) {
@@ -50,7 +71,32 @@ impl Watch {
             }
         }
         watched.lost = Some(lost);
-        watched.forget_life();
+    }
+
+    /// I24: a broker asks its disk for the folder of a log.
+    pub(crate) fn may_create(&self, node: usize, log_id: LogId) -> Result<(), Breach> {
+        if !self.nodes[node].given_up.contains_key(&log_id) {
+            return Ok(());
+        }
+        breach("I24", format!("A lost replica records its loss before it gets a folder, but broker {node} creates log {log_id}."))
+    }
+
+    /// I24: takes the lost replicas that the meta log now has as empty, or as removed.
+    pub(super) fn look_if_emptied(&mut self, node: usize) -> Result<(), Breach> {
+        for (log_id, epoch) in self.nodes[node].given_up.clone() {
+            match self.promised(node, log_id).map(|promised| promised.is_forgetful) {
+                Some(false) => continue,
+                Some(true) if epoch.is_some() && self.decided_epoch(log_id) == epoch => {
+                    let rule = "A lost replica begins again after the controller has voided its requests";
+                    return breach("I24", format!("{rule}, but broker {node} empties log {log_id} before that."));
+                }
+                Some(true) | None => {}
+            }
+            let watched = &mut self.nodes[node];
+            watched.given_up.remove(&log_id);
+            watched.mirror.forget(log_id);
+        }
+        Ok(())
     }
 
     /// I22, for a new leader.

@@ -41,6 +41,11 @@ impl Cluster {
             Output::Disk(op) => {
                 if let DiskAction::CreateLog { log_id, label } = &op.action {
                     self.watch.log_created(*log_id, label);
+                    self.judge(self.watch.may_create(node, *log_id));
+                }
+                if let Some(log_id) = self.nodes[node].disk.abandoned_log(&op.action) {
+                    // The broker may have created the replica after the failure.
+                    self.tell_offline(node, vec![log_id]);
                 }
                 self.trace.event(self.now, n64(node), 61);
                 self.trace.number(op.id.0);
@@ -92,6 +97,12 @@ impl Cluster {
                     "I4",
                     format!("A broker understands all that its cluster writes, but broker {node} stops: {what}."),
                 );
+            }
+            Output::Halt(Fatal::Corrupt(what))
+                if self.nodes[node].disk.has_failed_folder() && self.nodes[node].disk.misread == 0 =>
+            {
+                let what = format!("A failed folder stops only its own replicas, but broker {node} stops: {what}.");
+                self.fail(FailureKind::Safety, "folders", what);
             }
             Output::Halt(fatal) => {
                 self.counters.halts += 1;

@@ -300,6 +300,12 @@ impl Cluster {
     pub(crate) fn heal(&mut self) {
         self.is_buggy = false;
         self.net.calm();
+        for node in 0..self.shape.brokers {
+            if self.nodes[node].disk.has_failed_folder() {
+                self.mend_folder(node);
+                self.crash(node, CrashKind::Kill, None);
+            }
+        }
         let (mut down, mut woken, mut roomy) = (Vec::new(), Vec::new(), Vec::new());
         for (n, node) in self.nodes.iter_mut().enumerate() {
             node.disk.calm();

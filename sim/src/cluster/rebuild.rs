@@ -35,7 +35,7 @@ impl Cluster {
         }
         let config = self.config(node, 0);
         let this = &self.nodes[node];
-        let mut inventory: Inventory = this.disk.inventory();
+        let mut inventory: Inventory = this.disk.listed();
         // A missing folder has no files, even if operations for it are on their way.
         let logs = inventory.logs.clone();
         inventory.files.retain(|(name, _)| name.log_id().is_none_or(|log_id| logs.contains(&log_id)));

@@ -191,8 +191,10 @@ impl Cluster {
             // madsim has only one loss rate for all links, and no bandwidth.
             FaultKind::LossyLink { .. } | FaultKind::NarrowLink { .. } => {}
             // These machines never lose their disks.
-            FaultKind::Wipe { node, down_us } => self.crash(node, CrashKind::PowerCut, down_us),
-            FaultKind::FlipBatch { .. } | FaultKind::Replay { .. } => {}
+            FaultKind::Wipe { node, down_us } | FaultKind::LoseFolder { node, down_us, .. } => {
+                self.crash(node, CrashKind::PowerCut, down_us)
+            }
+            FaultKind::FailFolder { .. } | FaultKind::FlipBatch { .. } | FaultKind::Replay { .. } => {}
             FaultKind::RotLive { .. }
             | FaultKind::Unreadable { .. }
             | FaultKind::Misdirect { .. }

@@ -148,6 +148,18 @@ pub(crate) enum FaultKind {
         node: usize,
         down_us: u64,
     },
+    /// A further data folder fails for a while. It has the logs whose bit is set in `pick`.
+    FailFolder {
+        node: usize,
+        pick: u64,
+        us: u64,
+    },
+    /// The operator gives such a folder up.
+    LoseFolder {
+        node: usize,
+        pick: u64,
+        down_us: u64,
+    },
     /// Some reads of a running broker return the bytes of another place.
     Misread {
         node: usize,
@@ -197,6 +209,25 @@ pub(crate) enum FaultKind {
     },
 }
 
+impl FaultKind {
+    /// Whether a broker loses replicas with all their records.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self, FaultKind::Wipe { .. } | FaultKind::LoseFolder { .. })
+    }
+
+    /// Whether a disk damages durable records.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            FaultKind::Rot { .. }
+                | FaultKind::RotLive { .. }
+                | FaultKind::Unreadable { .. }
+                | FaultKind::Misdirect { .. }
+                | FaultKind::LieSync { .. }
+        )
+    }
+}
+
 impl fmt::Display for FaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -243,6 +274,10 @@ impl fmt::Display for FaultKind {
                 )
             }
             FaultKind::Wipe { node, down_us } => write!(f, "broker {node} loses its disk (back after {down_us} us)"),
+            FaultKind::FailFolder { node, pick, us } => write!(f, "a folder of broker {node} (logs {pick:x}) fails for {us} us"),
+            FaultKind::LoseFolder { node, pick, down_us } => {
+                write!(f, "broker {node} loses a folder (logs {pick:x}, back after {down_us} us)")
+            }
             FaultKind::Misread { node, us, ppm } => {
                 write!(f, "for {us} us, {ppm} out of a million reads of broker {node} return the bytes of another place")
             }

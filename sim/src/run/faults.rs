@@ -41,6 +41,8 @@ impl Run {
             | FaultKind::FailSync { .. }
             | FaultKind::Stop { .. }
             | FaultKind::Wipe { .. }
+            | FaultKind::FailFolder { .. }
+            | FaultKind::LoseFolder { .. }
             | FaultKind::HangDisk { .. }
             | FaultKind::FillDisk { .. }
             | FaultKind::Reset { .. }
@@ -93,6 +95,10 @@ impl Run {
             FaultKind::Stop { node, down_us } => self.cluster.stop(node, down_us),
             FaultKind::Wipe { node, down_us } => {
                 self.cluster.wipe(node, Some(down_us));
+            }
+            FaultKind::FailFolder { node, pick, us } => self.cluster.fail_folder(node, pick, Some(us)),
+            FaultKind::LoseFolder { node, pick, down_us } => {
+                self.cluster.lose_folder(node, pick, Some(down_us));
             }
             FaultKind::HangDisk { node, us } => self.cluster.hang_disk(node, us),
             FaultKind::FillDisk { node, us } => self.cluster.fill_disk(node, us),

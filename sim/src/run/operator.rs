@@ -7,7 +7,6 @@ use super::Run;
 use crate::check::promises::Note;
 use crate::cluster::broker_id;
 use crate::dice::{Draw, Stream, draw};
-use crate::plan::FaultKind;
 use crate::wire::frame;
 use bytes::Bytes;
 use ottla_core::controller::{ClusterState, LEVEL_FEATURE, LEVEL_MAX};
@@ -46,7 +45,7 @@ impl Run {
         {
             return self.cluster.upgrade(outdated);
         }
-        let loses_disk = self.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Wipe { .. }));
+        let loses_disk = self.faults.iter().any(|fault| fault.kind.is_loss());
         let mut turn = Turn { state, dice: &mut dice, replicas_min: 1 + usize::from(loses_disk) };
         let requests = match turn.dice.below(8) {
             _ if state.level() < LEVEL_MAX => vec![Some(finalize())],

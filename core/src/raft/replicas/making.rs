@@ -71,6 +71,8 @@ impl Replicas {
     pub(super) fn begin_empty(&mut self, log_id: LogId, round: u64, campaign: bool, out: &mut Outputs) {
         let meta = &self.meta.state().logs[&log_id];
         self.disk.issue(Owner::Group(log_id), DiskAction::CreateLog { log_id, label: meta.label.clone() }, out);
+        // Only the replica of a lost folder has a vote here.
+        let is_trusted = self.config.mutant.is(Mutant::LostReplicaVotes) && meta.vote.is_some();
         let start = Start {
             log: ReplicaLog::born(log_id, self.config.segment_bytes_max, self.config.raft.tail_bytes_max),
             term: meta.term,
@@ -87,7 +89,7 @@ impl Replicas {
             operations: 1,
             round,
             campaign,
-            promises: meta.promises,
+            promises: if is_trusted { Promises::Known } else { meta.promises },
             born_with: Vec::new(),
         };
         self.add(log_id, start);

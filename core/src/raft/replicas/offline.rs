@@ -9,6 +9,7 @@
 use super::Replicas;
 use crate::ids::LogId;
 use crate::log::{Members, MetaRecord};
+use crate::mutant::Mutant;
 use crate::output::Outputs;
 
 /// Why a replica takes no part.
@@ -43,7 +44,8 @@ impl Replicas {
 
     /// Notes a replica whose files the start did not find.
     pub(crate) fn found_offline(&mut self, log_id: LogId, why: Offline) {
-        self.offline.insert(log_id, why);
+        let is_hasty = self.config.mutant.is(Mutant::OfflineTakenForLost);
+        self.offline.insert(log_id, if is_hasty { Offline::Lost { told: None } } else { why });
     }
 
     /// The offline replicas, ascending.
@@ -66,20 +68,20 @@ impl Replicas {
     /// Takes a lost replica one step further. `members` are the controller's, from a state with this start's registration.
     /// `None` at level 0, where members never change: the lost replica has made no requests.
     pub fn renew(&mut self, log_id: LogId, members: Option<&Members>, out: &mut Outputs) -> Renewal {
-        let (me, folder) = (self.config.broker, self.folder());
+        let (me, folder, mutant) = (self.config.broker, self.folder(), self.config.mutant);
         match self.offline.get_mut(&log_id) {
             Some(Offline::Lost { told }) => {
                 let is_told = members.is_none_or(|members| {
                     members.epoch != *told.get_or_insert(members.epoch) && members.get(me).is_some_and(|own| own.folder != folder)
                 });
-                if !is_told {
+                if !is_told && !mutant.is(Mutant::LossNotTold) {
                     return Renewal::Tell;
                 }
                 let round = self.meta.record(&MetaRecord::Emptied { log_id });
                 self.offline.insert(log_id, Offline::Emptied { round });
                 Renewal::Wait
             }
-            Some(Offline::Emptied { round }) if *round <= self.meta.round_durable() => {
+            Some(Offline::Emptied { round }) if *round <= self.meta.round_durable() || mutant.is(Mutant::EmptiedNotAwaited) => {
                 let round = *round;
                 self.offline.remove(&log_id);
                 self.begin_empty(log_id, round, false, out);
