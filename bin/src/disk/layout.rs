@@ -165,6 +165,16 @@ pub fn partitions_in(root: &Path) -> io::Result<Vec<(LogId, PathBuf)>> {
     Ok(folders.filter_map(|(name, path, _)| Some((log_of(&name)?, path))).collect())
 }
 
+/// Deletes the files of a log in a folder, and then the folder if it is empty. Other programs use such names too: `kafka-3.9`.
+pub(super) fn remove_log_files(log_id: LogId, folder: &Path) -> io::Result<()> {
+    for (name, path, is_folder) in entries(folder)? {
+        if !is_folder && parse_log_file(log_id, &name).is_some() {
+            fs::remove_file(path)?;
+        }
+    }
+    fs::remove_dir(folder).or_else(|error| if error.kind() == io::ErrorKind::DirectoryNotEmpty { Ok(()) } else { Err(error) })
+}
+
 /// The last part of the path of a log's folder.
 pub(super) fn name_of(folder: &Path) -> String {
     folder.file_name().unwrap_or_default().to_string_lossy().into_owned()

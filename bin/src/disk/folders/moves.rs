@@ -3,15 +3,16 @@
 //! 1. A thread copies the log to `<new folder>/future/<name>/files`, in passes, until little is missing.
 //! 2. The broker holds the log's operations back, and waits for the open ones.
 //! 3. The thread copies the rest, gives the copy its final name, and changes the link. That is the moment of the move.
-//! 4. The held operations go to the new folder. The thread deletes the old files in `<old folder>/trash`.
+//! 4. The held operations go to the new folder. The thread deletes the old files in `<old folder>/ottla-trash`.
 //!
-//! A start begins a move again if it finds its folder in `future`. It deletes all folders that lost against a link.
+//! A start begins a move again if it finds its folder in `future`. It deletes all folders that lost against a link, unless
+//! it can't read the linked one.
 //!
 //! Source: KIP-113.
 
 use super::copy::{Pass, Progress};
 use super::{Absent, Folders};
-use crate::disk::layout::name_of;
+use crate::disk::layout::{name_of, remove_log_files};
 use crate::disk::links::Link;
 use crate::disk::{Fence, Links, Report, ignore_missing, partitions_in, sync_folder};
 use ottla_core::disk::{DiskAction, DiskOp, FileName};
@@ -28,7 +29,7 @@ use std::{fs, io, thread};
 
 const FUTURE: &str = "future";
 const FILES: &str = "files";
-const TRASH: &str = "trash";
+const TRASH: &str = "ottla-trash";
 /// Bytes that may be missing when the log's operations begin to wait.
 const REST_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
@@ -114,8 +115,10 @@ impl Folders {
         let root = self.places[place].spec.root.clone();
         ignore_missing(fs::remove_dir_all(root.join(TRASH)))?;
         for (log_id, folder) in partitions_in(&root)? {
-            if self.place_of(log_id) != Some(place) {
-                fs::remove_dir_all(folder)?;
+            if self.absent.contains_key(&log_id) {
+                self.set_aside(&folder)?;
+            } else if self.place_of(log_id) != Some(place) {
+                remove_log_files(log_id, &folder)?;
             }
         }
         let futures = if root.join(FUTURE).exists() { partitions_in(&root.join(FUTURE))? } else { Vec::new() };
@@ -127,6 +130,14 @@ impl Folders {
             }
         }
         sync_folder(&root)
+    }
+
+    /// Keeps a folder of a log that is offline or lost, under a name that no log has. It may be the last copy.
+    fn set_aside(&self, folder: &Path) -> io::Result<()> {
+        let mut names = (1..).map(|number| folder.with_added_extension(format!("{number}-stray")));
+        let aside = names.find(|path| !path.exists()).expect("the numbers never end");
+        warn!(self.log, "the broker does not use {}; delete it if you do not need it", aside.display());
+        fs::rename(folder, aside)
     }
 
     /// The operator wants a log in this folder.

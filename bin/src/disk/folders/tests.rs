@@ -105,7 +105,7 @@ impl Fixture {
     /// The places that have a folder of a log or of a copy.
     fn traces(&self) -> Vec<usize> {
         let has = |root: &Path| [root.to_path_buf(), root.join("future")].iter().any(|at| at.join(NAME).exists());
-        (0..3).filter(|place| has(self.root(*place)) || self.root(*place).join("trash").exists()).collect()
+        (0..3).filter(|place| has(self.root(*place)) || self.root(*place).join("ottla-trash").exists()).collect()
     }
 
     /// The files of the log as the next start finds them.
@@ -243,4 +243,26 @@ fn a_start_believes_the_link_and_goes_on_with_a_move() {
     fixture.finish_moves();
     assert_eq!((fixture.traces(), fixture.found()[&segment(LOG, 1)].as_slice()), (vec![2], &b"abc"[..]));
     assert!(fixture.root(2).join("backup.2026").exists(), "the broker deletes only what it has named");
+}
+
+#[test]
+fn a_start_deletes_only_the_files_of_logs() {
+    let fixture = Fixture::with_log_in(1);
+    let foreign = [(0, "trash"), (1, "trash"), (1, "backup-2026.12")].map(|(place, name)| fixture.root(place).join(name));
+    for folder in &foreign {
+        fs::create_dir(folder).and_then(|()| fs::write(folder.join("letter"), b"x")).expect("writable");
+    }
+    let _fixture = fixture.restart();
+    assert_eq!(foreign.map(|folder| folder.join("letter").exists()), [true; 3]);
+}
+
+#[test]
+fn a_start_keeps_a_copy_of_a_log_that_it_cannot_read() {
+    let fixture = Fixture::with_log_in(1);
+    fs::rename(fixture.root(1).join(NAME), fixture.root(2).join(NAME)).expect("writable");
+    let (layout, _) = Layout::scan_without(fixture.root(0), &[&name_of(fixture.root(1))]).expect("readable");
+    let mut specs: Vec<FolderSpec> = (0..3).map(|place| FolderSpec::of_test(fixture.root(place))).collect();
+    specs[1].lock = None;
+    Folders::start(specs, &layout, Inbox::new().0, (12, 0), fixture.folders.log.clone()).expect("threads start");
+    assert_eq!(fs::read_dir(fixture.root(2).join("orders-0.7.1-stray")).map(Iterator::count).ok(), Some(1));
 }
