@@ -51,6 +51,8 @@ pub struct Folders {
     absent: BTreeMap<LogId, Absent>,
     rules: FolderRules,
     moves: Moves,
+    /// `ottla.disk.reserve.bytes`.
+    reserve: u64,
     /// What the core knows about free space: whether all folders are full, and the logs of the full ones.
     is_full: bool,
     full_logs: BTreeSet<LogId>,
@@ -105,7 +107,7 @@ impl Folders {
         let absent = absent.map(|(log_id, link)| (log_id, Absent { name: link.name, is_from_start: true })).collect();
         let (rules, moves, full_logs) = Default::default();
         let mut folders =
-            Folders { places, links, absent, rules, moves, is_full: false, full_logs, are_logs_new: false, inbox, log };
+            Folders { places, links, absent, rules, moves, reserve, is_full: false, full_logs, are_logs_new: false, inbox, log };
         for (log_id, path) in layout.logs() {
             assert!(folders.place_of(log_id).is_some(), "{} is in no data folder, and would be deleted", path.display());
         }

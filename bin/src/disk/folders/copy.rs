@@ -3,6 +3,7 @@
 //! Does not know what the files contain. A file only grows unless the pass lists it as stale, so a pass copies only the new bytes.
 
 use crate::disk::layout::entries;
+use crate::disk::room::volume_of;
 use crate::disk::{ignore_missing, sync_folder};
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -36,6 +37,8 @@ pub(super) struct Pass {
     pub to: PathBuf,
     /// Names of the files that the broker has truncated, deleted or replaced since the last pass began. `None` for the first pass.
     pub stale: Option<BTreeSet<String>>,
+    /// Bytes that stay free in the new folder. Without any, its own replicas would go offline.
+    pub reserve: u64,
     pub progress: Arc<Progress>,
 }
 
@@ -83,6 +86,9 @@ impl Pass {
         while position < end {
             if self.progress.is_cancelled.load(Ordering::Relaxed) {
                 return Err(io::ErrorKind::Interrupted.into());
+            }
+            if volume_of(&self.to).is_some_and(|volume| volume.usable_bytes < self.reserve.saturating_add(CHUNK_BYTES as u64)) {
+                return Err(io::Error::other("the new folder is almost full"));
             }
             // A tenth of a second at most, so that a new throttle holds soon.
             let rate = self.progress.bytes_per_second.load(Ordering::Relaxed).max(10);

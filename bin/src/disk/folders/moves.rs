@@ -241,6 +241,7 @@ impl Folders {
             from: from.root.join(&running.name),
             to: to.root.join(FUTURE).join(&running.name).join(FILES),
             stale: stale.clone(),
+            reserve: self.reserve,
             progress: running.progress.clone(),
         };
         if running.held.is_none() {

@@ -266,3 +266,13 @@ fn a_start_keeps_a_copy_of_a_log_that_it_cannot_read() {
     Folders::start(specs, &layout, Inbox::new().0, (12, 0), fixture.folders.log.clone()).expect("threads start");
     assert_eq!(fs::read_dir(fixture.root(2).join("orders-0.7.1-stray")).map(Iterator::count).ok(), Some(1));
 }
+
+#[test]
+fn a_move_does_not_use_the_reserve_of_its_new_folder() {
+    let scratch = Fixture::with_log_in(1).scratch;
+    let mut fixture = Fixture::on(scratch, u64::MAX / 2);
+    fixture.until(|fixture| fixture.folders.is_full);
+    fixture.folders.order(FolderOrder::Move(LOG, 2));
+    fixture.finish_moves();
+    assert_eq!((fixture.folders.place_of(LOG), fixture.traces()), (Some(1), vec![1]));
+}
