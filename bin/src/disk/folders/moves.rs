@@ -91,6 +91,16 @@ impl Moves {
         self.wanted.is_empty() && self.running.is_none()
     }
 
+    #[cfg(test)]
+    pub fn is_holding(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| running.held.is_some())
+    }
+
+    #[cfg(test)]
+    pub fn is_switching(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| matches!(running.stage, Stage::Switching(_)))
+    }
+
     /// The logs that move to a folder, with the bytes that have arrived.
     pub fn arriving(&self, place: usize) -> BTreeMap<LogId, u64> {
         let bytes = |log_id: LogId| {

@@ -1,5 +1,7 @@
 //! Several folders on a real file system.
 
+mod races;
+
 use super::*;
 use crate::disk::tests::next;
 use crate::disk::{META, partitions_in};
@@ -91,7 +93,14 @@ impl Fixture {
                         assert_eq!(self.done.insert(id, stage), None, "an operation completes once");
                     }
                     Input::Folders(news) => self.news.push(news),
-                    other => panic!("{other:?}"),
+                    other @ (Input::Opened { .. }
+                    | Input::Closed { .. }
+                    | Input::Request { .. }
+                    | Input::Peer { .. }
+                    | Input::PeerUp { .. }
+                    | Input::PeerDown { .. }
+                    | Input::Searched { .. }
+                    | Input::Computed(_)) => panic!("{other:?}"),
                 }
             }
             std::thread::sleep(std::time::Duration::from_micros(200));
@@ -275,4 +284,24 @@ fn a_move_does_not_use_the_reserve_of_its_new_folder() {
     fixture.folders.order(FolderOrder::Move(LOG, 2));
     fixture.finish_moves();
     assert_eq!((fixture.folders.place_of(LOG), fixture.traces()), (Some(1), vec![1]));
+}
+
+#[test]
+fn a_lost_log_begins_again_without_its_link() {
+    let fixture = Fixture::new();
+    fixture.folders.links.add(&Link { name: NAME.to_owned(), folder_id: "given-up".to_owned() }).expect("writable");
+    let mut fixture = fixture.restart();
+    fixture.create_in(0, LOG);
+    fixture.run(append(segment(LOG, 1), 0, b"abc"));
+    assert_eq!(fixture.restart().found()[&segment(LOG, 1)], b"abc");
+}
+
+#[test]
+fn a_new_log_goes_to_another_folder_if_the_best_one_fails() {
+    let mut fixture = Fixture::new();
+    let cordoned = [0, 2].map(|place| fixture.root(place).display().to_string()).into();
+    fixture.folders.order(FolderOrder::Rules(FolderRules { cordoned, move_bytes_per_second: None }));
+    fs::write(fixture.root(1).join(NAME), b"in the way").expect("writable");
+    assert_eq!(fixture.run(DiskAction::CreateLog { log_id: LOG, label: "orders-0".to_owned() }), DiskStage::Durable);
+    assert_eq!(fixture.run(append(segment(LOG, 1), 0, b"abc")), DiskStage::Durable);
 }
