@@ -18,7 +18,6 @@ pub(crate) mod admin;
 #[cfg(test)]
 mod admin_tests;
 mod appends;
-pub(crate) mod balance;
 mod balancer;
 pub(crate) mod before_registration;
 mod codecs;
@@ -30,6 +29,7 @@ mod coordinator_news;
 mod coordinator_requests;
 pub(crate) mod coordinator_work;
 mod coordinators;
+pub(crate) mod elections;
 mod events;
 pub(crate) mod first_leaders;
 mod folders;
@@ -40,6 +40,7 @@ mod kafka_segments_tests;
 mod leader_news;
 pub(crate) mod local;
 mod markers;
+mod members;
 mod metrics;
 #[cfg(test)]
 mod metrics_tests;
@@ -58,6 +59,7 @@ mod stopping;
 mod tally;
 mod throttles;
 mod told;
+mod upkeep;
 mod verification;
 mod verification_messages;
 mod voters;
@@ -129,9 +131,9 @@ pub struct Broker {
     spread_at: Instant,
     /// When to tell the other brokers of all leaderships again.
     repeat_at: Instant,
-    balance_at: Instant,
-    /// When to look at the members of all logs.
-    members_at: Instant,
+    leader_rebalance_at: Instant,
+    /// When to run the next upkeep.
+    upkeep_at: Instant,
     /// Logs whose new replica waits until the folder of the old one is deleted.
     postponed: BTreeSet<LogId>,
     /// The settings of data folders, as the host knows them.
@@ -217,7 +219,7 @@ impl Broker {
             self.markers.next_deadline().map(|i| at(i, "markers that end transactions")),
             self.verification.next_deadline().map(|i| at(i, "a question about a transaction")),
             self.local.leaders.has_news().then(|| at(self.spread_at, "leadership news for the other brokers")),
-            self.balance_due().map(|i| at(i, "the balance of leaderships")),
+            self.leader_rebalance_due().map(|i| at(i, "the balance of leaderships")),
             Some(at(self.compactions.next_deadline(), "a look at compaction")),
             Some(at(self.retention_at, "a look at retention")),
             self.stopping.deadline().map(|i| at(i, "leaderships to be taken over before the stop")),
@@ -328,8 +330,8 @@ impl Broker {
         self.run_compaction(now);
         self.run_upkeep(now, out);
         self.spread_leadership(now);
-        if is_due(self.balance_due()) {
-            self.balance(now);
+        if is_due(self.leader_rebalance_due()) {
+            self.rebalance_leaders(now);
         }
     }
 }

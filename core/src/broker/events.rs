@@ -1,16 +1,14 @@
 //! Handles the events of logs and changes of the cluster: acknowledges batches, wakes fetches, makes and removes replicas.
 
 use super::Broker;
-use super::notices::listed;
 use super::told::Told;
 use crate::controller::{ClusterChange, ControllerOutput};
 use crate::error::Fatal;
 use crate::ids::{LogId, Term, TopicPartition};
-use crate::log::Members;
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::partition::{Partition, Producers};
-use crate::raft::{LogEvent, MessageKind, NewReplica, Proposal, RaftGroup, RaftSettings, Replicas, quorum_of};
+use crate::raft::{LogEvent, MessageKind, NewReplica, Proposal, RaftGroup, RaftSettings, quorum_of};
 use crate::time::Now;
 
 /// Milliseconds after which a new leader tells the brokers without a replica. Elections of many logs share one message.
@@ -41,7 +39,7 @@ impl Broker {
                     self.spread_at = self.spread_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
                     if self.members(log_id).is_some_and(|members| members.learners().next().is_some()) {
                         // The learners need their throttles.
-                        self.members_at = self.members_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
+                        self.upkeep_at = self.upkeep_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
                     }
                 }
                 self.note_leader(log_id, leader, term);
@@ -116,7 +114,7 @@ impl Broker {
     }
 
     /// Marks the fetches that wait for this log, so that the round looks at them.
-    fn wake(&mut self, log_id: LogId) {
+    pub(super) fn wake(&mut self, log_id: LogId) {
         if let Some(partition) = self.local.partitions.get(log_id) {
             self.woken.extend(partition.fetchers.iter().copied());
         }
@@ -181,71 +179,6 @@ impl Broker {
         for log_id in gone {
             self.cluster_change(now, ClusterChange::ReplicaRemoved { log_id }, out);
         }
-    }
-
-    /// Gives a replica new members. Removes it if they have another replica on this broker, which begins with an empty log.
-    fn change_members(&mut self, now: Now, log_id: LogId, members: &Members, out: &mut Outputs) {
-        if self.local.replicas.is_offline(log_id) {
-            let since = |members: &Members| members.since(self.config.broker);
-            if self.local.replicas.recorded_members(log_id).is_some_and(|own| since(own) < since(members)) {
-                self.remove_replica(now, log_id, out);
-            }
-            return;
-        }
-        let Some(raft) = self.local.replicas.group(log_id).filter(|raft| raft.members().epoch < members.epoch) else { return };
-        let (me, before, label, end) = (self.config.broker, raft.members(), self.label(log_id), raft.log().log_end());
-        if log_id != LogId::CONTROLLER && before.since(me) != members.since(me) {
-            self.notices.warn(format!(
-                "{label} continued without this broker: the broker deletes its replica (log end offset {end}) and copies the leader's log"
-            ));
-            return self.remove_replica(now, log_id, out);
-        }
-        if !before.voters().eq(members.voters()) {
-            let (old, new) = (listed(before.voters()), listed(members.voters()));
-            if members.depends_on(me) && members.pending.is_none() && members.term > raft.term() && raft.is_open() {
-                self.notices.warn(format!(
-                    "unclean election: {label} loses the records from offset {end} on, which brokers {old} may have"
-                ));
-            } else if members.voters().eq([me]) && members.list.len() > 1 && self.local.controller.is_registered() {
-                self.notices.warn(format!("only this broker is in sync for {label} now; its voters were brokers {old}"));
-            } else if raft.is_leader() || members.depends_on(me) {
-                self.notices.tell(format!("the voters of {label} change from brokers {old} to {new}"));
-            }
-        }
-        if raft.is_leader() && members.list.len() > before.list.len() {
-            // A new learner needs its throttle before it answers.
-            self.members_at = now.monotonic;
-        }
-        self.local.replicas.set_members(now, log_id, members);
-    }
-
-    /// Removes a replica, because its topic is deleted or its partition goes on without it.
-    fn remove_replica(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
-        let goes_on = self.cluster().partition_of(log_id).is_some();
-        let end = |replicas: &mut Replicas, out: &mut Outputs| {
-            if goes_on { replicas.leave(log_id, out) } else { replicas.remove(log_id, out) }
-        };
-        self.stop_serving(now, log_id, end, out);
-        // The replica's own term may be above the leader's, and would hide its news.
-        if self.local.leaders.get(log_id).is_some_and(|known| known.leader.is_none_or(|leader| leader == self.config.broker)) {
-            self.local.leaders.remove(log_id);
-        }
-    }
-
-    /// Answers all that wait for a replica, which `end` takes out of raft.
-    pub(super) fn stop_serving(
-        &mut self,
-        now: Now,
-        log_id: LogId,
-        end: impl FnOnce(&mut Replicas, &mut Outputs),
-        out: &mut Outputs,
-    ) {
-        self.wake(log_id);
-        self.lose_partition(now, log_id, out);
-        self.verification.leadership_changed(log_id);
-        end(&mut self.local.replicas, out);
-        self.look_at_coordinator(now, log_id, out);
-        self.look_at_deletions(now, out);
     }
 
     /// Creates the replicas that waited for the deletion of an earlier one.

@@ -7,35 +7,18 @@ use super::Broker;
 use crate::controller::VoterRequest;
 use crate::ids::LogId;
 use crate::mutant::Mutant;
-use crate::output::Outputs;
 use crate::raft::{Goal, NextChange, RaftGroup, VoterChange};
 use crate::time::Now;
 use bytes::{Buf, Bytes};
 
-/// Milliseconds between two looks.
-const LOOK_MS: u64 = 100;
 /// Requests in one message, and so in one command of the controller's log.
 const REQUESTS_PER_MESSAGE: usize = 1_000;
 /// Election timeouts without a leader before a replica asks for an unclean election by itself.
 const UNCLEAN_TIMEOUTS: u64 = 12;
 
 impl Broker {
-    /// Looks after the members of all logs, if it is time. Raft's ticks come often enough, so this has no deadline of its own.
-    pub(super) fn run_upkeep(&mut self, now: Now, out: &mut Outputs) {
-        if now.monotonic < self.members_at {
-            return;
-        }
-        self.members_at = now.monotonic.plus_ms(LOOK_MS);
-        self.look_for_controller(now);
-        self.tell_folder_rules(out);
-        self.spread_offline(now);
-        let mut requests = self.renew_lost(now, out);
-        if self.cluster().level() == 0 {
-            return;
-        }
-        self.create_postponed(now, out);
-        self.update_throttles();
-        self.run_balancer(now);
+    /// Sends these requests, and those for the next change of each replica.
+    pub(super) fn look_at_voters(&mut self, now: Now, mut requests: Vec<VoterRequest>) {
         let next = |raft: &RaftGroup| {
             Some((raft.id(), raft.members().epoch, self.next_change(now, raft).or_else(|| self.report_recovery(raft))?))
         };

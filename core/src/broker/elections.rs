@@ -102,14 +102,14 @@ impl Broker {
     }
 
     /// When to balance leaders next; `None` if `auto.leader.rebalance.enable` is off.
-    pub(super) fn balance_due(&self) -> Option<Instant> {
-        self.settings.balance_interval_ms.map(|_| self.balance_at)
+    pub(super) fn leader_rebalance_due(&self) -> Option<Instant> {
+        self.settings.balance_interval_ms.map(|_| self.leader_rebalance_at)
     }
 
     /// Hands over the partitions that this broker leads and that prefer another one.
-    pub(super) fn balance(&mut self, now: Now) {
+    pub(super) fn rebalance_leaders(&mut self, now: Now) {
         let Some(interval_ms) = self.settings.balance_interval_ms else { return };
-        self.balance_at = now.monotonic.plus_ms(interval_ms);
+        self.leader_rebalance_at = now.monotonic.plus_ms(interval_ms);
         let led: Vec<LogId> = self.local.replicas.groups().filter(|raft| raft.is_leader()).map(|raft| raft.id()).collect();
         for log_id in led {
             self.hand_to_preferred(now, log_id);

@@ -1,0 +1,31 @@
+//! Runs the work that needs no exact time, ten times a second: joining, data folders, throttles, the balancer, and voters.
+//!
+//! Raft's ticks come often enough, so the upkeep has no deadline of its own.
+
+use super::Broker;
+use crate::output::Outputs;
+use crate::time::Now;
+
+/// Milliseconds between two runs.
+const UPKEEP_MS: u64 = 100;
+
+impl Broker {
+    /// Runs the upkeep, if it is time.
+    pub(super) fn run_upkeep(&mut self, now: Now, out: &mut Outputs) {
+        if now.monotonic < self.upkeep_at {
+            return;
+        }
+        self.upkeep_at = now.monotonic.plus_ms(UPKEEP_MS);
+        self.look_for_controller(now);
+        self.tell_folder_rules(out);
+        self.spread_offline(now);
+        let requests = self.renew_lost(now, out);
+        if self.cluster().level() == 0 {
+            return;
+        }
+        self.create_postponed(now, out);
+        self.update_throttles();
+        self.run_balancer(now);
+        self.look_at_voters(now, requests);
+    }
+}
