@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Replaces all brokers of a cluster under load, then checks that the clients noticed nothing.
 
-Three broker processes become five, and then three others, one at a time. The producers of fire.py and a consumer group run all the
+Three broker processes become five, and then three others, one at a time. Two new ones have two data folders. The producers of fire.py and a consumer group run all the
 while. No error may reach them, no message may be lost or written twice, and the last replicas must be equal.
 
     elastic.py [--pause 1] [--rate 600] [--partitions 12] [--previous BINARY]
@@ -60,7 +60,7 @@ def upgrade(args, cluster):
 
 def replace_all(args, cluster):
     for node in (4, 5):
-        cluster.join(node, SETTINGS)
+        cluster.join(node, SETTINGS, folders=2)
         operate(cluster, "balance")
         time.sleep(args.pause)
     for old, new in zip(cluster.brokers[2::-1], (4, 5, 6)):

@@ -165,12 +165,14 @@ class Cluster:
     def bootstrap(self):
         return ",".join("%s:%d" % (b.host, b.port) for b in self.brokers)
 
-    def join(self, node, extra=()):
+    def join(self, node, extra=(), folders=1):
         """Starts one more broker, which knows only the address of one controller."""
         port, peer_port = free_ports(2)
         known = "controller.quorum.bootstrap.servers=127.0.0.1:%d" % self.brokers[0].peer_port
         broker = Broker(node, "127.0.0.1", port, peer_port, "", self.folder, list(extra) + [known])
         broker.configure(lambda line: None if line.startswith("cluster.id=") else line)
+        further = "".join(",%s-%d" % (broker.data, number) for number in range(2, folders + 1))
+        broker.configure(lambda line: line + further if line.startswith("log.dirs=") else line)
         self.brokers.append(broker)
         broker.start()
         broker.wait_ready()
