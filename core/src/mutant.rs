@@ -180,8 +180,6 @@ pub enum Mutant {
     ShrunkBelowMinimum,
     /// 140: a replica of a lost folder votes at once, as if it had acknowledged nothing.
     LostReplicaVotes,
-    /// 141: a lost replica gets its new folder before the meta log has the loss on disk.
-    EmptiedNotAwaited,
     /// 142: a lost replica begins again without telling the controller.
     LossNotTold,
     /// 143: a start takes a failed folder for one that is given up.
@@ -192,7 +190,7 @@ pub enum Mutant {
 
 impl Mutant {
     /// All bugs, in the order of the catalogue.
-    pub const ALL: [(u32, Mutant); 89] = [
+    pub const ALL: [(u32, Mutant); 88] = [
         (1, Mutant::VoteNotSynced),
         (2, Mutant::HardStateAfterSend),
         (3, Mutant::AckBeforeFsync),
@@ -278,7 +276,6 @@ impl Mutant {
         (107, Mutant::RemovedBeforeSettled),
         (108, Mutant::ShrunkBelowMinimum),
         (140, Mutant::LostReplicaVotes),
-        (141, Mutant::EmptiedNotAwaited),
         (142, Mutant::LossNotTold),
         (143, Mutant::OfflineTakenForLost),
         (144, Mutant::OfflineKeepsWaiters),

@@ -30,6 +30,10 @@ pub(super) fn add(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Faul
             let us = dice.log_between(1_000, SECOND);
             added.push(Fault { at: fault.at - us, kind: FaultKind::FailFolder { node, pick, us: 2 * us } });
         }
+        if draw(seed, Stream::Faults, &[142]).below(3) == 0 {
+            // The renewal has to wait for the meta log.
+            added.push(Fault { at: fault.at, kind: FaultKind::SlowDisk { node, us: 8 * SECOND, extra_us: 300_000 } });
+        }
         // Crashes meet the steps of the renewal.
         for _ in 0..dice.below(4) {
             let kind = FaultKind::Crash { node, kind: super::CrashKind::PowerCut, down_us: dice.between(500, 10_000) };

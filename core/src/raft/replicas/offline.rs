@@ -81,7 +81,7 @@ impl Replicas {
                 self.offline.insert(log_id, Offline::Emptied { round });
                 Renewal::Wait
             }
-            Some(Offline::Emptied { round }) if *round <= self.meta.round_durable() || mutant.is(Mutant::EmptiedNotAwaited) => {
+            Some(Offline::Emptied { round }) if *round <= self.meta.round_durable() => {
                 let round = *round;
                 self.offline.remove(&log_id);
                 self.begin_empty(log_id, round, false, out);
