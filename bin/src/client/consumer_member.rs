@@ -60,7 +60,8 @@ impl ConsumerMember {
     /// A member that has not joined yet. Clients choose their ids themselves.
     pub fn new(group: &str) -> Result<ConsumerMember, std::io::Error> {
         let [high, low] = entropy()?;
-        let id = Uuid(u128::from(high) << 64 | u128::from(low));
+        // Without the highest bit, the id never begins with a dash, as in Kafka.
+        let id = Uuid(u128::from(high >> 1) << 64 | u128::from(low));
         Ok(ConsumerMember {
             group: Text::from(group),
             topics: BTreeSet::new(),
