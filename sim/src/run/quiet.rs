@@ -8,6 +8,7 @@ use super::{RECOVERY_US, Run, Waiting};
 use crate::action::Outcome;
 use crate::dice::{Stream, draw};
 use crate::report::FailureKind;
+use ottla_core::disk::FileName;
 
 /// Microseconds between two comparisons.
 const LOOK_US: u64 = 50_000;
@@ -28,6 +29,8 @@ pub(super) struct Quiet {
     forgets: bool,
     /// When the replicas became equal.
     equal_at: Option<u64>,
+    /// The bytes of all segments at the last look before the loss.
+    bytes: u64,
 }
 
 impl Run {
@@ -35,7 +38,7 @@ impl Run {
     pub(super) fn begin_quiet(&mut self) {
         let mut dice = draw(self.cluster.seed, Stream::Swarm, &[70]);
         let forgets = self.cluster.shape.brokers > 1 && dice.below(2) == 0;
-        self.quiet = Some(Quiet { held: Vec::new(), until: self.cluster.now + RECOVERY_US, forgets, equal_at: None });
+        self.quiet = Some(Quiet { held: Vec::new(), until: self.cluster.now + RECOVERY_US, forgets, equal_at: None, bytes: 0 });
         self.cluster.wake_at(self.cluster.now + LOOK_US, super::QUIET_TOKEN);
     }
 
@@ -47,11 +50,20 @@ impl Run {
         None
     }
 
+    fn segment_bytes(&self) -> u64 {
+        let files = (0..self.cluster.shape.brokers).flat_map(|node| self.cluster.disk(node).inventory().files);
+        files.filter(|(file, _)| matches!(file, FileName::Segment { .. })).map(|(_, length)| length).sum()
+    }
+
     /// Compares the replicas.
     pub(super) fn look_at_quiet(&mut self) {
         let now = self.cluster.now;
         let difference = self.difference();
+        let is_near = |quiet: &Quiet| quiet.forgets && quiet.equal_at.is_some_and(|at| now + LOOK_US >= at + SETTLED_US);
+        let bytes = self.quiet.as_ref().is_some_and(is_near).then(|| self.segment_bytes());
         let Some(quiet) = &mut self.quiet else { return };
+        // Coordinators also write without a client, and all replicas may have such an entry before its acknowledgement arrives.
+        let has_grown = bytes.is_some_and(|bytes| bytes != std::mem::replace(&mut quiet.bytes, bytes));
         if let Some(difference) = difference {
             quiet.equal_at = None;
             if now >= quiet.until {
@@ -61,7 +73,7 @@ impl Run {
                 );
                 self.cluster.fail(FailureKind::Liveness, "quiet replicas", what);
             }
-        } else if quiet.forgets && now < *quiet.equal_at.get_or_insert(now) + SETTLED_US {
+        } else if quiet.forgets && (now < *quiet.equal_at.get_or_insert(now) + SETTLED_US || has_grown) {
             // Wait.
         } else if std::mem::replace(&mut quiet.forgets, false) {
             quiet.until = now + RECOVERY_US;
