@@ -45,7 +45,8 @@ impl ReplicaLog {
                     at += batch.length;
                     index.0 += 1;
                 }
-                Err(BatchError::Short(_)) if index > low => return Ok(entries),
+                // A read to the end of the segment ends with a whole batch.
+                Err(BatchError::Short(_)) if index > low && (at == read.len() || !plan.is_to_end) => return Ok(entries),
                 Err(error) => {
                     let position = plan.position + at as u64;
                     return Err(format!("{:?} position {position}: {error:?} where entry {index} was written", plan.file));
@@ -121,10 +122,9 @@ impl ReplicaLog {
 
 /// Whether the disk returned a batch from another place. Looks at the first batch that is no no-op, once per read (`is_known`).
 fn is_elsewhere(stretch: &Stretch, at: usize, batch: &Batch, is_known: &mut bool) -> bool {
-    !*is_known && !batch.is_noop() && {
-        *is_known = true;
-        !stretch.may_begin_with(at, batch.crc)
-    }
+    let is_first = !*is_known && (!batch.is_noop() || stretch.is_marked_by(at));
+    *is_known |= is_first;
+    is_first && !stretch.may_begin_with(at, batch.crc)
 }
 
 #[cfg(test)]
@@ -182,6 +182,21 @@ mod tests {
             assert!(what.contains("another batch"), "{what}");
         }
         assert!(stretches > 0, "there are several stretches");
+    }
+
+    #[test]
+    fn a_no_op_in_the_place_of_a_record_never_reaches_a_follower() {
+        let (log, own) = filled(5, 2);
+        let plan = log.plan_catch_up(Index(2), 1000);
+        let noop = filled(5, 0).1.len();
+        let record = (own.len() - noop) / 2;
+        // The first record is the mark of its stretch, and the second one ends the segment.
+        for (offset, at, length) in [(0, noop, 2 * noop), (1, noop + record, own.len())] {
+            let mut bytes = own.to_vec();
+            bytes[at..at + noop].copy_from_slice(&encode_private(PrivateKind::Noop, Offset(offset), Term(4), &[]));
+            bytes.truncate(length);
+            assert!(log.parse_catch_up(&plan, Index(2), &bytes.into(), Mutant::None).is_err(), "at offset {offset}");
+        }
     }
 
     #[test]

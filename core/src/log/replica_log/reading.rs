@@ -60,6 +60,11 @@ impl Stretch {
         Stretch { offset: row.offset, length: end.saturating_sub(row.position), mark: row.mark, has_gaps: false }
     }
 
+    /// Whether the first batch that is no no-op begins `at` bytes after the beginning, or earlier.
+    pub(super) fn is_marked_by(&self, at: usize) -> bool {
+        self.mark.is_some_and(|mark| u64::from(mark.at) <= at as u64)
+    }
+
     /// Whether a batch with this CRC can be the first one that is no no-op, `at` bytes after the beginning.
     pub(super) fn may_begin_with(&self, at: usize, crc: u32) -> bool {
         match self.mark {
@@ -77,6 +82,8 @@ pub(crate) struct CatchUpPlan {
     pub length: u32,
     /// The first entry of the range.
     pub first: Index,
+    /// Whether the range ends where the written part of the segment does.
+    pub is_to_end: bool,
     /// What the range has to begin with.
     pub stretch: Stretch,
 }
@@ -94,6 +101,7 @@ impl ReplicaLog {
             position: row.position,
             length: u32::try_from(length).expect("reads are bounded by a message or a stretch"),
             first: row.index,
+            is_to_end: row.position + length == segment.written,
             stretch: Stretch::of(&row, first_end.min(segment.written)),
         }
     }
