@@ -68,9 +68,9 @@ def outage_ms(cluster, words, victim, freezes):
 
 def begin_moves(cluster, partitions):
     """Moves the replicas of broker 3 to a new broker, at a throttle with which they never arrive. A leader that restarts
-    forgets what it has sent, so the logs need a megabyte for each kill."""
+    forgets what it has sent, so the logs need two megabytes for each kill."""
     cluster.join(4)
-    ottla(cluster, "bench produce --topic %s --warm-up 0 --seconds 120 --requests 25000 --connections %d" % (TOPIC, partitions))
+    ottla(cluster, "bench produce --topic %s --warm-up 0 --seconds 120 --requests %d --connections %d" % (TOPIC, 7000 * partitions, partitions))
     ottla(cluster, "kafka-configs --alter --entity-type brokers --entity-default --add-config leader.replication.throttled.rate=1000")
     ottla(cluster, "kafka-configs --alter --topic %s --add-config leader.replication.throttled.replicas=*" % TOPIC)
     with contextlib.suppress(subprocess.TimeoutExpired):
