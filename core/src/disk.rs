@@ -194,8 +194,8 @@ pub struct Inventory {
     pub logs: Vec<LogId>,
     /// Files and lengths, ascending by name.
     pub files: Vec<(FileName, u64)>,
-    /// Those of `logs` whose data folder has failed. `files` has none of theirs.
+    /// Logs whose data folder has failed. `logs` lists them too, but `files` has none of their files.
     pub offline: Vec<LogId>,
-    /// Those of `logs` whose data folder the operator has given up. `CreateLog` gives such a log an empty folder.
+    /// Logs whose data folder the operator has given up. `logs` lists them too. `CreateLog` gives them an empty folder.
     pub lost: Vec<LogId>,
 }

@@ -53,7 +53,7 @@ pub struct Folders {
     moves: Moves,
     /// `ottla.disk.reserve.bytes`.
     reserve: u64,
-    /// What the core knows about free space: whether all folders are full, and the logs of the full ones.
+    /// The last report to the core: whether all folders are full, and the logs of the full ones.
     is_full: bool,
     full_logs: BTreeSet<LogId>,
     /// Whether a log has come, gone or moved since.

@@ -25,7 +25,7 @@ pub(super) struct Report {
     further: Option<Arc<Mutex<Failure>>>,
 }
 
-/// What a further folder leaves behind.
+/// The error and the open operations of a further folder that has failed.
 #[derive(Debug, Default)]
 pub(super) struct Failure {
     pub reason: String,

@@ -32,7 +32,7 @@ pub struct Folder {
     pub arriving: BTreeMap<LogId, u64>,
 }
 
-/// What the host says about the logs of some folders.
+/// The host reports the logs of folders that have failed or are full.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FolderNews {
     /// The folder of these logs has failed. They stay offline until the broker starts again.
@@ -41,7 +41,7 @@ pub enum FolderNews {
     Full(BTreeSet<LogId>),
 }
 
-/// What the operator wants of the folders.
+/// The operator moves a log to another folder, or changes the settings of folders.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FolderOrder {
     /// Move a log to the folder at this place in the host's description. Its present folder cancels a move.

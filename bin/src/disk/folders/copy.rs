@@ -20,7 +20,7 @@ const CHUNK_BYTES: usize = 1024 * 1024;
 /// Bytes between two fsyncs. A long fsync would delay those of the folder's other logs.
 const SYNC_BYTES: u64 = 8 * 1024 * 1024;
 
-/// What a copy and the broker's thread tell each other.
+/// The progress and the throttle of a copy. The broker's thread shares them.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     /// Bytes that have arrived.

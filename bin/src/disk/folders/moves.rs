@@ -55,7 +55,7 @@ struct Move {
     stage: Stage,
 }
 
-/// What the thread of a stage returns: the missing bytes after a pass.
+/// The result of a stage's thread. A pass returns the bytes that are still missing.
 type Outcome = Receiver<io::Result<u64>>;
 
 #[derive(Debug)]
