@@ -105,7 +105,7 @@ impl Coordinator for Groups {
                 None => classic::sync(turn_now, classic, caller, &client, request),
             },
             Question::Heartbeat(request) => match self.consumer(&request.group_id) {
-                Some(group) => consumer::heartbeat_classic(group, turn_now, caller, &request),
+                Some(group) => consumer::heartbeat_classic(group, turn_now, consumer, caller, &request),
                 None => classic::heartbeat(turn_now, classic, caller, &request),
             },
             Question::LeaveGroup(request) => match self.consumer(&request.group_id) {

@@ -43,6 +43,19 @@ impl Live {
         if is_same { group.metadata_hash } else { hash_of(context.cluster, subscriptions.topics()) }
     }
 
+    /// Whether the group's topics differ from its metadata hash.
+    pub fn topics_have_changed(&mut self, context: &Context<'_>, id: &Text, group: &ConsumerGroup) -> bool {
+        let revision = self.revision(context);
+        if self.has_seen(id, group, revision) {
+            return false;
+        }
+        let is_same = hash_of(context.cluster, group.subscriptions.topics()) == group.metadata_hash;
+        if is_same {
+            self.set_seen(id, revision, group.epoch);
+        }
+        !is_same
+    }
+
     /// The group has no members any more.
     pub fn forget(&mut self, id: &Text) {
         self.seen.remove(id);

@@ -175,13 +175,14 @@ fn sync_member(
 
 /// Heartbeat. The member has to join again if there is a new assignment, if it has to give up partitions, or if all partitions
 /// are free that it waits for.
-pub fn heartbeat(group: &ConsumerGroup, turn: &mut Turn<'_>, caller: Caller, request: &HeartbeatRequest) {
+pub fn heartbeat(group: &ConsumerGroup, turn: &mut Turn<'_>, live: &mut Live, caller: Caller, request: &HeartbeatRequest) {
     let (group_id, instance) = (&request.group_id, request.group_instance_id.as_deref());
     let error = match known(group, &request.member_id, instance, request.generation_id) {
         Ok((id, member)) => {
             start_session(turn, group_id, id, member);
             // Without heartbeats of the consumer protocol, only a JoinGroup makes the next assignment.
-            let has_to_assign = group.epoch > group.assignment_epoch && group.classic_members() == group.members.len();
+            let has_to_assign = group.classic_members() == group.members.len()
+                && (group.epoch > group.assignment_epoch || live.topics_have_changed(turn.context, group_id, group));
             let has_to_join = has_to_assign
                 || member.epoch < group.assignment_epoch
                 || match member.progress {

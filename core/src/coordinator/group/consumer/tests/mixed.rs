@@ -219,6 +219,24 @@ fn classic_members_take_over_partitions_in_a_group_that_may_not_downgrade() {
     assert_eq!(settle(&mut rig, &mut [], &mut [&mut first]), [4]);
 }
 
+/// None of them leads the group, so none of them watches the topics.
+#[test]
+fn classic_members_get_new_partitions_in_a_group_that_may_not_downgrade() {
+    let mut rig = rig(&[("group.consumer.migration.policy", "upgrade")]);
+    let (mut first, mut second) = (Classic::new("t"), Consumer::new("c", &["t"]));
+    settle(&mut rig, &mut [&mut second], &mut [&mut first]);
+    second.leave(&mut rig);
+    assert_eq!(settle(&mut rig, &mut [], &mut [&mut first]), [4]);
+    let generation = first.generation;
+    rig.world.create_topic("other", 1);
+    rig.change_coordinator();
+    settle(&mut rig, &mut [], &mut [&mut first]);
+    assert_eq!(first.generation, generation, "other topics cause no rebalance");
+    rig.world.delete_topic(rig.world.topic_id("t"));
+    rig.world.create_topic("t", 6);
+    assert_eq!(settle(&mut rig, &mut [], &mut [&mut first]), [6]);
+}
+
 /// Its application hangs, and another thread still sends heartbeats.
 #[test]
 fn heartbeats_do_not_extend_the_rebalance_timeout_of_a_classic_member() {
