@@ -162,6 +162,19 @@ pub enum DiskAction {
     },
 }
 
+impl DiskAction {
+    /// The log that the work belongs to. `None` for the meta log.
+    #[must_use]
+    pub fn log_id(&self) -> Option<LogId> {
+        match self {
+            DiskAction::CreateLog { log_id, .. } | DiskAction::RemoveLog { log_id } => Some(*log_id),
+            DiskAction::Append { file, .. } | DiskAction::Read { file, .. } | DiskAction::Truncate { file, .. } => file.log_id(),
+            DiskAction::Remove { files } => files.first()?.log_id(),
+            DiskAction::Rename { files } => files.first()?.0.log_id(),
+        }
+    }
+}
+
 /// A completion of an operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DiskDone {

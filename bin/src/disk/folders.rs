@@ -143,7 +143,7 @@ impl Folders {
     }
 
     fn route(&mut self, operation: DiskOp) {
-        let Some(log_id) = log_of(&operation.action) else { return self.disk(0).take(operation) };
+        let Some(log_id) = operation.action.log_id() else { return self.disk(0).take(operation) };
         let Some(operation) = self.moves.pass_or_hold(log_id, operation) else { return };
         let place = self.place_of(log_id);
         let is_new = place.is_none() && self.absent.get(&log_id).is_none_or(|absent| absent.is_from_start);
@@ -312,16 +312,6 @@ impl Disk for Folders {
 
     fn is_waiting(&self) -> bool {
         !self.first().waiting.is_empty()
-    }
-}
-
-/// The log that an operation belongs to. `None` for the meta log.
-fn log_of(action: &DiskAction) -> Option<LogId> {
-    match action {
-        DiskAction::CreateLog { log_id, .. } | DiskAction::RemoveLog { log_id } => Some(*log_id),
-        DiskAction::Append { file, .. } | DiskAction::Read { file, .. } | DiskAction::Truncate { file, .. } => file.log_id(),
-        DiskAction::Remove { files } => files.first()?.log_id(),
-        DiskAction::Rename { files } => files.first()?.0.log_id(),
     }
 }
 

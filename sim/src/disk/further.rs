@@ -66,14 +66,9 @@ impl SimDisk {
 
     /// The offline log of an operation that the host does not perform.
     pub(crate) fn abandoned_log(&self, action: &DiskAction) -> Option<LogId> {
-        let log_id = match action {
-            DiskAction::RemoveLog { .. } => None,
-            DiskAction::CreateLog { log_id, .. } => Some(*log_id).filter(|_| !self.further.is_from_start),
-            DiskAction::Append { file, .. } | DiskAction::Read { file, .. } | DiskAction::Truncate { file, .. } => file.log_id(),
-            DiskAction::Remove { files } => files.first()?.log_id(),
-            DiskAction::Rename { files } => files.first()?.0.log_id(),
-        };
-        log_id.filter(|log_id| self.further.offline.contains(log_id))
+        let is_performed = matches!(action, DiskAction::RemoveLog { .. })
+            || matches!(action, DiskAction::CreateLog { .. }) && self.further.is_from_start;
+        action.log_id().filter(|log_id| !is_performed && self.further.offline.contains(log_id))
     }
 
     /// Accepts an operation of an offline log.
