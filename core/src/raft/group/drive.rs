@@ -16,6 +16,9 @@ use raft::eraftpb::{Entry, Message, MessageType};
 /// Election timeouts differ by less than so many ticks. That keeps candidates apart, and bounds the wait for a frozen leader.
 const TIMEOUT_SPREAD_TICKS: u64 = 5;
 
+/// The leader reads ahead for a follower until so many appends are on their way. Other partitions wait behind them.
+const CATCH_UP_APPENDS: usize = 4;
+
 impl RaftGroup {
     pub(super) fn impose_timeout(&mut self, config: &ReplicasConfig) {
         let least = config.raft.election_ticks;
@@ -327,10 +330,19 @@ impl RaftGroup {
         for peer in peers {
             if self.raw.raft.prs().get(peer).is_some_and(|progress| progress.next_idx == low.0) {
                 self.raw.raft.send_append(peer);
+                self.read_ahead(peer, low);
             }
         }
         self.raw.raft.store().catchup.borrow_mut().ready = None;
         self.impose_timeout(config);
         Ok(())
+    }
+
+    /// Reads the follower's next entries while those from `sent` on are on their way. Raft alone would wait for their fsync.
+    fn read_ahead(&self, peer: u64, sent: Index) {
+        let Some(progress) = self.raw.raft.prs().get(peer) else { return };
+        if progress.next_idx > sent.0 && !progress.is_paused() && progress.ins.count() < CATCH_UP_APPENDS {
+            self.raw.raft.store().catchup.borrow_mut().wanted.insert(Index(progress.next_idx));
+        }
     }
 }

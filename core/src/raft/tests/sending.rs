@@ -4,7 +4,7 @@
 //! There is one replica. The test plays its two peers and decides when the disk completes an operation.
 
 use super::cluster::GROUP;
-use crate::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Inventory};
+use crate::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};
 use crate::ids::{BrokerId, Index, Offset, Term};
 use crate::limits::PEER_APPEND_BYTES_MAX;
 use crate::log::{ProducerRules, encode_private};
@@ -13,11 +13,12 @@ use crate::output::{Output, Outputs};
 use crate::raft::MessageKind;
 use crate::raft::copy_message::CopyMessage;
 use crate::raft::frame::{FrameBuilder, PeerMessage, decode};
-use crate::raft::{NewReplica, Proposal, RaftSettings, Replicas, ReplicasConfig, ReplicasRecovery, Role};
+use crate::raft::{NewReplica, Proposal, RaftSettings, Rates, Replicas, ReplicasConfig, ReplicasRecovery, Role};
 use crate::record::PrivateKind;
 use crate::time::{Instant, Now, WallTime};
 use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
+use std::collections::BTreeMap;
 
 pub(super) const NOW: Now = Now { monotonic: Instant(1_000_000), wall: WallTime(0) };
 pub(super) const PEER: BrokerId = BrokerId(1);
@@ -145,6 +146,23 @@ impl Alone {
         self.replicas.disk_done(NOW, DiskDone { id: op.id, stage: DiskStage::Durable }, &mut out);
         self.collect(out);
         self.round();
+    }
+
+    /// Completes all operations. Reads get the bytes that were appended to `files`.
+    fn complete_with(&mut self, files: &mut BTreeMap<FileName, Vec<u8>>) {
+        while !self.disk.is_empty() {
+            let DiskOp { id, action } = self.disk.remove(0);
+            let mut stage = DiskStage::Durable;
+            if let DiskAction::Append { file, data, .. } = &action {
+                files.entry(*file).or_default().extend(data.concat());
+            } else if let DiskAction::Read { file, position, length } = action {
+                stage = DiskStage::Read(Bytes::copy_from_slice(&files[&file][position as usize..][..length as usize]));
+            }
+            let mut out = Outputs::default();
+            self.replicas.disk_done(NOW, DiskDone { id, stage }, &mut out);
+            self.collect(out);
+            self.round();
+        }
     }
 
     /// Completes all operations of one kind.
@@ -340,4 +358,28 @@ fn an_append_has_as_many_entries_as_its_bound_allows() {
     let to_peer = alone.sent.iter().filter(|message| message.to == PEER.peer() && !message.entries.is_empty());
     let entries: Vec<Vec<u64>> = to_peer.map(|message| message.entries.iter().map(|entry| entry.index).collect()).collect();
     assert_eq!(entries, [vec![3, 4], vec![5], vec![6], vec![7]], "an entry above the bound gets its own append");
+}
+
+#[test]
+fn a_leader_reads_ahead_for_a_follower_that_catches_up_unless_it_is_throttled() {
+    for (rates, expected) in [(None, vec![5, 6, 7, 8]), (Some(Rates { leader: Some(1), follower: None }), vec![5])] {
+        let mut alone = Alone::leader();
+        alone.replicas.peer_down(NOW, PEER);
+        let mut files: BTreeMap<FileName, Vec<u8>> = BTreeMap::new();
+        for index in 3..23 {
+            let entry = Proposal::Command(Bytes::from(vec![7; PEER_APPEND_BYTES_MAX - 1000]));
+            alone.replicas.propose(GROUP, vec![entry]).expect("it leads");
+            alone.round();
+            alone.complete_with(&mut files);
+            alone.hear(OTHER, &answer(MessageType::MsgAppendResponse, index));
+            alone.round();
+        }
+        alone.replicas.set_throttles(rates.map(|rates| ((GROUP, PEER), rates)).into_iter().collect());
+        alone.sent.clear();
+        alone.hear(PEER, &answer(MessageType::MsgAppendResponse, 4));
+        alone.round();
+        alone.complete_with(&mut files);
+        let to_peer = alone.sent.iter().filter(|message| message.to == PEER.peer());
+        assert_eq!(to_peer.flat_map(|message| &message.entries).map(|entry| entry.index).collect::<Vec<_>>(), expected);
+    }
 }
