@@ -1,15 +1,18 @@
 import java.io.FileWriter;
 import java.io.PrintWriter;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
@@ -73,7 +76,7 @@ final class OnceClient {
         var producer = new KafkaProducer<>(producing, new StringSerializer(), new StringSerializer());
         try (var consumer = new KafkaConsumer<>(consuming, new StringDeserializer(), new StringDeserializer())) {
             producer.initTransactions();
-            consumer.subscribe(List.of(source));
+            consumer.subscribe(List.of(source), new Listener());
             while (!isStopping) {
                 var records = consumer.poll(Duration.ofMillis(100));
                 if (!records.isEmpty()) {
@@ -115,6 +118,15 @@ final class OnceClient {
                 // The group has taken the partition away. Its next owner begins at the committed offset.
             }
         }
+    }
+
+    /** Makes a consumer with KIP-848 wait for the next poll before it joins again, and so keeps its epoch. rewind.py shows why. */
+    static final class Listener implements ConsumerRebalanceListener {
+        @Override
+        public void onPartitionsRevoked(Collection<TopicPartition> partitions) {}
+
+        @Override
+        public void onPartitionsAssigned(Collection<TopicPartition> partitions) {}
     }
 
     /** After a timeout, only another commit shows how the transaction ended. */

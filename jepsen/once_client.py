@@ -15,7 +15,7 @@ import signal
 import sys
 import time
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 from fire_client import COMMON, message_of
 
 SESSION_MS = 6000
@@ -36,6 +36,7 @@ class Program:
                                                                 "auto.offset.reset": "earliest", "isolation.level": "read_committed"})
         self.transaction = (program * 1000 + start) * 1000000
         self.batch = []
+        self.callbacks = dict({"on_assign": take_over} if protocol == "consumer" else {}, on_revoke=self.release, on_lost=self.release)
 
     def tell(self, word, text=None):
         self.out.write("%s %s\n" % (word, self.transaction if text is None else text))
@@ -45,7 +46,7 @@ class Program:
         producer, consumer = Producer(self.producing), Consumer(self.consuming)
         try:
             insist(producer.init_transactions)
-            consumer.subscribe([self.source], on_revoke=self.release, on_lost=self.release)
+            consumer.subscribe([self.source], **self.callbacks)
             while not stopping:
                 self.collect(consumer)
                 if self.batch:
@@ -92,6 +93,16 @@ class Program:
         self.tell("aborted")
         for p, offset in first.items():
             consumer.seek(TopicPartition(self.source, p, offset))
+
+
+def take_over(consumer, partitions):
+    """Fetches the offsets of new partitions, and waits for open transactions. librdkafka would do that by itself, but it applies
+    `auto.offset.reset` if it gets further partitions while it waits. rewind.py shows that."""
+    found = consumer.committed(partitions, timeout=30) if partitions else []
+    for tp in found:
+        if tp.error:
+            raise KafkaException(tp.error)
+    consumer.incremental_assign([TopicPartition(tp.topic, tp.partition, tp.offset if tp.offset >= 0 else OFFSET_BEGINNING) for tp in found])
 
 
 def insist(call, *args):
