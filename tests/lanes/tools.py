@@ -377,6 +377,20 @@ def moves(tool):
     tool("reassign-throttle-brokers", "ConfigCommand", "--describe --entity-type brokers --entity-name 1")
     reassign("verify-throttled", slow + " --verify")
     reassign("cancel-none", slow + " --cancel")
+    reassign("bad-broker", plan("bad.json", [1, 9]) + " --execute")
+    # With one broker to choose from, the proposal is not random.
+    quietly("TopicCommand", "--create --topic single --replica-assignment 1")
+    for name, topic, brokers in (("generate-too-few", "moved", "1,2"), ("generate", "single", "2")):
+        path = tool.file(topic + ".json", json.dumps({"version": 1, "topics": [{"topic": topic}]}))
+        reassign(name, "--topics-to-move-json-file %s --broker-list %s --generate" % (path, brokers))
+    quietly("ProducerPerformance", "--topic moved --num-records 600 --record-size 100000 --throughput -1")
+    crawl = plan("crawl.json", [1, 2, 3], [3, 1, 2])
+    tool("reassign-crawl", "ReassignPartitionsCommand", crawl + " --execute --throttle 1000")
+    tool("reassign-list-active", "ReassignPartitionsCommand", "--list")
+    tool("reassign-verify-active", "ReassignPartitionsCommand", crawl + " --verify")
+    tool("reassign-describe-active", "TopicCommand", "--describe --topic moved")
+    reassign("cancel", crawl + " --cancel")
+    tool("reassign-describe-cancelled", "TopicCommand", "--describe --topic moved")
 
 
 def read(name):
