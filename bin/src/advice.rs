@@ -1,5 +1,5 @@
-//! Advice about the flags and commands of Kafka's tools that `ottla` lacks. Clap alone proposes a flag that looks similar:
-//! `--output` for `--group`.
+//! Suggests Ottla's own flag or command when the user types one that only Kafka's tools have. Clap alone would propose a flag
+//! that only looks similar, such as `--output` for `--group`.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 

@@ -1,4 +1,4 @@
-//! [`Background`]: a thread for work that can wait for all other work, such as compactions.
+//! [`Background`]: a low-priority thread for work that is not urgent, such as compaction.
 //!
 //! The thread has a low priority, so the broker and its other threads get a processor at once when they need one. A busy machine still
 //! gives it about a tenth of a processor. So it gets on, and logs do not grow without end.

@@ -1,4 +1,4 @@
-//! A folder for one test, gone with it.
+//! A temporary folder for one test. The folder is deleted when the test ends.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};

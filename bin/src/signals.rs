@@ -1,4 +1,4 @@
-//! Ctrl-C and SIGTERM as messages, and as a flag that long waits look at.
+//! Turns Ctrl-C and SIGTERM into messages, or into a flag that the program checks during long waits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};

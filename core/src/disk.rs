@@ -1,4 +1,4 @@
-//! The disk as values: the files of a broker, the operations that it asks for, and their completions.
+//! Describes disk I/O as plain data: the broker's files, the operations that the broker requests, and their completions.
 //!
 //! Performs nothing and knows no paths. The host maps a [`FileName`] to a path in its data folder and keeps these promises:
 //! - It performs appends to one file in the order in which the core issued them. All other operations may run in any order and in

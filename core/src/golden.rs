@@ -1,4 +1,5 @@
-//! For tests: holds messages between brokers against `tests/golden/peer-messages.txt`, which keeps each form for ever.
+//! Tests compare messages between brokers with `tests/golden/peer-messages.txt`. That file keeps every message format
+//! permanently.
 
 use bytes::Bytes;
 

@@ -1,4 +1,4 @@
-//! Deliberate bugs. They measure the simulator: if it does not find one, it is blind in that place.
+//! Deliberate bugs that test the simulator. If the simulator misses one, its checks have a gap.
 //!
 //! Without the feature `mutants`, which the `ottla` package never enables, none of them is compiled in. Code with a deliberate
 //! bug reads `if mutant.is(Mutant::X)`, so `grep Mutant::` lists all places.

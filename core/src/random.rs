@@ -1,4 +1,4 @@
-//! Random numbers from a seed: numbered streams, and draws by key for places where the order of draws may change.
+//! Generates random numbers from a seed. Callers use a numbered stream, or draw by key if the order of their draws may change.
 //!
 //! Reduces numbers to a range with its own code, so that an updated dependency does not change what old seeds do. New streams get
 //! new numbers; old ones keep theirs.

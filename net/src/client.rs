@@ -1,4 +1,5 @@
-//! The tasks of client connections: one accepts connections, two per connection read and write, one closes idle and abusive connections.
+//! Runs the tasks of client connections. One task accepts connections, and one closes idle and abusive connections. Each
+//! connection has one task that reads and one that writes.
 //!
 //! [`Connection`] knows the meaning of bytes, and the core that of requests. The connection's task decodes a request and checks its records
 //! before the node sees it. For a topic with `compression.type`, [`Host::work`] recompresses the batches; only this connection waits.

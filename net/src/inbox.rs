@@ -1,4 +1,5 @@
-//! [`Inbox`]: the one queue into a broker. Connections, peers, disk and signals add facts; the node takes them out.
+//! [`Inbox`]: the only input queue of a broker. Connections, peers, the disk and signals add events, and the main loop takes them
+//! out.
 //!
 //! The queue has no bound of its own, because its sources have one. Requests: [`crate::limits::CONNECTIONS_MAX`] times the in-flight bounds of
 //! a connection. Frames of peers: [`crate::limits::PEER_UNREAD_BYTES_MAX`]. Disk completions: the operations that the core issued. Requests for

@@ -1,4 +1,4 @@
-//! [`Outbox`]: a bounded queue of frames for one peer and class.
+//! [`Outbox`]: a bounded queue of outgoing frames. Each peer has one for control frames and one for data frames.
 
 use crate::bell::Bell;
 use crate::hello::encode_frame;

@@ -1,5 +1,5 @@
-//! The programs of a run that use the cluster: clients, members of consumer groups, and those of transactions. A host performs
-//! their actions.
+//! The simulated programs that use the cluster: plain clients, members of consumer groups, transactional producers and
+//! `read_committed` consumers. A host performs their actions.
 
 use crate::action::{Action, Outcome};
 use crate::check::breach::Breach;

@@ -1,4 +1,4 @@
-//! The event heap: brokers, their disks and clocks, the network and client connections, in one order of time.
+//! Simulates brokers, their disks and clocks, the network and client connections. One event heap orders all their events by time.
 //!
 //! Events are ordered by (time, number). All inputs of a broker at one instant form one round: the cluster passes each input to
 //! the broker, ends the round and performs the outputs in a shuffled order, because the core's contract allows any order. Only

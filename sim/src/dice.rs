@@ -1,4 +1,4 @@
-//! All randomness of a run: numbered streams of one seed, and draws with a key.
+//! Derives all random numbers of a run from one seed. A number comes from a numbered stream, or is computed from a key.
 //!
 //! The fate of the n-th message of a link, or of the n-th operation of a disk, depends only on (seed, link or disk, n). So a plan
 //! with one fault less leaves the rest of the run nearly unchanged. Append new streams at the end and never renumber them: that

@@ -1,4 +1,4 @@
-//! A disk that keeps only what it promises: a power cut may lose any combination of writes that were not fsynced.
+//! A simulated disk that guarantees only fsynced data. A power cut may lose any combination of the other writes.
 //!
 //! Each file has one page-cache image and the ranges of it that are not on the disk yet (`file`). Appends to one file complete in
 //! order, all other operations at their own time. A power cut keeps, loses or tears each unsynced write (in sectors of 512

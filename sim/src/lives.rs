@@ -1,5 +1,5 @@
-//! Lives of topics. A topic that was deleted and created again under the same name is another topic, with another id and no old
-//! records.
+//! Tracks the lives of each topic name. When a client deletes a topic and creates it again, a new life begins: another topic,
+//! with another id and no old records.
 //!
 //! Brokers tell the ids in Metadata. Invariants: at most one life of a name is neither deleted nor about to be; a topic gets a
 //! new life only after a client asked to delete the last one (`lost-topic`).

@@ -1,5 +1,5 @@
-//! The second host: the real network shell (`ottla_net::Node` with its connections and peer links) over madsim's sockets and
-//! clock.
+//! Runs the real network shell (`ottla_net::Node` with its connections and peer links) on madsim's sockets and clock. This is the
+//! simulator's second host; the first is the event heap.
 //!
 //! Plan, workload, disk and checks are those of the event heap. The differences: frames travel in TCP streams that break and
 //! reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs inside the

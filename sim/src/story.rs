@@ -1,4 +1,4 @@
-//! A simulated cluster without random faults, for tests that say what happens: the stories in `tests/scenarios`.
+//! A simulated cluster without random faults. The stories in `tests/scenarios` use it and inject each fault themselves.
 //!
 //! Faults happen only when the test injects them. All checks run throughout. The same calls give the same run, byte for byte.
 //!

@@ -1,5 +1,5 @@
-//! Clients of the tally, a small coordinator that proves `core/src/coordinator`: its counts stay exact through crashes, moves and
-//! truncations.
+//! Simulates clients of the tally, a small coordinator that keeps counts to test `core/src/coordinator`. The counts must stay
+//! exact through crashes, moves and truncations.
 //!
 //! The clients add to a count, read it, or wait for it, during the faults of the run. They ask the broker directly, without the
 //! network. Two checks apply: no two additions get the same count, and a request sees at least the counts that were answered

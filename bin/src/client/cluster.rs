@@ -1,4 +1,4 @@
-//! Requests that change the cluster: its controllers, its brokers, its level, and the places of replicas.
+//! Requests that change the cluster: its controllers, its brokers, its feature level, and the assignment of replicas.
 
 use super::{Client, Failure, Target};
 use ottla_core::controller::balancer::Move;

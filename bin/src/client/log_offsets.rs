@@ -1,4 +1,4 @@
-//! Asks the leaders of partitions for offsets: the first, the next, or the first from a time on.
+//! Asks partition leaders for offsets: the earliest, the latest, or the first at or after a timestamp.
 
 use super::{Client, Failure, Retries, Target, TopicPartition};
 use ottla_core::protocol::messages::list_offsets::{ListOffsetsRequest, request};

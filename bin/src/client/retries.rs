@@ -1,4 +1,4 @@
-//! [`Retries`]: the pauses between the attempts of one request, and the end of the patience.
+//! [`Retries`]: decides how long the client waits before it retries a request, and when it stops retrying.
 
 use super::Failure;
 use ottla_core::protocol::ErrorCode;

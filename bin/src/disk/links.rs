@@ -1,4 +1,4 @@
-//! [`Links`]: the first data folder says which further folder has each log.
+//! [`Links`]: symbolic links in the first data folder. They record which of the other data folders holds each log.
 //!
 //! A link decides where a log is. Any other folder with the log's name is left over from a move. So one rename moves a log, and a
 //! start knows the logs of a folder that it can't read. A log whose folder has no entry in `folders` is lost.

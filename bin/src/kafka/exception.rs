@@ -1,5 +1,5 @@
-//! [`Exception`]: an error with the class and sentence that Kafka's Java client has for it, because scripts search the output of tools for
-//! both.
+//! [`Exception`]: an error with the same exception class and message as in Kafka's Java client. Scripts search the output of
+//! tools for both.
 
 use crate::cli::Failed;
 use crate::client::Failure;

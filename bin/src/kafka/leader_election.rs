@@ -1,4 +1,5 @@
-//! `kafka-leader-election`: makes the first replica of partitions the leader, or one that is out of sync.
+//! `kafka-leader-election`: elects the preferred replica of a partition as its leader. An unclean election may elect a replica
+//! that is out of sync.
 
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;

@@ -1,4 +1,4 @@
-//! AddRaftVoter: makes a running process a controller. The answer comes when it votes.
+//! AddRaftVoter: adds a running process to the controller quorum. The broker answers when that process is a voter.
 //!
 //! The cluster knows the address and the data folder from the registration, and ignores those of the request.
 //!

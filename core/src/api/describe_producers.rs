@@ -1,5 +1,5 @@
-//! DescribeProducers: the producers of a partition with an id, and their open transactions, as this broker's replica remembers
-//! them. Any replica answers.
+//! DescribeProducers: lists a partition's producers that have a producer id, and their open transactions. Any replica answers,
+//! from its own producer state.
 //!
 //! Source: KIP-664; Kafka `ReplicaManager.activeProducerState`; golden `describe-producers*`, `follower-describe-producers`,
 //! `txn-producers-ongoing`.

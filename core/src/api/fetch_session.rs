@@ -1,5 +1,5 @@
-//! Fetch sessions (KIP-227): a consumer names its partitions once, and then only changes. Answers have only the partitions with
-//! news.
+//! Fetch sessions (KIP-227): a consumer lists its partitions once, and then sends only changes. The broker answers only for
+//! partitions that have new records or other changes.
 //!
 //! A session is a numbered list of partitions. For each it keeps the consumer's position and the state in the last answer. A
 //! consumer may go on with its session from another connection. Each request has the next epoch of the session, so the broker

@@ -1,4 +1,5 @@
-//! GetTelemetrySubscriptions: which of its own metrics a client should push. None: this broker has no receiver for them.
+//! GetTelemetrySubscriptions: a client asks which metrics it should push. The broker requests none, because it has no metrics
+//! receiver.
 //!
 //! A Kafka broker without a metrics receiver does the same. It does not advertise the API, so that clients do not ask, and
 //! answers clients that ask anyway. Two things differ. Kafka answers THROTTLING_QUOTA_EXCEEDED to a client that asks again within

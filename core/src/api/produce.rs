@@ -1,5 +1,5 @@
-//! Produce: decides which batches the broker appends. Answers when each of them has failed, or has what the producer's `acks` ask
-//! for.
+//! Produce: decides which batches the broker appends. The broker answers when every batch has either met the producer's `acks`
+//! setting or failed.
 //!
 //! Each partition succeeds or fails on its own. The broker collects the accepted batches and appends them at the end of the
 //! round. Only then it checks the sequence numbers of idempotent producers, in the order of the log (`partition::round`). Kafka

@@ -1,4 +1,4 @@
-//! Compresses the batches of a Produce request anew if the `compression.type` of their topic asks for another codec.
+//! Recompresses the batches of a Produce request if their topic's `compression.type` asks for another codec.
 //!
 //! This happens before the request reaches the core. It is not part of [`super::decode`], so that the shell can do it on another
 //! thread.

@@ -1,4 +1,4 @@
-//! RemoveRaftVoter: takes the vote from a controller. The answer comes when the quorum no longer needs it.
+//! RemoveRaftVoter: removes a controller from the quorum. The broker answers when the quorum no longer needs that controller.
 //!
 //! A node id has one first folder, so the cluster ignores the directory id of the request.
 //!

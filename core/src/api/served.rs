@@ -1,5 +1,5 @@
-//! The table of served APIs: the only list, from which the decoder, the calls of the handlers and the answer to ApiVersions are
-//! made.
+//! The only list of the APIs that the broker serves. A macro generates the request decoder, the handler calls and the ApiVersions
+//! answer from this list.
 //!
 //! A line names the file of the API, the API, and the versions that the broker answers. The broker closes a connection that asks
 //! for another API or version, as Kafka does. To add an API, see the top of `api/mod.rs`.

@@ -1,4 +1,5 @@
-//! UnregisterBroker: removes a broker from the cluster for good. It stops, and can come back only with an empty data folder.
+//! UnregisterBroker: removes a broker from the cluster permanently. That broker stops, and can rejoin only with an empty data
+//! folder.
 //!
 //! Differs from Kafka: the controller refuses while the broker has replicas or is a controller.
 //!

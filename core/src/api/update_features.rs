@@ -1,5 +1,5 @@
-//! UpdateFeatures: finalizes an upgrade by raising `ottla.version`. Each of Kafka's features has only the level that this version
-//! speaks, so the broker checks their updates as Kafka does, and changes nothing.
+//! UpdateFeatures: finalizes an upgrade by raising `ottla.version`. Ottla supports only one level of each Kafka feature. The
+//! broker validates updates of those features as Kafka does, but changes nothing.
 //!
 //! Source: KIP-584, KIP-778 (kinds of upgrades), KIP-1022; Kafka `FeatureControlManager.updateFeature`; golden
 //! `update-features-*` and the answers of Kafka 4.3.1 to further cases.

@@ -1,4 +1,4 @@
-//! Verifies transactions: when a partition's leader has to ask the coordinator before it appends records (KIP-890).
+//! Decides when a partition leader must verify a transaction with the coordinator before it appends records (KIP-890).
 //!
 //! Without that, a late batch of a producer could open a transaction that no coordinator ends, and consumers with
 //! `read_committed` would never get past it. The version of the client's request decides who adds the partition to the

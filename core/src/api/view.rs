@@ -1,4 +1,4 @@
-//! What a handler sees: the client, the cluster as this broker knows it, and the replicas of this broker.
+//! A handler's view of the broker: the client, this broker's copy of the cluster metadata, and this broker's replicas.
 //!
 //! It is read-only: handlers decide and answer, and only the broker changes anything.
 

@@ -1,4 +1,4 @@
-//! Tells connections which topics set `compression.type`, so that they compress batches anew before the core sees them.
+//! Tells the connections which topics set `compression.type`. The connections recompress batches before the core receives them.
 
 use super::Broker;
 use crate::ids::TopicId;

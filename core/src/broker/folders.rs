@@ -1,5 +1,5 @@
-//! The broker's part in several data folders: stops the replicas of a failed one, renews lost replicas, and passes the operator's
-//! orders on to the host.
+//! Handles multiple data folders (`log.dirs`). The broker stops the replicas in a failed folder, recreates lost replicas, and
+//! forwards the operator's requests to the host.
 //!
 //! Does not know which folder has a log. `raft/replicas/offline.rs` has the steps of a lost replica.
 

@@ -1,4 +1,5 @@
-//! A broker that knows no active controller asks the brokers that it is connected to. That is how a new one joins.
+//! A new broker joins the cluster by asking its peers for the active controller. Any broker that knows no active controller does
+//! the same.
 //!
 //! The answer names the active controller, the members of the controller's log, and all addresses. The broker sends the controller a
 //! heartbeat, which makes it a learner of that log. A later answer shows that, and the broker creates its replica.

@@ -1,4 +1,4 @@
-//! Gives this broker's replicas their new members, and ends the replicas that it no longer has.
+//! Applies membership changes to this broker's replicas, and removes replicas that are no longer assigned to this broker.
 //!
 //! The controller has decided all of it. `raft/group/membership.rs` has the rules for a replica that goes on.
 

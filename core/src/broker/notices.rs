@@ -1,4 +1,5 @@
-//! Sentences about members and moves for the operator's log. The core has no log, so the shell takes them after each round.
+//! Collects log messages about membership changes and replica moves. The core does no logging, so the shell takes the messages
+//! after each round.
 
 use crate::controller::balancer::Move;
 use crate::ids::BrokerId;

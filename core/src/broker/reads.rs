@@ -1,4 +1,4 @@
-//! Fetch and ListOffsets requests read logs. This file also keeps who waits for each read and search.
+//! Reads logs for Fetch and ListOffsets requests, and tracks who waits for each read or search.
 
 use super::Broker;
 use super::parking::Parked;

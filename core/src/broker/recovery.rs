@@ -1,4 +1,5 @@
-//! Rebuilds a broker from its disk, as values: poll, read, tell, until done.
+//! Rebuilds a broker from its disk at startup. The host polls for the next read, performs it and returns the result, until
+//! recovery is done.
 //!
 //! The replication engine reads meta log and segments. The cluster's metadata follows from the controller's log: the last
 //! snapshot of the state and the committed commands behind it are applied while they are read, the others when they are known to

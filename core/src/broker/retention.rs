@@ -1,4 +1,4 @@
-//! Moves log starts: retention expires old records, and clients delete records.
+//! Advances the log start offset when retention expires old records or a client deletes records.
 //!
 //! Only the leader decides, by its clock and the timestamps of records. Its decision is an entry of the log, so replicas agree
 //! without clocks. The log start moves when that entry is committed and this broker has recorded it: see `raft::group::start`.

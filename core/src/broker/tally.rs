@@ -1,4 +1,4 @@
-//! Requests to the tally, the coordinator of tests and of the simulator. Release builds do not have this file.
+//! Handles requests to the tally, a counting coordinator for tests and the simulator. Release builds omit this file.
 
 use super::Broker;
 use super::coordinators::{Coordinators, Kind, OfKind};

@@ -1,4 +1,5 @@
-//! Works out the throttled learners from Kafka's settings (KIP-73). `raft/throttle.rs` enforces the rates.
+//! Decides which learners (replicas that are catching up) to throttle, based on Kafka's settings (KIP-73). `raft/throttle.rs`
+//! enforces the rates.
 //!
 //! Leaders enforce both of Kafka's rates. Those that send to the same broker each take an equal part of its
 //! `follower.replication.throttled.rate`. While the balancer is on, its rate holds for new replicas without another throttle.

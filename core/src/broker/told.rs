@@ -1,5 +1,5 @@
-//! Returns outcomes: a request or a coordinator that asked a log, the disk or the controller for something learns the result
-//! through [`Broker::told`], and in no other way.
+//! Delivers results from a log, the disk or the controller to the request or coordinator that asked. Every result passes through
+//! [`Broker::told`].
 
 use super::Broker;
 use super::markers::Marker;

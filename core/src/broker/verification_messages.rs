@@ -1,5 +1,5 @@
-//! Takes the questions of partitions' leaders to the coordinators of transactions, and the answers back (KIP-890). `verification`
-//! decides when a leader asks.
+//! Carries verification requests from partition leaders to transaction coordinators, and carries the answers back (KIP-890).
+//! `verification` decides when a leader asks.
 //!
 //! A question is lost if a connection fails, and so is an answer. The leader asks again.
 //!

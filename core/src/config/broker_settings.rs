@@ -1,4 +1,5 @@
-//! The settings of this broker: the validated values from its configuration, and those that the core uses, parsed.
+//! This broker's settings. Holds the validated values from the configuration, and a parsed form of each setting that the core
+//! uses.
 //!
 //! Source: Kafka `AbstractKafkaConfig`, `ServerConfigs`, `ReplicationConfigs`.
 

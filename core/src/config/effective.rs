@@ -1,4 +1,4 @@
-//! The value of a setting that applies, where it comes from, and which values lie behind it (Kafka calls them synonyms).
+//! Finds a setting's effective value, its source, and the values that it overrides (Kafka calls them synonyms).
 //!
 //! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`; facts 28 and 29 of the golden README. A topic
 //! without an override shows `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER, and settings that the broker has in hours have no

@@ -1,5 +1,5 @@
-//! The controller on one broker. It sends the requests of its clients to the controller's leader, and heartbeats. While this
-//! broker leads, [`Lead`] decides.
+//! The part of the controller that runs on each broker. It sends client requests and heartbeats to the active controller. While
+//! this broker is the active controller, [`Lead`] makes the decisions.
 //!
 //! The controller does no I/O: time is an argument, and the broker takes proposals and messages out with [`Controller::poll`].
 //! The controller repeats a request until its deadline, because messages may be lost and leaders change ([`Questions`]). It

@@ -1,4 +1,5 @@
-//! What a broker tells the controller beside its registration, and the levels of formats.
+//! A broker reports its profile (roles and abilities) to the controller, in addition to its registration. This file also defines
+//! the feature levels.
 //!
 //! A *level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has finalized
 //! that level, and it can finalize only what all its brokers know. So a release runs beside the one before it.

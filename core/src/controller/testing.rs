@@ -1,4 +1,4 @@
-//! States for the tests of those who read them.
+//! Builds cluster states for tests of the code that reads the state.
 
 use super::command::{Command, ListenerEndpoint, Registration};
 use super::state::{Change, ClusterState};

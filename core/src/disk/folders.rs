@@ -1,4 +1,4 @@
-//! Several data folders (`log.dirs`) as values. The host decides which folder has a log, and moves logs between folders.
+//! Data types for multiple data folders (`log.dirs`). The host decides which folder holds a log, and moves logs between folders.
 //!
 //! The core knows only which logs it can't use. The first folder has the meta log and the controller's log, so the broker stops if
 //! that one fails.

@@ -1,4 +1,4 @@
-//! The entry with which a leader has the log compacted.
+//! The Compact entry: a leader appends it to make every replica compact its log.
 //!
 //! Each such entry begins a segment, on every replica. Replicas compact the records before one of these borders, so they all
 //! compact the same ones. When the entry is committed, each replica computes the result for itself (see `compaction`).

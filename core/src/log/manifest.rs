@@ -1,4 +1,4 @@
-//! The manifest of a snapshot: a list of segments and what can't be read from them.
+//! A snapshot's manifest lists its segments, and holds the state that a follower can't read from those segments.
 //!
 //! All entries of a manifest are committed, so the bytes never change. The leader copies nothing to make a snapshot, and the
 //! follower fetches the segments at its own pace. Each range has the hash over all entries before it, which identifies it: a

@@ -1,5 +1,5 @@
-//! What a broker remembers of its logs beside their entries: members, term and vote, how far each log is durable, and open
-//! truncations. The state results from applying all records of the meta log.
+//! The state that a broker rebuilds by applying all records of the meta log. For each log it holds the members, term, vote,
+//! durable mark (recovery point) and unfinished truncations.
 //!
 //! A *truncation* removes entries that the leader does not have (Raft section 5.3). Its record (`TruncationOpened`) is durable
 //! before the first file changes. A second record (`TruncationClosed`) follows when the files are truncated. Until that is

@@ -1,4 +1,4 @@
-//! What a replica knows of its own promises: the votes that it cast and the entries that it acknowledged.
+//! Tracks whether a replica remembers its *promises*: the votes that it cast and the entries that it acknowledged.
 //!
 //! Raft is safe only while no voter forgets either. A broker that lost its disk has forgotten both. `raft/recalls.rs` says how
 //! its replicas find out what they may have promised. The meta log keeps the result ([`Promises`]), so that a crash does not undo

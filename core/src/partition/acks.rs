@@ -1,4 +1,4 @@
-//! Appended batches whose askers wait for an acknowledgement, in log order.
+//! Tracks appended batches, in log order, while a request or coordinator waits for their acknowledgement.
 //!
 //! An asker waits until the leader has written its batch (acks=1), or until the batch is committed and enough replicas hold it
 //! (acks=all). It stops waiting when too few replicas are in sync, when this broker stops leading, or when the log is truncated

@@ -1,5 +1,5 @@
-//! Producers with an id, and their transactions, in one partition. The leader decides with them whether an entry is new, repeated
-//! or refused.
+//! Tracks the producer ids and transactions of one partition. The leader uses this state to accept an entry, detect a duplicate,
+//! or reject it.
 //!
 //! A [`ProducerTable`] has the committed entries. A list of deltas, by raft index, has those that are not committed: a commit
 //! moves the oldest deltas into the table, a truncation drops the newest. Followers keep both, too, but never judge: they append

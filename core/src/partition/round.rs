@@ -1,4 +1,4 @@
-//! What one proposal of a partition carries: new batches, and those that a producer or coordinator repeated or may not send.
+//! The leader sorts the batches of one Raft proposal into new batches, duplicates and rejected batches.
 //!
 //! Batches are judged when the proposal is made and not when the request comes in, because only then the order of the log is
 //! known. Of several batches in one round each is judged after those before it. A new batch is remembered at the place it will

@@ -1,4 +1,4 @@
-//! [`Traffic`]: what went through a partition, or through all of them, since this broker started.
+//! [`Traffic`] counts the records, bytes and requests of one partition, or of all partitions, since this broker started.
 //!
 //! Counted by the broker while it leads, or serves consumers from a replica; nothing is decided by it. Source: Kafka
 //! `BrokerTopicMetrics`.

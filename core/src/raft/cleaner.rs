@@ -1,5 +1,5 @@
-//! The compactions of a broker share its disk and memory: one group compacts at a time, and rests as long as it waits
-//! for the disk. It computes on a thread with low priority, so that needs no rest.
+//! A broker compacts one log at a time, because compactions share its disk and memory. A compaction pauses for as long as it
+//! waited for the disk. Its computation needs no pause, because it runs on a low-priority thread.
 //!
 //! A compaction needs as much free space as the result. When space runs out, it ends and deletes its files, because metadata, votes and
 //! deletions need the rest. The next one begins after [`ROOM_PAUSE_MS`].

@@ -1,5 +1,5 @@
-//! Which followers are in sync, by Kafka's rule: a follower was *caught up* at the latest time at which it had everything that
-//! the leader's log had then (`Partition.scala`, `isFollowerInSync`). A follower that fell out of sync must catch up first.
+//! Decides which followers are in sync, by Kafka's rule (`Partition.scala`, `isFollowerInSync`). A follower was last *caught up*
+//! when it last had every entry that the leader had at that time. A follower that fell out of sync must catch up first.
 //!
 //! New records arrive all the time, so the leader remembers one end of its log (the *mark*) until the follower has reached it. If
 //! the mark moved with every answer, a follower under load would never reach it, even if it keeps up.

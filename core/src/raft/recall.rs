@@ -1,5 +1,5 @@
-//! Messages between a broker that lost its disk and the voters that it asks about its promises. `recalls.rs` explains when and
-//! why.
+//! A broker that lost its disk uses these messages to ask the other voters about its earlier votes and acknowledgements.
+//! `recalls.rs` explains when and why.
 //!
 //! Binary form, little-endian, one message for many groups: kind u8, folder u64, life u64, count u16, then `count` times
 //! - kind 1 `Ask`: group u64, round u32, last index u64, and a u8 that is 1 if the replica takes no part in raft yet, else 0.

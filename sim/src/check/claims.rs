@@ -1,4 +1,5 @@
-//! Checks what a broker says about its logs after each round: I1, I3 to I5, I7, I8 and I14 (see `watch`).
+//! Checks the state that a broker reports for its logs after each round. Covers the invariants I1, I3 to I5, I7, I8 and I14 (see
+//! `watch`).
 //!
 //! Compares the claims with the disks, with the claims of other brokers, and with the broker's own earlier ones.
 

@@ -1,5 +1,5 @@
-//! I13: a committed offset changes only by a commit that the coordinator accepted, or when its topic, its group or its time is
-//! over. The coordinator accepts no commit of an old generation, or of a member that it has removed.
+//! Checks I13: a committed offset changes only when the coordinator accepts a commit, the topic is deleted, or the offset expires
+//! in a group without members. The coordinator rejects commits from an old generation or from a removed member.
 //!
 //! Each commit has a number, and the client sends it as the metadata of the offset. So the check finds every commit again in the
 //! log, and in the answers to OffsetFetch. Runs at the end of a run, over the committed records.

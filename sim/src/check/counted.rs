@@ -1,4 +1,4 @@
-//! A leader counts a voter only for the entries that this voter acknowledged to it in its current term.
+//! Checks that a leader counts an entry as replicated to a voter only if that voter acknowledged it in the leader's current term.
 //!
 //! I6 checks that the acknowledgements themselves are true. An answer to an earlier term of the same leader may arrive late, and
 //! name entries that were truncated since. The check looks at each voter whenever a leader's commit index moves, so it also finds

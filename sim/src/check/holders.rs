@@ -1,5 +1,5 @@
-//! I12 for the consumer protocol (KIP-848): a partition has one member that holds it, and moves only after that member has given
-//! it up. Epochs of members only grow.
+//! Checks I12 for the consumer protocol (KIP-848): only one member owns a partition at a time. The partition moves only after
+//! that member has given it up. Member epochs only grow.
 //!
 //! The coordinator records the partitions of each member: those that it has, and those that it still has to give up. The check
 //! compares these records with the members' own knowledge: the partitions that they consume, and the assignments that they got.

@@ -1,4 +1,4 @@
-//! Copies of another broker's segments that replace a log (the install of a snapshot).
+//! Tracks the installation of a snapshot: a broker replaces its log with copies of another broker's segments.
 //!
 //! The copies are the log from the moment when the meta log durably says so, also after a crash and before they have their final
 //! names. From then on, the checks compare the broker's promises with the copies. If the record is durable before its copies are,

@@ -1,4 +1,5 @@
-//! I23: the members of a log change in safe steps. The checks compare each decision of the controller with the disks.
+//! Checks I23: the controller changes the replicas of a log in safe steps. The checks compare each of its decisions with the
+//! disks.
 //!
 //! - Only one broker's vote changes until that is settled.
 //! - A learner becomes a voter only after it has acknowledged entries.

@@ -1,4 +1,4 @@
-//! The durable promises of one broker, read from its meta log: term, vote and voters of each log.
+//! Reads the term, vote and voters of each log from one broker's meta log, as far as they are durable.
 //!
 //! `core/src/log/meta_log.rs` draws the format: a 32-byte header with a salt, then frames of length, CRC, sequence, durable count
 //! and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3 (mark), 4 (removed), 5 and 6

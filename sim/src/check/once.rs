@@ -1,5 +1,5 @@
-//! Exactly once, for each idempotent producer: consumers read each batch once, in order, with no gap. They never read a batch of
-//! an ended epoch, or one whose sequence left others out.
+//! Checks exactly-once delivery for each idempotent producer: consumers read each batch once, in order, with no gap. They never
+//! read a batch from an ended producer epoch, or a batch that skipped sequence numbers.
 //!
 //! Runs at the end of a run, after consumers have read everything. Does not know brokers. Source: KIP-98.
 

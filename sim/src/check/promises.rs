@@ -1,4 +1,5 @@
-//! A broker may promise only what is on disks: I6 for frames to peers, I7 for replies to clients.
+//! Checks that a broker sends a vote or an acknowledgement only after the state behind it is on disk. I6 covers frames to peers,
+//! and I7 covers replies to clients.
 //!
 //! - I6: a broker sends nothing that depends on unsynced state: no vote, no acknowledgement, no new term.
 //! - I7: when an acks=all reply leaves, a quorum of disks holds the record durably.

@@ -1,4 +1,5 @@
-//! A log may lose its oldest segments only if everything in them is committed. It need not be on every replica.
+//! Checks that a broker deletes its oldest segments only if all their entries are committed. The entries need not be on every
+//! replica.
 //!
 //! Part of I3. The check runs when the new start is durable in the broker's meta log, which is before the broker deletes a file.
 //! A replica that lacks the deleted entries catches up from a snapshot.

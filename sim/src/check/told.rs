@@ -1,5 +1,5 @@
-//! Compares the knowledge and the answers of a broker with everything that all brokers committed: I14 for a rebuilt broker, I18
-//! for latest offsets, I20 for the newest record, I21 for the ends of leader epochs.
+//! Compares a broker's state and responses with everything that the cluster has committed. I14 covers a rebuilt broker, I18
+//! latest offsets, I20 the newest record, and I21 the end offsets of leader epochs.
 //!
 //! A leader that commits in its own term has everything that was committed in earlier terms. Source: KIP-207 for the offsets: a
 //! new leader answers with an error until it has committed in its own term.

@@ -1,4 +1,4 @@
-//! The clients' knowledge of their transactions: the records, the end of each transaction, and the newest producer.
+//! Tracks what the clients know about their transactions: the records, the outcome of each transaction, and the newest producer.
 //!
 //! `isolation`, `atomicity` and `zombies` check it against the records that consumers got.
 

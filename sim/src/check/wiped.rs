@@ -1,4 +1,5 @@
-//! A broker that lost its disk: it may forget its log, but it must keep its promises.
+//! Checks a broker that lost its disk. The broker may lose its log, but it must not vote twice in a term or go back to an older
+//! leader epoch.
 //!
 //! - I19: a broker votes once in a term, even if it loses its disk in between.
 //! - I22: a partition with one replica loses its records with the disk, but its leader epochs never go back.

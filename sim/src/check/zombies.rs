@@ -1,4 +1,5 @@
-//! A fenced producer writes nothing: what it sends after another client got a newer epoch for its transactional id is in no log.
+//! Checks that a fenced producer writes nothing. A producer is fenced once another client gets a newer epoch for its
+//! transactional id. No log may contain a record that the producer sends after that.
 //!
 //! Source: KIP-98, KIP-890.
 

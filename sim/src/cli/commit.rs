@@ -1,4 +1,4 @@
-//! The commit of a failure, from git at the moment of the report.
+//! Asks git for the checked-out commit when the simulator reports a failure.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! `sim mutants`: for each deliberate bug, the first seed in which the simulator catches it, and the check that does.
+//! `sim mutants`: runs seeds until a check catches each deliberate bug. Prints the first such seed and the check that failed.
 
 use super::words::Words;
 use ottla_core::mutant::Mutant;

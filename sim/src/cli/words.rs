@@ -1,4 +1,4 @@
-//! The arguments of a command. Each call takes one option out; in the end none may be left.
+//! Parses the arguments of a command. Each call consumes one option. An argument that is left at the end is an error.
 
 use ottla_core::mutant::Mutant;
 

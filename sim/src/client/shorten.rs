@@ -1,5 +1,5 @@
-//! How a client handles logs that lose their oldest records: it deletes records itself, and restarts from the log start when its
-//! position does not exist any more.
+//! A simulated client deletes old records (DeleteRecords). It also resets its position to the log start when the position is out
+//! of range.
 
 use super::offsets::Place;
 use super::{Client, Doing};

@@ -1,4 +1,4 @@
-//! Makes a further data folder of a broker fail, work again, or get lost.
+//! Simulates faults of a broker's additional data folder: the folder fails, works again, or is lost.
 
 use super::event::Event;
 use super::{Cluster, n64};

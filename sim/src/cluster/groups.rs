@@ -1,4 +1,4 @@
-//! I14 for coordinators of consumer groups: the state that a coordinator keeps up to date follows from its log.
+//! Checks I14 for group coordinators: a coordinator's state in memory must match its log.
 //!
 //! Compares them every so many rounds, and at the end of a run.
 

@@ -1,4 +1,4 @@
-//! Links between brokers: which broker believes to be connected to which other one, and cuts.
+//! Simulates the links between brokers. Tracks which peers each broker considers connected, and cuts links.
 
 use super::event::Event;
 use super::{Cluster, broker_id, n64};

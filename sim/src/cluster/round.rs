@@ -1,5 +1,5 @@
-//! One round of a broker: passes all inputs of an instant, runs the checks, and performs the outputs in another order. A crash
-//! may cut the outputs short.
+//! Runs one round of a broker: passes it all inputs of one instant, runs the checks, and performs its outputs in shuffled order.
+//! A crash may end the round between two outputs.
 
 use super::brief::brief;
 use super::event::Event;

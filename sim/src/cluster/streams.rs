@@ -1,4 +1,5 @@
-//! Connections of clients: byte streams that are either whole or cut, with the real framing at the broker's end.
+//! Simulates client connections as byte streams. A stream that loses bytes delivers nothing more. The broker's end uses the real
+//! framing code.
 
 use super::event::Event;
 use super::{Cluster, Happening, contiguous, n64};

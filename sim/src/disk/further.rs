@@ -1,4 +1,4 @@
-//! A further data folder that fails or is given up. Any logs but the controller's may be in it.
+//! Simulates an additional data folder that fails or is lost. The folder may hold any log except the controller's.
 //!
 //! Does not model links or moves: the core never sees them. Source: the contract in `core/src/disk.rs`.
 

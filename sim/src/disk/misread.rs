@@ -1,4 +1,4 @@
-//! Reads that return the bytes of another place on the same disk, once. The next read of the same place is right again.
+//! Simulates a misdirected read: the disk returns bytes from the wrong place, once. The next read returns the right bytes.
 //!
 //! The other place is chosen to deceive: the same position of another file, if possible one that begins with the same offset or
 //! that had the name before a rename; the place of the previous read, which also begins with a complete entry; or any place of

@@ -1,4 +1,4 @@
-//! One life of a broker: recovery, sockets and the real node.
+//! Runs one broker from its start until it stops or crashes: recovery, sockets and the real node.
 
 use super::disk::MadDisk;
 use super::io::MadHost;

@@ -1,4 +1,4 @@
-//! The session of a member: its signs of life, and what it does when the coordinator refuses it.
+//! Tracks when the coordinator last restarted a member's session timeout, and handles the coordinator's errors.
 
 use super::Member;
 use crate::check::breach::{Breach, breach};

@@ -1,5 +1,5 @@
-//! Bad links for a while: cut in patterns, lossy, or with little bandwidth. They have their own draws, so that older seeds keep
-//! their other faults.
+//! Plans temporary network faults: links that are cut in a pattern, lose messages, or have little bandwidth. These faults use
+//! their own random numbers, so that older seeds keep their other faults.
 
 use super::{Fault, FaultKind, SECOND, index};
 use crate::dice::{Draw, Stream, draw};

@@ -1,4 +1,4 @@
-//! The requests of a produce load, and a short look at their answers.
+//! Encodes the Produce requests of a benchmark, and reads the error codes of the responses.
 
 use super::super::datetime::now_ms;
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! [`Scope`]: the partitions that a command about committed offsets names: `orders`, or `orders:0,2`.
+//! [`Scope`]: selects the partitions for a command about committed offsets, such as `orders` or `orders:0,2`.
 
 use crate::client::{Client, Failure, TopicPartition};
 use ottla_core::protocol::Text;

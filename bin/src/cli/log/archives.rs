@@ -1,4 +1,4 @@
-//! Verifies the archives of a log, which compaction wrote, and compares those of its replicas.
+//! Verifies the archives (the compacted part) of a log, and compares them between replicas.
 //!
 //! Offsets ascend, with gaps, up to the first segment, and every batch has the right CRC. Replicas that have compacted up to the same entry have
 //! the same batches. Each replica compacts at its own pace, so archives of different compactions are not compared.

@@ -1,4 +1,5 @@
-//! `ottla log repair`: gives replicas a usable term again after another program has sent their broker one that no election reaches.
+//! `ottla log repair`: repairs replicas whose Raft term is so high that no election can reach it. Another program sent that term
+//! to their broker.
 //!
 //! Works on the data folders of stopped brokers. The core decides the new terms (`raft/term_repair.rs`); this file reads and writes.
 

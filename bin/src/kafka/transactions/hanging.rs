@@ -1,5 +1,5 @@
-//! `kafka-transactions find-hanging`: finds open transactions in partitions that their coordinators do not know, so that nobody ends
-//! them. Consumers with `read_committed` wait for them.
+//! `kafka-transactions find-hanging`: finds transactions that are open in a partition but unknown to their coordinator. No
+//! coordinator will end such a transaction, so it blocks consumers with `read_committed`.
 
 use super::{failed, table};
 use crate::cli::Failed;

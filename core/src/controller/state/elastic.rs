@@ -1,4 +1,4 @@
-//! The part of the cluster's state that level 1 adds: profiles, changed members, and unregistered brokers.
+//! The cluster state that feature level 1 adds: broker profiles, changed members of logs, and unregistered brokers.
 //!
 //! Invariants: all of it is empty at level 0; the controller's log has an assignment from level 1 on; a partition's `replicas` are
 //! the target of its assignment, followed by the other members.

@@ -1,4 +1,4 @@
-//! The highest leader epochs that partitions may have had.
+//! Tracks an upper bound on the leader epochs that partitions have used.
 //!
 //! Clients ignore Metadata whose leader epoch is lower than one they have seen. So a partition that begins anew must begin above
 //! all epochs of the partition before it: after its topic was deleted and created again, or after its only replica was lost with

@@ -1,4 +1,4 @@
-//! [`Turn`]: a decision in the making. Collects records, answers and lines for the operator's log, and sets timers.
+//! [`Turn`] collects the records, answers and log messages of one decision of the group coordinator, and sets its timers.
 
 use super::{Answer, Record, Timer};
 use crate::coordinator::runtime::bytes_of;

@@ -1,4 +1,4 @@
-//! A transaction gets partitions, or a partition's leader asks whether it has them.
+//! Adds partitions to a transaction, and tells a partition leader whether the transaction includes its partitions.
 //!
 //! If one partition does not exist, no partition is added. A client adds the same partitions again after a lost answer.
 //!

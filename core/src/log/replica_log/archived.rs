@@ -1,4 +1,4 @@
-//! The archive before the live part: plans reads from it, and the compaction that writes the next one.
+//! Plans reads from the archive (the compacted, older part of a log), and plans the compaction that writes the next archive.
 //!
 //! Invariant: all records of the archive are before the first record of the live part.
 

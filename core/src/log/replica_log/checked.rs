@@ -1,5 +1,5 @@
-//! Checks bytes from the disk before a client or a follower gets them: by their CRC, and by what the log knows where the CRC does
-//! not reach.
+//! Validates bytes from the disk before a client or follower receives them. Checks the CRC, and compares the fields outside the
+//! CRC with the values that the log expects.
 
 use super::reading::RunBuilder;
 use super::{CatchUpPlan, RecordRun, ReplicaLog, Stretch};

@@ -1,4 +1,4 @@
-//! The two ends of a snapshot: the manifest of a log, and a copied log that replaces the old one.
+//! Builds the snapshot manifest on the leader, and replaces the follower's old log with the copied one.
 
 use super::ReplicaLog;
 use crate::disk::FileName;

@@ -1,4 +1,4 @@
-//! A replica takes over new members, and refuses messages that its members have made obsolete.
+//! A replica applies changes to the members of its Raft group, and rejects messages that those changes have made obsolete.
 //!
 //! Each raft message carries the sender's epoch of the members. Messages of leaders also name the replica that they are for, by
 //! the epoch in which it began. Both travel in fields that raft does not use in that kind of message, and are 0 until the members

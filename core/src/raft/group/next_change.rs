@@ -1,4 +1,4 @@
-//! Which change of the voters a replica asks the controller for.
+//! Chooses the next change of voters that a replica requests from the controller.
 //!
 //! The leader gives the vote to learners that have caught up. It takes the vote from replicas that move away, and from dead ones
 //! as far as `min.insync.replicas` allows. After each change it waits until a majority of the new voters has the new members and

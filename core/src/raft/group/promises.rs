@@ -1,5 +1,5 @@
-//! Restricts a replica that does not know all its promises, and answers other replicas that ask about theirs. `raft/recalls.rs`
-//! explains the protocol.
+//! Restricts a replica that may have forgotten its votes or acknowledgements (its *promises*). Also answers other replicas that
+//! ask about their own promises. `raft/recalls.rs` explains the protocol.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Index, Term};

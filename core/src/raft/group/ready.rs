@@ -1,4 +1,4 @@
-//! A visit: performs what raft wants done, in an order that is safe in a crash.
+//! Performs Raft's pending work for one group, in a crash-safe order. One such pass is called a *visit*.
 
 use super::{LogEvent, RaftGroup, Round, Ticket};
 use crate::disk::DiskAction;

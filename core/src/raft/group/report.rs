@@ -1,4 +1,5 @@
-//! Reports to the broker what a visit changed: leadership, written and committed entries, commands.
+//! Reports a Raft group's changes to the broker after each visit (`ready.rs`): leadership, written and committed entries,
+//! commands.
 
 use super::{LogEvent, RaftGroup, Role, Round, Shown};
 use crate::ids::Index;

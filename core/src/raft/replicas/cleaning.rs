@@ -1,4 +1,4 @@
-//! Passes on what compactions need from outside: the host's results, and how much they may use.
+//! Passes the host's results and the resource limits to compactions.
 
 use super::Replicas;
 use crate::log::Compaction;

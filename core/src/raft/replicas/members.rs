@@ -1,4 +1,5 @@
-//! Gives the groups their members, from the controller or from another replica, and asks them which change they need.
+//! Passes new members from the controller or another replica to the Raft groups. Asks each group which membership change it
+//! needs.
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};

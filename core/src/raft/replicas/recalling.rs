@@ -1,5 +1,5 @@
-//! The engine's part when a broker has lost its disk: asks the other voters what its replicas may have promised, answers such
-//! questions, and acts on the answers. `raft/recalls.rs` explains the protocol.
+//! A broker that lost its disk asks the other voters about its earlier votes and acknowledgements. This file sends those
+//! questions, answers them on the other voters, and acts on the answers. `raft/recalls.rs` explains the protocol.
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId, Term};

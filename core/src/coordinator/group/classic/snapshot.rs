@@ -1,5 +1,5 @@
-//! A group of the classic protocol as its record says, as DescribeGroups shows it, and the topics that its consumers subscribe
-//! to.
+//! Converts a classic group to and from its record, describes it for DescribeGroups, and lists the topics that its consumers
+//! subscribe to.
 
 use super::super::record::{GroupMetadataKey, GroupMetadataValue};
 use super::group::{CONSUMER, ClassicGroup, State};

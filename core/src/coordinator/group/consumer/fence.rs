@@ -1,4 +1,4 @@
-//! Members leave the group, by their own wish or because their time is over.
+//! The coordinator removes a member that leaves the group, or whose session timeout or rebalance timeout expires.
 //!
 //! Their partitions are free at once. The group gets a new epoch, and the next heartbeat of a member makes a new assignment.
 

@@ -1,4 +1,4 @@
-//! [`Member`]: a member of a group, as its two records say: what it wants, and what it has.
+//! [`Member`]: a group member's subscription and current assignment, as stored in its two records.
 
 use super::partitions::{Held, by_topic};
 use super::subscriptions::Subscription;

@@ -1,4 +1,5 @@
-//! Sets of partitions: [`Partitions`] as a target, and [`Held`] with the epoch from which a member has each one.
+//! Sets of partitions. [`Partitions`] is a target assignment. [`Held`] also stores the epoch at which the member got each
+//! partition.
 //!
 //! Both are cheap to clone. They are ascending by topic id and partition number, and have no partition twice.
 

@@ -1,5 +1,5 @@
-//! The settings of a group. Its own ones win, within the limits that the broker sets (`group.consumer.min.…`, `…max.…`); without
-//! them those of the broker apply.
+//! A group's settings override the broker's, within the broker's limits (`group.consumer.min.…`, `…max.…`). A group without its
+//! own settings uses the broker's.
 
 use crate::coordinator::Context;
 use crate::protocol::Text;

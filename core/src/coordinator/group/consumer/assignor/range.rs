@@ -1,5 +1,5 @@
-//! The assignor `range`: the partitions of each topic in as many ranges as it has subscribers, one partition more for the first
-//! ones.
+//! The `range` assignor splits each topic's partitions into one range per subscriber. If the split is uneven, the first
+//! subscribers get one extra partition.
 //!
 //! Static members come first, by instance id, so that a restart changes nothing. Topics with equally many partitions and the same
 //! subscribers are split alike: the member with partition 3 of one has partition 3 of all. Joins need that. Members then swap such

@@ -1,4 +1,5 @@
-//! The assignor `uniform`: balance before racks, racks before stickiness.
+//! The `uniform` assignor spreads partitions evenly over the members. Its priorities are balance first, then rack locality, then
+//! stickiness.
 //!
 //! 1. Each member keeps the partitions that it has.
 //! 2. Partitions without a member go to the subscriber with the fewest partitions.
