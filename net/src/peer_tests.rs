@@ -16,10 +16,14 @@ fn unauthenticated_connections_of_one_broker_are_bounded() {
 
 /// Broker 1 of a cluster without a secret, whose broker 2 is at 10.0.0.2.
 fn peers() -> Peers {
+    peers_of("cluster")
+}
+
+fn peers_of(cluster_id: &str) -> Peers {
     let book = PeerBook {
         address: String::new(),
         bootstrap: vec!["new:9093".to_string()],
-        cluster_id: "cluster".to_string(),
+        cluster_id: cluster_id.to_string(),
         broker: BrokerId(1),
         boot: 1,
         birth: ClusterBirth(0),
@@ -63,8 +67,10 @@ fn connections_of_a_second_process_or_another_cluster_are_closed() {
 
 #[test]
 fn a_bootstrap_address_replaces_a_remembered_one_that_does_not_answer() {
-    let peers = peers();
-    let link = peers.meet(&Streams, BrokerId(3), "old:9093").expect("there is room");
-    directory::seek(peers, Streams).now_or_never();
-    assert_eq!(*link.address.borrow(), "new:9093");
+    for (cluster_id, expected) in [("cluster", "new:9093"), ("another cluster", "old:9093")] {
+        let peers = peers_of(cluster_id);
+        let link = peers.meet(&Streams, BrokerId(3), "old:9093").expect("there is room");
+        directory::seek(peers, Streams).now_or_never();
+        assert_eq!(*link.address.borrow(), expected);
+    }
 }

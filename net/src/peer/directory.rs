@@ -30,7 +30,9 @@ pub(super) async fn seek<H: Host>(peers: Peers, host: H) {
     let book = &peers.0.book;
     for address in book.bootstrap.iter().cycle() {
         if peers.metrics().connected == 0
-            && let Ok((peer, _)) = identity_at(&host, book.broker, address).await
+            && let Ok((peer, cluster_id)) = identity_at(&host, book.broker, address).await
+            // A node of another cluster replaces no address. A new link to it reports the other cluster id in the log.
+            && (cluster_id == book.cluster_id || peers.link(peer).is_none())
         {
             peers.meet(&host, peer, address);
         }
