@@ -58,6 +58,7 @@ impl Layout {
             if is_folder && name == META {
                 scan_files(&path, &mut inventory, parse_meta)?;
             } else if let Some(log_id) = parse_log(&name).filter(|log_id| is_folder && !linked.contains_key(log_id))
+                && !is_foreign(log_id, &path)?
                 && let Some(other) = layout.logs.insert(log_id, path.clone())
             {
                 return Err(io::Error::other(format!("{} and {} are both log {log_id}", other.display(), path.display())));
@@ -155,6 +156,12 @@ fn scan_files(folder: &Path, inventory: &mut Inventory, parse: impl Fn(&str) -> 
     Ok(())
 }
 
+/// Whether a folder with the name of a log has files, but none of that log.
+fn is_foreign(log_id: LogId, folder: &Path) -> io::Result<bool> {
+    let found = entries(folder).map_err(PathError::at(folder))?;
+    Ok(!found.is_empty() && found.iter().all(|(name, ..)| parse_log_file(log_id, name).is_none()))
+}
+
 /// The folders in `root` that have the name of a partition's log, with their logs.
 pub fn partitions_in(root: &Path) -> io::Result<Vec<(LogId, PathBuf)>> {
     let log_of = |name: &str| {
@@ -172,7 +179,9 @@ pub(super) fn remove_log_files(log_id: LogId, folder: &Path) -> io::Result<()> {
             fs::remove_file(path)?;
         }
     }
-    fs::remove_dir(folder).or_else(|error| if error.kind() == io::ErrorKind::DirectoryNotEmpty { Ok(()) } else { Err(error) })
+    // Without its own fsync, a folder that stays could get the files back after a power cut.
+    let stays = |error: &io::Error| error.kind() == io::ErrorKind::DirectoryNotEmpty;
+    fs::remove_dir(folder).or_else(|error| if stays(&error) { super::sync_folder(folder) } else { Err(error) })
 }
 
 /// The last part of the path of a log's folder.

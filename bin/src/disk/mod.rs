@@ -84,7 +84,7 @@ impl From<String> for Trouble {
 enum Job {
     Read { name: FileName, path: PathBuf, position: u64, length: u32 },
     SyncFolder(PathBuf),
-    RemoveFolder { folder: PathBuf, parent: PathBuf },
+    RemoveFolder { log_id: LogId, folder: PathBuf, parent: PathBuf },
     Truncate { path: PathBuf, length: u64 },
     Remove(Vec<PathBuf>),
     Rename(Vec<(PathBuf, PathBuf)>),
@@ -223,7 +223,7 @@ impl FileDisk {
             DiskAction::RemoveLog { log_id } => {
                 let parent = self.layout.root().to_path_buf();
                 match self.release(*log_id) {
-                    Some(folder) => self.hand(id, Job::RemoveFolder { folder, parent }),
+                    Some(folder) => self.hand(id, Job::RemoveFolder { log_id: *log_id, folder, parent }),
                     None => self.hand(id, Job::SyncFolder(parent)),
                 }
             }
@@ -382,8 +382,8 @@ fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
         }
         Job::SyncFolder(folder) => sync_folder(folder)?,
         Job::Chore(Chore(chore)) => chore()?,
-        Job::RemoveFolder { folder, parent } => {
-            ignore_missing(fs::remove_dir_all(folder))?;
+        Job::RemoveFolder { log_id, folder, parent } => {
+            ignore_missing(layout::remove_log_files(*log_id, folder))?;
             sync_folder(parent)?;
         }
         Job::Truncate { path, length } => {

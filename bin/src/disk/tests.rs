@@ -169,6 +169,24 @@ fn removing_is_idempotent_and_a_removed_log_can_be_made_again() {
 }
 
 #[test]
+fn the_broker_neither_uses_nor_deletes_files_of_others() {
+    let mut fixture = Fixture::new();
+    fixture.append(segment(0), 0, &[b"abc"]);
+    fixture.stages(2);
+    let root = fixture.folder.path().to_path_buf();
+    let own = Layout::scan(&root).expect("readable").0.log_folder(LOG).expect("it has files").to_path_buf();
+    let folders = [own, root.join(format!("backup-2026.{LOG}")), root.join("kafka-3.999")];
+    for folder in &folders {
+        fs::create_dir_all(folder).and_then(|()| fs::write(folder.join("letter"), b"x")).expect("writable");
+    }
+    assert_eq!(Layout::scan(&root).expect("one folder is the log's").1.logs, [LOG]);
+    fixture.submit(DiskAction::RemoveLog { log_id: LOG });
+    assert_eq!(fixture.done().stage, DiskStage::Durable);
+    assert_eq!(Layout::scan(&root).expect("readable").1.logs, []);
+    assert_eq!(folders.map(|folder| folder.join("letter").exists()), [true; 3]);
+}
+
+#[test]
 fn a_renamed_file_takes_the_place_of_another_and_goes_on() {
     let mut fixture = Fixture::new();
     let copy = FileName::Copy { log_id: LOG, base_offset: Offset(0), base_index: Index(2) };

@@ -135,6 +135,8 @@ impl Folders {
         for (log_id, copy) in futures {
             if self.place_of(log_id).is_some_and(|now| now != place) && !self.moves.wanted.contains_key(&log_id) {
                 self.moves.wanted.insert(log_id, (place, copy));
+            } else if self.absent.contains_key(&log_id) {
+                self.set_aside(&copy)?;
             } else {
                 fs::remove_dir_all(copy)?;
             }

@@ -269,11 +269,13 @@ fn a_start_deletes_only_the_files_of_logs() {
 fn a_start_keeps_a_copy_of_a_log_that_it_cannot_read() {
     let fixture = Fixture::with_log_in(1);
     fs::rename(fixture.root(1).join(NAME), fixture.root(2).join(NAME)).expect("writable");
+    fs::create_dir_all(fixture.root(2).join("future").join(NAME)).expect("writable");
     let (layout, _) = Layout::scan_without(fixture.root(0), &[&name_of(fixture.root(1))]).expect("readable");
     let mut specs: Vec<FolderSpec> = (0..3).map(|place| FolderSpec::of_test(fixture.root(place))).collect();
     specs[1].lock = None;
     Folders::start(specs, &layout, Inbox::new().0, (12, 0), fixture.folders.log.clone()).expect("threads start");
     assert_eq!(fs::read_dir(fixture.root(2).join("orders-0.7.1-stray")).map(Iterator::count).ok(), Some(1));
+    assert!(fixture.root(2).join("future/orders-0.7.1-stray").exists(), "also the copy of a move");
 }
 
 #[test]
