@@ -105,7 +105,7 @@ impl ElectJob {
             let Waiting { log_id, preferred } = slot.state else { continue };
             if view.cluster.partition_of(log_id).is_none() {
                 slot.state = Done(ErrorCode::UnknownTopicOrPartition, None);
-            } else if view.leaders.get(log_id).and_then(|known| known.leader) == Some(preferred) {
+            } else if view.leader(log_id) == Some(preferred) {
                 slot.state = Done(ErrorCode::None, None);
             }
         }
@@ -148,7 +148,7 @@ fn look(view: &View<'_>, topic: &str, number: i32, kind: i8) -> SlotState {
     };
     let is_live = |id: BrokerId| view.cluster.broker(id).is_some_and(|broker| !broker.is_fenced);
     let leadership = view.leaders.get(partition.log_id);
-    let leader = leadership.and_then(|known| known.leader).filter(|id| is_live(*id));
+    let leader = view.leader(partition.log_id).filter(|id| is_live(*id));
     let not_needed = "Leader election not needed for topic partition.";
     if kind == UNCLEAN {
         return match view.cluster.unclean_leader(partition.log_id) {

@@ -109,6 +109,12 @@ impl<'a> View<'a> {
         if broker == self.broker { self.replicas.is_offline(log_id) } else { self.offline.has(broker, log_id) }
     }
 
+    /// The leader of a log, unless it is unknown or its data folder has failed.
+    #[must_use]
+    pub fn leader(&self, log_id: LogId) -> Option<BrokerId> {
+        self.leaders.get(log_id)?.leader.filter(|leader| !self.is_offline(*leader, log_id))
+    }
+
     /// Whether the data folder of a log is too full for records.
     #[must_use]
     pub fn is_full(&self, log_id: LogId) -> bool {
@@ -194,7 +200,7 @@ impl<'a> View<'a> {
     #[must_use]
     pub fn coordinator_broker(&self, topic: &str, key: &str) -> Option<BrokerId> {
         let log_id = self.cluster.log_of(topic, self.coordinator_partition(topic, key)?)?;
-        self.leaders.get(log_id)?.leader
+        self.leader(log_id)
     }
 
     /// The log of the coordinator of a group or transactional id, if this broker is the coordinator.
@@ -211,8 +217,7 @@ impl<'a> View<'a> {
     /// The leader that a client should ask instead, and its epoch, if known (KIP-951).
     #[must_use]
     pub fn hint(&self, log_id: LogId) -> Option<(BrokerId, LeaderEpoch)> {
-        let leadership = self.leaders.get(log_id)?;
-        Some((leadership.leader?, leadership.epoch()))
+        Some((self.leader(log_id)?, self.leaders.get(log_id)?.epoch()))
     }
 
     /// Where the client reaches a broker. `None` also if that broker lacks the listener by which the client came.

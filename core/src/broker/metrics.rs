@@ -175,6 +175,7 @@ impl Broker {
         for (number, partition) in (0..).zip(&topic.partitions) {
             metrics.cluster_partitions += 1;
             let leader = self.local.leaders.get(partition.log_id).and_then(|known| known.leader).filter(is_live);
+            let leader = leader.filter(|leader| !self.local.offline.has(*leader, partition.log_id));
             metrics.partitions_offline += usize::from(leader.is_none());
             metrics.partitions_not_preferred += usize::from(leader.is_some() && leader != partition.replicas.first().copied());
             metrics.replicas_offline += usize::from(self.local.replicas.is_offline(partition.log_id));

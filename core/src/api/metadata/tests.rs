@@ -203,3 +203,13 @@ fn internal_topics_are_told_so() {
     let told: Vec<_> = told.iter().map(|topic| (topic.name.as_deref().unwrap_or("null"), topic.is_internal)).collect();
     assert_eq!(told, names.map(|name| (name, name != "_schemas")));
 }
+
+#[test]
+fn no_answer_names_a_leader_whose_data_folder_has_failed() {
+    let (world, rig, mut offline) = (world(), Rig::with_settings(&[]), crate::partition::OfflineTable::default());
+    offline.merge(rig.view().now.monotonic, BrokerId(1), bytes::Bytes::copy_from_slice(&1u64.to_le_bytes()));
+    let healthy = View { broker: BrokerId(2), cluster: &world.cluster, leaders: &world.leaders, ..rig.view() };
+    assert_eq!((healthy.leader(LogId(1)), healthy.hint(LogId(1)).is_some()), (Some(BrokerId(1)), true));
+    let failed = View { offline: &offline, ..healthy };
+    assert_eq!((failed.leader(LogId(1)), failed.hint(LogId(1))), (None, None));
+}
