@@ -102,6 +102,8 @@ pub struct Replicas {
     candidates: BTreeSet<(Instant, LogId)>,
     cleaner: Cleaner,
     throttle: Throttle,
+    /// Logs that may read ahead for a follower that catches up.
+    reading_ahead: Vec<LogId>,
     tails: TailBudget,
     meta: MetaLog,
     disk: DiskQueue,
@@ -124,6 +126,7 @@ impl Replicas {
             recalls: Recalls::new(keyed(config.seed, &key), now.monotonic),
             recalling: Recalling::default(),
             throttle: Throttle::default(),
+            reading_ahead: Vec::new(),
             tails: TailBudget::new(config.raft.tail_bytes_max),
             lost_term: None,
             config,

@@ -313,7 +313,13 @@ impl RaftGroup {
     }
 
     /// Hands out entries that were read for a follower. The error describes damage in one sentence.
-    pub(crate) fn catch_up_read_done(&mut self, config: &ReplicasConfig, id: DiskId, data: &Bytes) -> Result<(), String> {
+    pub(crate) fn catch_up_read_done(
+        &mut self,
+        config: &ReplicasConfig,
+        id: DiskId,
+        data: &Bytes,
+        may_read_ahead: bool,
+    ) -> Result<(), String> {
         self.pipeline.read_done(id);
         let Some(at) = self.catch_up_reads.iter().position(|(fetch, ..)| *fetch == id) else { return Ok(()) };
         let (_, low, term, plan) = self.catch_up_reads.swap_remove(at);
@@ -330,12 +336,20 @@ impl RaftGroup {
         for peer in peers {
             if self.raw.raft.prs().get(peer).is_some_and(|progress| progress.next_idx == low.0) {
                 self.raw.raft.send_append(peer);
-                self.read_ahead(peer, low);
+                if may_read_ahead {
+                    self.read_ahead(peer, low);
+                }
             }
         }
         self.raw.raft.store().catchup.borrow_mut().ready = None;
         self.impose_timeout(config);
         Ok(())
+    }
+
+    /// Whether several appends are on their way to a follower whose next entries are only on the disk.
+    pub(crate) fn is_reading_ahead(&self) -> bool {
+        let is_on_disk = |index| index <= self.log().last_index() && !self.log().has_in_tail(index);
+        self.is_leader() && self.raw.raft.prs().iter().any(|(_, peer)| peer.ins.count() > 1 && is_on_disk(Index(peer.next_idx)))
     }
 
     /// Reads the follower's next entries while those from `sent` on are on their way. Raft alone would wait for their fsync.

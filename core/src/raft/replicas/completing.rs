@@ -10,6 +10,9 @@ use crate::raft::disk_queue::Owner;
 use crate::time::Now;
 use bytes::Bytes;
 
+/// So many logs of a broker read ahead for their followers. More would fill the queue of the connection to a peer.
+const READING_AHEAD_LOGS: usize = 4;
+
 impl Replicas {
     /// Handles the progress of a disk operation. The host reports all operations here. A failed operation stops the broker.
     pub fn disk_done(&mut self, _now: Now, done: DiskDone, out: &mut Outputs) -> Option<ReadDone> {
@@ -110,6 +113,15 @@ impl Replicas {
         }
     }
 
+    /// Gives the log one of the places of those that read ahead, if one is free.
+    fn may_read_ahead(&mut self, log_id: LogId) -> bool {
+        let groups = &self.groups;
+        self.reading_ahead.retain(|other| *other != log_id && groups.get(other).is_some_and(|group| group.is_reading_ahead()));
+        let has_place = self.reading_ahead.len() < READING_AHEAD_LOGS;
+        self.reading_ahead.extend(has_place.then_some(log_id));
+        has_place
+    }
+
     fn read_done(&mut self, id: DiskId, data: Bytes, out: &mut Outputs) -> Option<ReadDone> {
         match self.disk.take(id) {
             Some(Owner::Client { log_id, token }) => {
@@ -125,9 +137,10 @@ impl Replicas {
                 Some(ReadDone { token, data })
             }
             Some(Owner::Group(log_id)) => {
+                let may_read_ahead = self.may_read_ahead(log_id);
                 match self.groups.get_mut(&log_id) {
                     Some(replica) => {
-                        if let Err(what) = replica.catch_up_read_done(&self.config, id, &data) {
+                        if let Err(what) = replica.catch_up_read_done(&self.config, id, &data, may_read_ahead) {
                             out.push(Output::Halt(Fatal::Corrupt(what)));
                         }
                         self.touch(log_id);
