@@ -13,6 +13,7 @@ Not a test: it never fails because of its figures.
 import argparse
 import contextlib
 import json
+import os
 import subprocess
 import time
 
@@ -39,6 +40,12 @@ def drain_seconds(cluster, node):
     return time.monotonic() - began
 
 
+def let_the_disk_rest():
+    """Otherwise the next figure includes the work for gigabytes that were just written or deleted."""
+    os.sync()
+    time.sleep(15)
+
+
 def moves(megabytes, throttle):
     with Cluster(1) as cluster:
         cluster.join(2)
@@ -48,12 +55,14 @@ def moves(megabytes, throttle):
         broker = "kafka-configs --alter --entity-type brokers --entity-name 1 "
         ottla(cluster, broker + "--add-config leader.replication.throttled.rate=%d" % (throttle * 10**6))
         producer = "produce --topic busy --rate 1220 --seconds %d"
+        let_the_disk_rest()
         calm = figure(bench(cluster, producer % 15), "p99_us") / 1000
         load = bench(cluster, producer % max(1, megabytes // throttle - 2))
         say("%d MB at a throttle of %d MB/s: %.1f s" % (megabytes, throttle, drain_seconds(cluster, 1)))
         say("p99 of the producer: %.2f ms before, %.2f ms meanwhile" % (calm, figure(load, "p99_us") / 1000))
         ottla(cluster, "topic delete busy")
         ottla(cluster, broker + "--delete-config cordoned.log.dirs")
+        let_the_disk_rest()
         say("without a throttle: %.0f MB/s" % (megabytes / drain_seconds(cluster, 2)))
 
 
