@@ -11,7 +11,7 @@ use crate::dice::{Draw, Stream, draw};
 use crate::disk::{CrashKind, Damage};
 use bytes::Bytes;
 use ottla_core::disk::FileName;
-use ottla_core::ids::{Index, LogId};
+use ottla_core::ids::{BrokerId, Index, LogId};
 use ottla_core::record::BatchHeader;
 
 /// An entry in its file: positions of its first byte and its end.
@@ -161,6 +161,12 @@ impl Cluster {
             let Some((first, last)) = log.last_segment() else { continue };
             // A log with one replica would lose its records for good.
             let Some(promised) = self.watch.promised(node, log_id).filter(|promised| promised.voters.len() > 1) else { continue };
+            // So could a log with a voter that has not created its replica yet: that voter would elect this broker.
+            let has_log =
+                |voter: &BrokerId| self.disk(usize::try_from(voter.0).expect("a node")).inventory().logs.contains(&log_id);
+            if !promised.voters.iter().all(has_log) {
+                continue;
+            }
             let kept = promised.mark.max(first);
             let entries = last.0.saturating_sub(kept.0).min(entries_max);
             if entries > 0 {
