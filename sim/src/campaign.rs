@@ -20,6 +20,9 @@ use std::time::Instant;
 /// - 96 needs a transactional id that no producer uses again (`coordinator/transaction/tests.rs`).
 pub const MUTANTS_NOT_CAUGHT: [u32; 7] = [29, 61, 62, 92, 94, 96, 99];
 
+/// A deliberate bug has survived if no check fails in this many seeds.
+pub const MUTANT_SEEDS: u64 = 6_000;
+
 /// Whether only a second run of the same seed shows this deliberate bug.
 #[must_use]
 pub fn needs_two_runs(mutant: Mutant) -> bool {

@@ -1,11 +1,11 @@
 //! Measures the simulator with deliberate bugs: it must catch each of them, and the canary in the first seed.
 //!
-//! `sim/mutants.txt` has the seed in which `cargo sim mutants` caught each bug. The search begins there, so that it is short. A
-//! change of the workload makes these seeds useless: then the search takes longer, and `cargo sim mutants > sim/mutants.txt`
-//! renews them.
+//! `sim/mutants.txt` has the seed in which `cargo sim mutants` caught each bug. The test tries that seed first, so that it is
+//! short. A change of the workload makes these seeds useless: then the test searches as `cargo sim mutants` does, and
+//! `cargo sim mutants > sim/mutants.txt` renews them.
 
 use ottla_core::mutant::Mutant;
-use ottla_sim::campaign::{self, Campaign, MUTANTS_NOT_CAUGHT};
+use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS, MUTANTS_NOT_CAUGHT};
 use ottla_sim::{Options, Report};
 
 /// The seed that caught the bug before. A new bug has none yet.
@@ -19,8 +19,7 @@ fn first_kill(mutant: Mutant, base: u64, seeds: u64) -> Option<Report> {
     let campaign = Campaign {
         base,
         seeds,
-        // The first seed catches the bug, so a second worker would run in vain.
-        workers: 1,
+        workers: if seeds == 1 { 1 } else { 2 },
         is_checked_twice: campaign::needs_two_runs(mutant),
         options: Options { mutant, is_traced: false },
         failures_max: 1,
@@ -39,6 +38,8 @@ fn the_first_seed_catches_the_canary() {
 #[ignore = "slow; `.ci/run test` runs it"]
 fn the_simulator_catches_every_deliberate_bug() {
     let known = Mutant::ALL.into_iter().filter(|(number, _)| !MUTANTS_NOT_CAUGHT.contains(number));
-    let survivors: Vec<_> = known.filter(|(number, mutant)| first_kill(*mutant, seed_of(*number), 400).is_none()).collect();
-    assert!(survivors.is_empty(), "these deliberate bugs survived 400 seeds: {survivors:?}");
+    let is_caught =
+        |number, mutant| first_kill(mutant, seed_of(number), 1).or_else(|| first_kill(mutant, 0, MUTANT_SEEDS)).is_some();
+    let survivors: Vec<_> = known.filter(|(number, mutant)| !is_caught(*number, *mutant)).collect();
+    assert!(survivors.is_empty(), "these deliberate bugs survived {MUTANT_SEEDS} seeds: {survivors:?}");
 }

@@ -3,7 +3,7 @@
 use super::words::Words;
 use ottla_core::mutant::Mutant;
 use ottla_sim::Options;
-use ottla_sim::campaign::{self, Campaign, MUTANTS_NOT_CAUGHT};
+use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS, MUTANTS_NOT_CAUGHT};
 
 /// The bugs to catch, and the seeds for each of them.
 pub struct Hunt {
@@ -17,7 +17,7 @@ impl Hunt {
     /// Takes the options of the command.
     pub fn parse(words: &mut Words) -> Result<Hunt, String> {
         Ok(Hunt {
-            seeds: words.number("--max-seeds", 6_000)?,
+            seeds: words.number("--max-seeds", MUTANT_SEEDS)?,
             base: words.number("--base", 0)?,
             workers: words.workers()?,
             only: words.mutant("--only")?,
