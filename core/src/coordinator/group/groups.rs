@@ -11,7 +11,7 @@ use super::classic::ClassicGroups;
 use super::consumer::{self, ConsumerGroup};
 use super::offsets::Offsets;
 use super::record::{GroupMetadataKey, GroupMetadataValue, OffsetCommitValue, Record};
-use super::{Answer, Ask, Question, Turn, classic, expiry, listing, offsets, pending};
+use super::{Answer, Ask, Question, Turn, classic, commit, expiry, listing, offsets};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorRecord, Decision, Timers};
 use crate::protocol::Text;
 use crate::record::EndMarker;
@@ -116,8 +116,8 @@ impl Coordinator for Groups {
                 consumer::heartbeat(self, turn_now, classic, consumer, caller, &client, &request);
             }
             Question::ConsumerGroupDescribe(id) => consumer::describe(self, turn_now, caller, id),
-            Question::OffsetCommit(request) => offsets::commit(self, turn_now, classic, caller, &client, request),
-            Question::TxnOffsetCommit(request) => pending::commit(self, turn_now, classic, caller, request),
+            Question::OffsetCommit(request) => commit::offsets(self, turn_now, classic, caller, &client, request),
+            Question::TxnOffsetCommit(request) => commit::offsets_in_transaction(self, turn_now, classic, caller, request),
             Question::OffsetFetch(request) => offsets::fetch(self, turn_now, caller, &client, request, false),
             Question::StableOffsetFetch(request) => offsets::fetch(self, turn_now, caller, &client, request, true),
             Question::OffsetDelete(request) => offsets::delete(self, turn_now, classic, caller, request),

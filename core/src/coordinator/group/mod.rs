@@ -8,7 +8,8 @@
 //! | `turn` | what a decision collects: records, answers, timers |
 //! | `classic` | the classic protocol: members join, the leader assigns |
 //! | `consumer` | the consumer protocol (KIP-848): the coordinator assigns |
-//! | `offsets` | commits, look-ups and deletions of offsets |
+//! | `commit` | commits of offsets, also in transactions |
+//! | `offsets` | committed offsets, their look-ups and deletions |
 //! | `pending` | offsets in open transactions |
 //! | `listing` | lists, describes and deletes groups |
 //! | `expiry` | removes unused offsets and groups |
@@ -17,6 +18,7 @@
 
 mod ask;
 mod classic;
+mod commit;
 mod consumer;
 mod expiry;
 #[cfg(test)]

@@ -1,22 +1,18 @@
-//! Committed offsets: commits, look-ups and deletions.
+//! Committed offsets: the state of a group, look-ups and deletions. `commit` writes new ones.
 //!
 //! A commit names its topic by id. A deleted topic has no offsets any more, also if a new topic gets its name. `expiry` removes
 //! the records later.
-//!
-//! Does not know whether a member may commit: its protocol decides.
 
 use super::classic::{CONSUMER, ClassicGroups};
-use super::consumer::Commits;
 use super::groups::{Groups, Members};
 use super::pending::Pending;
 use super::record::{OffsetCommitKey, OffsetCommitValue};
 use super::{Answer, Client, Turn};
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::Caller;
-use crate::ids::{TopicId, TopicPartition};
+use crate::ids::TopicId;
 use crate::limits::MENTIONS_MAX;
 use crate::mutant::Mutant;
-use crate::protocol::messages::offset_commit::{self, OffsetCommitRequest, OffsetCommitResponse};
 use crate::protocol::messages::offset_delete::{self, OffsetDeleteRequest, OffsetDeleteResponse};
 use crate::protocol::messages::offset_fetch::{request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
@@ -25,9 +21,6 @@ use std::collections::BTreeMap;
 
 /// The first version of OffsetCommit and OffsetFetch that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
-
-/// The first version of OffsetCommit that has a member epoch.
-const MEMBER_EPOCH_FROM: i16 = 9;
 
 /// Committed offsets of a group, by topic and partition.
 #[derive(Debug, Default, PartialEq)]
@@ -51,7 +44,7 @@ impl Offsets {
         }
     }
 
-    /// The transaction of a producer ends that has an offset of this partition.
+    /// Ends the producer's transaction for this partition. A commit makes its pending offset the committed one.
     pub fn replay_marker(&mut self, marker: &EndMarker, topic: Text, partition: i32) {
         if let Some(value) = self.pending.end(marker.producer_id, &topic, partition, marker.is_commit) {
             self.topics.entry(topic).or_default().insert(partition, value);
@@ -101,108 +94,11 @@ pub fn is_of_deleted_topic(cluster: &ClusterState, name: &str, value: &OffsetCom
 }
 
 /// Finds a topic as the version of the request names it.
-fn topic<'a>(cluster: &'a ClusterState, version: i16, name: &str, id: Uuid) -> Result<&'a TopicState, ErrorCode> {
+pub fn topic<'a>(cluster: &'a ClusterState, version: i16, name: &str, id: Uuid) -> Result<&'a TopicState, ErrorCode> {
     if version >= TOPIC_IDS_FROM {
         cluster.topic_by_id(TopicId(id.0)).ok_or(ErrorCode::UnknownTopicId)
     } else {
         cluster.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)
-    }
-}
-
-/// OffsetCommit.
-pub fn commit(
-    groups: &Groups,
-    turn: &mut Turn<'_>,
-    classic: &mut ClassicGroups,
-    caller: Caller,
-    client: &Client,
-    request: OffsetCommitRequest,
-) {
-    let allowed = may_commit(groups, turn, classic, client, &request);
-    let now = turn.context.now.wall.0;
-    // A record with Kafka's own `expire_timestamp` has no topic id, so the offset would outlive its topic.
-    let kept_until = if request.retention_time_ms < 0 { -1 } else { now.saturating_add(request.retention_time_ms) };
-    let new = NewOffsets { version: client.version, group: &request.group_id, kept_until, allowed, topics: request.topics };
-    let topics = write(turn, new);
-    turn.answer(caller, Answer::OffsetCommit(OffsetCommitResponse { throttle_time_ms: 0, topics }));
-}
-
-/// The offsets of a commit.
-pub struct NewOffsets<'a> {
-    /// The version of OffsetCommit by which topics are named.
-    pub version: i16,
-    /// The group.
-    pub group: &'a Text,
-    /// The value of `OffsetCommitValue::kept_until`.
-    pub kept_until: i64,
-    /// Which partitions the client may commit.
-    pub allowed: Result<Commits<'a>, ErrorCode>,
-    /// The offsets.
-    pub topics: Vec<offset_commit::request::Topics>,
-}
-
-/// Writes those offsets that are legal. Returns what clients hear of each.
-pub fn write(turn: &mut Turn<'_>, new: NewOffsets<'_>) -> Vec<offset_commit::response::Topics> {
-    let NewOffsets { version, group, kept_until, allowed, topics: asked_topics } = new;
-    let metadata_max = usize::try_from(turn.context.number("offset.metadata.max.bytes")).unwrap_or(0);
-    let now = turn.context.now.wall.0;
-    let mut topics = Vec::with_capacity(asked_topics.len());
-    for asked in asked_topics {
-        let found = topic(turn.context.cluster, version, &asked.name, asked.topic_id);
-        let mut partitions = Vec::with_capacity(asked.partitions.len());
-        for offset in asked.partitions {
-            let metadata = offset.committed_metadata.unwrap_or_default();
-            let outcome = allowed.and(found).and_then(|topic| {
-                topic.partition(offset.partition_index).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-                let place = TopicPartition { topic: topic.id, partition: offset.partition_index };
-                let allowed = allowed?;
-                if !turn.context.mutant.is(Mutant::OldEpochCommits) {
-                    allowed.check(place)?;
-                }
-                if metadata.len() > metadata_max { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(topic) }
-            });
-            if let Ok(topic) = outcome {
-                let key =
-                    OffsetCommitKey { group: group.clone(), topic: Text::from(&topic.name), partition: offset.partition_index };
-                let value = OffsetCommitValue {
-                    offset: offset.committed_offset,
-                    leader_epoch: offset.committed_leader_epoch,
-                    metadata,
-                    commit_timestamp: now,
-                    topic_id: Uuid(topic.id.0),
-                    kept_until,
-                    ..OffsetCommitValue::default()
-                };
-                turn.write((key, Some(value)));
-            }
-            let error_code = outcome.err().map_or(0, ErrorCode::code);
-            partitions.push(offset_commit::response::Partitions { partition_index: offset.partition_index, error_code });
-        }
-        topics.push(offset_commit::response::Topics { topic_id: asked.topic_id, name: asked.name, partitions });
-    }
-    topics
-}
-
-fn may_commit<'a>(
-    groups: &'a Groups,
-    turn: &mut Turn<'_>,
-    classic: &mut ClassicGroups,
-    client: &Client,
-    request: &OffsetCommitRequest,
-) -> Result<Commits<'a>, ErrorCode> {
-    let (member, epoch) = (&request.member_id, request.generation_id_or_member_epoch);
-    if let Some(group) = groups.consumer(&request.group_id) {
-        return group.check_commit(client.version >= MEMBER_EPOCH_FROM, member, epoch);
-    }
-    if let Some(group) = classic.get(&request.group_id) {
-        let instance = request.group_instance_id.as_deref();
-        return group.check_commit(turn, &request.group_id, member, instance, epoch).map(|()| Commits::All);
-    }
-    match groups.groups.get(&request.group_id) {
-        // The consumer assigns itself partitions, or an administrator resets offsets.
-        _ if epoch < 0 => Ok(Commits::All),
-        Some(_) => Err(ErrorCode::UnknownMemberId),
-        None => Err(ErrorCode::IllegalGeneration),
     }
 }
 

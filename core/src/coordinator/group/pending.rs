@@ -1,4 +1,4 @@
-//! Offsets in open transactions, and the commits that write them (TxnOffsetCommit).
+//! Offsets in open transactions. `commit` writes them.
 //!
 //! A transactional producer commits the offsets that it consumed together with the records that it made of them. The offset is
 //! pending until the marker of the transaction is in this partition of `__consumer_offsets`. Then it is committed, or gone.
@@ -10,18 +10,10 @@
 //! Invariants: the pending offsets of a partition are in the order of the log, and each producer has at most one. No partition
 //! has an empty list.
 //!
-//! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`; `txn-offset-*` of the wire goldens.
+//! Source: Kafka `OffsetMetadataManager`.
 
-use super::classic::ClassicGroups;
-use super::consumer::Commits;
-use super::groups::Groups;
-use super::offsets::{NewOffsets, write};
 use super::record::OffsetCommitValue;
-use super::{Answer, Turn};
-use crate::coordinator::{Caller, Producer};
-use crate::protocol::messages::offset_commit::request as plain;
-use crate::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse, response};
-use crate::protocol::{ErrorCode, Text, Uuid};
+use crate::protocol::Text;
 use std::collections::BTreeMap;
 
 /// The pending offsets of a group, by topic and partition.
@@ -81,69 +73,6 @@ impl Pending {
         let all = self.topics.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |of| (topic, of)));
         all.filter(|(_, (_, pending))| pending.iter().any(|offset| offset.value.is_some()))
             .map(|(topic, (number, _))| (topic, *number))
-    }
-}
-
-/// TxnOffsetCommit.
-pub fn commit(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, caller: Caller, request: TxnOffsetCommitRequest) {
-    let allowed = may_commit(groups, classic, &request);
-    let topics = request.topics.into_iter().map(|topic| plain::Topics {
-        topic_id: Uuid::ZERO,
-        name: topic.name,
-        partitions: topic
-            .partitions
-            .into_iter()
-            .map(|partition| plain::Partitions {
-                partition_index: partition.partition_index,
-                committed_offset: partition.committed_offset,
-                committed_leader_epoch: partition.committed_leader_epoch,
-                committed_metadata: partition.committed_metadata,
-            })
-            .collect(),
-    });
-    let new = NewOffsets { version: 0, group: &request.group_id, kept_until: -1, allowed, topics: topics.collect() };
-    turn.in_transaction(Producer { id: request.producer_id, epoch: request.producer_epoch });
-    let topics = write(turn, new).into_iter().map(|topic| response::Topics {
-        name: topic.name,
-        partitions: topic
-            .partitions
-            .into_iter()
-            .map(|partition| response::Partitions {
-                partition_index: partition.partition_index,
-                error_code: in_transaction(partition.error_code),
-            })
-            .collect(),
-    });
-    turn.answer(caller, Answer::TxnOffsetCommit(TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() }));
-}
-
-/// Transactional producers don't know STALE_MEMBER_EPOCH.
-fn in_transaction(error_code: i16) -> i16 {
-    if error_code == ErrorCode::StaleMemberEpoch.code() { ErrorCode::IllegalGeneration.code() } else { error_code }
-}
-
-/// Older producers name neither member nor generation, so a group can't fence them. The others are checked like members.
-fn may_commit<'a>(
-    groups: &'a Groups,
-    classic: &ClassicGroups,
-    request: &TxnOffsetCommitRequest,
-) -> Result<Commits<'a>, ErrorCode> {
-    let (member, instance, generation) = (&request.member_id, request.group_instance_id.as_deref(), request.generation_id);
-    let is_named = generation >= 0 || !member.is_empty() || instance.is_some();
-    if let Some(group) = groups.consumer(&request.group_id) {
-        return if is_named { group.check_commit(true, member, generation) } else { Ok(Commits::All) };
-    }
-    if let Some(group) = classic.get(&request.group_id) {
-        return if is_named {
-            group.check_producer(member, instance, generation).map(|()| Commits::All)
-        } else {
-            Ok(Commits::All)
-        };
-    }
-    match groups.groups.get(&request.group_id) {
-        _ if generation < 0 => Ok(Commits::All),
-        Some(_) => Err(ErrorCode::UnknownMemberId),
-        None => Err(ErrorCode::IllegalGeneration),
     }
 }
 
