@@ -39,6 +39,9 @@ pub fn join(
     if client.version == 0 {
         request.rebalance_timeout_ms = request.session_timeout_ms;
     }
+    if let Err(error) = classic::check(turn.context, &request) {
+        return turn.answer(caller, Answer::JoinGroup(classic::join_error(error, request.member_id)));
+    }
     if group.is_empty() {
         // Without members, the group has the protocol of the next one.
         if request.member_id.is_empty() && turn.context.room.is_ok() {
@@ -46,8 +49,7 @@ pub fn join(
         }
         return classic::join(None, turn, classic, caller, client, request);
     }
-    let checked = classic::check(turn.context, &request).map_err(|error| Refusal::new(error, "The request can't be legal."));
-    match checked.and_then(|()| join_others(group, turn, classic, live, client, request)) {
+    match join_others(group, turn, classic, live, client, request) {
         Ok(response) => turn.answer(caller, Answer::JoinGroup(response)),
         Err(Refusal { error, message: None }) => turn.refuse(caller, error),
         Err(Refusal { error, message: Some(_) }) => {

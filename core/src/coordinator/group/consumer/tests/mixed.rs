@@ -152,6 +152,18 @@ fn a_group_without_members_takes_either_protocol() {
 }
 
 #[test]
+fn a_refused_join_leaves_an_empty_consumer_group_unchanged() {
+    let mut rig = rig(&[]);
+    let mut consumer = Consumer::new("c", &["t"]);
+    consumer.beat(&mut rig);
+    consumer.leave(&mut rig);
+    let request = crate::protocol::messages::join_group::JoinGroupRequest { session_timeout_ms: 1, ..Classic::new("t").join() };
+    let Answer::JoinGroup(answer) = rig.call(9, Question::JoinGroup(request)) else { panic!("an answer to JoinGroup") };
+    assert_eq!(answer.error_code, ErrorCode::InvalidSessionTimeout.code());
+    assert!(is_consumer_group(&rig));
+}
+
+#[test]
 fn a_static_consumer_may_come_back_with_the_other_protocol() {
     let mut rig = rig(&[]);
     let mut first = Classic { instance: Some("i"), ..Classic::new("t") };
