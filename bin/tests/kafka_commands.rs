@@ -92,6 +92,16 @@ fn kafkas_commands_print_what_kafkas_tools_print() {
 }
 
 #[test]
+fn validate_regex_says_what_the_broker_would_say() {
+    for (pattern, verdict) in [(r"\Qa.b\E.*", "is valid"), (r"\p{Greek}", "is invalid: ")] {
+        let arguments = ["kafka-consumer-groups", "--validate-regex", pattern];
+        let output = ottla().args(arguments).output().expect("the program was built for this test");
+        let said = String::from_utf8(output.stdout).expect("tools print UTF-8");
+        assert!(said.contains(verdict), "{said}");
+    }
+}
+
+#[test]
 fn a_command_that_ottla_lacks_is_answered_with_the_list_of_those_it_has() {
     let output = ottla().args(["kafka-acls.sh", "--list"]).output().expect("the program was built for this test");
     let error = String::from_utf8(output.stderr).expect("tools print UTF-8");

@@ -13,6 +13,7 @@ use crate::cli::group::{ResetTarget, Scope};
 use crate::cli::{Failed, host_and_port, print};
 use crate::client::{Client, Committer, Failure, Group, TopicPartition};
 use clap::{ArgGroup, Parser};
+use ottla_core::coordinator::Pattern;
 use ottla_core::protocol::{ErrorCode, Text};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -139,7 +140,7 @@ impl From<Failure> for Trouble {
 impl KafkaTool for ConsumerGroups {
     fn run(self) -> Result<ExitCode, Failed> {
         if let Some(regex) = &self.validate_regex {
-            let verdict = regex::Regex::new(regex).map_or_else(|error| format!("invalid: {error}"), |_| "valid".to_owned());
+            let verdict = Pattern::new(regex).map_or_else(|reason| format!("invalid: {reason}"), |_| "valid".to_owned());
             print(&format!("The regular expression `{regex}` is {verdict}.\n"))?;
             return Ok(ExitCode::SUCCESS);
         }

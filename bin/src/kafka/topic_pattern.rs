@@ -5,12 +5,12 @@
 
 use crate::cli::Failed;
 use crate::cli::consume::Topics;
+use ottla_core::coordinator::Pattern;
 use ottla_core::protocol::Text;
-use regex::bytes::{Regex, RegexBuilder};
 
 /// A set of topic names.
 #[derive(Clone, Debug)]
-pub struct TopicPattern(Regex);
+pub struct TopicPattern(Pattern);
 
 /// The topics of a consumer: those that match `include`, or the one with this name.
 pub fn topics(name: Option<&str>, include: Option<&str>) -> Result<Topics, Failed> {
@@ -24,13 +24,12 @@ impl TopicPattern {
     pub fn parse(text: &str) -> Result<TopicPattern, Failed> {
         let text = text.replace(',', "|").replace(' ', "");
         let text = text.trim_matches(['"', '\'']);
-        let regex = RegexBuilder::new(&format!(r"\A(?:{text})\z")).unicode(false).build();
-        regex.map(TopicPattern).map_err(|error| Failed(format!("{text} is an invalid regex: {error}")))
+        Pattern::new(text).map(TopicPattern).map_err(|error| Failed(format!("{text} is an invalid regex: {error}")))
     }
 
     /// Whether the topic belongs to the set.
     pub fn matches(&self, topic: &str) -> bool {
-        self.0.is_match(topic.as_bytes())
+        self.0.matches(topic)
     }
 }
 

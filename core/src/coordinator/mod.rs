@@ -36,5 +36,6 @@ pub use context::Context;
 pub use coordinator::{Caller, Coordinator, CoordinatorRecord, Decision, Producer};
 pub use coordinator_change::{CoordinatorChange, MemberName, Why};
 pub use partition::partition_for;
+pub use pattern::Pattern;
 pub use runtime::{Effect, Runtime, replay_batch};
 pub use timers::Timers;

@@ -14,7 +14,7 @@ use crate::limits::{COMPILED_PATTERN_BYTES_MAX, PATTERN_BYTES_MAX};
 use regex::bytes::{Regex, RegexBuilder};
 
 /// A compiled regular expression.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Pattern(Regex);
 
 impl Pattern {
@@ -38,6 +38,7 @@ impl Pattern {
     }
 
     /// Whether it matches the whole name.
+    #[must_use]
     pub fn matches(&self, name: &str) -> bool {
         self.0.is_match(name.as_bytes())
     }
