@@ -148,7 +148,7 @@ impl Client {
         })
     }
 
-    /// Deletes committed offsets. Fails if that is true for all; otherwise each partition has its own answer.
+    /// Deletes committed offsets. An error of the group fails the call; otherwise each partition has its own result.
     pub fn delete_offsets(
         &mut self,
         group: &str,

@@ -1,7 +1,7 @@
 //! Removes unused offsets, and groups that have neither members nor offsets.
 //!
-//! An offset expires `offsets.retention.minutes` after its commit, or after the group lost its last member if that was later. It
-//! stays while a member subscribes to the topic, or may do so. The offsets of a deleted topic expire at once.
+//! An offset expires `offsets.retention.minutes` after its commit, or after a classic group lost its last member if that was later.
+//! It stays while a member subscribes to the topic, or may do so. The offsets of a deleted topic expire at once.
 //!
 //! While a transaction with an offset of the partition is open, nothing expires there: the tombstone would come after the pending
 //! offset in the log, and outlast it.
@@ -92,11 +92,11 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Grou
         }
         remove(turn, id, topic, partition);
     }
-    let has_members = match &group.members {
+    let is_in_use = match &group.members {
         Members::Consumer(members) => !members.is_empty(),
         Members::Classic(_) | Members::None => classic.get(id).is_some(),
     };
-    if is_all && !has_members {
+    if is_all && !is_in_use {
         group.delete(turn, id);
     }
     true

@@ -55,7 +55,7 @@ impl<'a> Turn<'a> {
         self.decision.changes.push(change);
     }
 
-    /// At most as many bytes as the records so far have in a batch.
+    /// A lower bound of the bytes that the records so far have in a batch.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes

@@ -37,7 +37,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         return refuse("group.consumer.migration.policy does not allow it");
     }
     if *group.protocol_type() != CONSUMER {
-        return refuse("its members are no consumers");
+        return refuse("its members are not consumers");
     }
     if i64::try_from(group.members().len()).is_ok_and(|members| members > context.number("group.consumer.max.size")) {
         return refuse("it has more members than group.consumer.max.size allows");
@@ -48,10 +48,10 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         let protocol = group.protocol().or_else(|| member.protocols.first().map(|protocol| &protocol.name));
         let metadata = protocol.map(|protocol| member.metadata(protocol)).unwrap_or_default();
         let Ok(subscription) = ConsumerProtocolSubscription::from_bytes(&metadata) else {
-            return refuse("a member's metadata is no subscription");
+            return refuse("a member's metadata is not a subscription");
         };
         let Some(assigned) = embedded::assigned(&member.assignment, context.cluster) else {
-            return refuse("it has an assignor of its own");
+            return refuse("it uses a custom assignor");
         };
         let protocols = member.protocols.iter();
         let protocols = protocols.map(|known| SupportedProtocols { name: known.name.clone(), metadata: known.metadata.clone() });

@@ -9,7 +9,7 @@ use crate::coordinator::Context;
 use crate::protocol::Text;
 use std::collections::BTreeMap;
 
-/// See above. Only groups with members have entries.
+/// The topic hashes and running searches of the groups that have members.
 #[derive(Debug, Default)]
 pub struct Live {
     racks: Racks,

@@ -81,13 +81,16 @@ fn join_others(
     if is_unknown && request.group_instance_id.is_none() && client.version >= MEMBER_ID_REQUIRED_FROM {
         return Ok(classic::join_error(ErrorCode::MemberIdRequired, id));
     }
-    let wishes = protocols.first().and_then(|protocol| ConsumerProtocolSubscription::from_bytes(&protocol.metadata).ok());
-    let wishes = wishes.ok_or_else(|| inconsistent("The member's metadata is no subscription of a consumer."))?;
+    let subscription = protocols.first().and_then(|protocol| ConsumerProtocolSubscription::from_bytes(&protocol.metadata).ok());
+    let subscription =
+        subscription.ok_or_else(|| inconsistent("The member's metadata is not the subscription of a consumer."))?;
     let arrival = if request.group_instance_id.is_none() || is_unknown { Arrival::JoinsClassic } else { Arrival::Stays };
     let Found { member: before, replaces } = identity::find(group, &id, request.group_instance_id.as_ref(), arrival)?;
 
-    let owned =
-        embedded::by_id(turn.context.cluster, wishes.owned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions)));
+    let owned = embedded::by_id(
+        turn.context.cluster,
+        subscription.owned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions)),
+    );
     let owned = owned.into_iter().map(|one| TopicPartitions { topic_id: one.topic.into(), partitions: vec![one.partition] });
     let owned: Vec<TopicPartitions> = owned.collect();
     let name = protocols[0].name.clone();
@@ -95,10 +98,10 @@ fn join_others(
     let session_timeout_ms = request.session_timeout_ms;
     let member = Member {
         instance: request.group_instance_id.or_else(|| before.instance.clone()),
-        rack: wishes.rack_id.or_else(|| before.rack.clone()),
+        rack: subscription.rack_id.or_else(|| before.rack.clone()),
         client_id: client.id(),
         client_host: client.host(),
-        subscription: Arc::new(Subscription::new(wishes.topics, Text::default())),
+        subscription: Arc::new(Subscription::new(subscription.topics, Text::default())),
         rebalance_timeout_ms: request.rebalance_timeout_ms,
         classic: Some(Arc::new(ClassicMemberMetadata { session_timeout_ms, supported_protocols: protocols.collect() })),
         ..before.clone()

@@ -17,6 +17,7 @@
 //! | `convert` | groups change their protocol |
 //! | `commits` | whether a member may commit and read offsets |
 //! | `describe` | ConsumerGroupDescribe |
+//! | `refusal` | the error and the sentence that a refused member gets |
 //! | `settings` | the settings of a group |
 
 mod assignor;

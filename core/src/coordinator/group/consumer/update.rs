@@ -65,7 +65,8 @@ impl Update<'_> {
             needs_epoch |= old.pattern != new.pattern && self.change_pattern(subscriptions, &old.pattern, &new.pattern)?;
         }
         if member != self.before && self.group.bytes_with(id, &member, &subscriptions) > CONSUMER_GROUP_BYTES_MAX {
-            let message = "The members of the group name too many topics, or send too long names and metadata.";
+            let message =
+                format!("The subscriptions and metadata of the group's members exceed {} MiB.", CONSUMER_GROUP_BYTES_MAX >> 20);
             return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
         }
         let revision = live.revision(context);
