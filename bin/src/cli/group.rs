@@ -204,13 +204,17 @@ impl GroupCommand {
                 let answers = client.delete_offsets(group, &partitions).map_err(|failure| explain(group, &failure))?;
                 let mut named = Assignment::new();
                 let mut deleted = Section::new("deleted", &["topic", "partition"]);
-                for (at, answer) in answers {
-                    answer.map_err(|failure| explain(group, &failure))?;
+                let refusal = answers.values().find_map(|answer| answer.as_ref().err()).map(|failure| explain(group, failure));
+                for (at, _) in answers.into_iter().filter(|(_, answer)| answer.is_ok()) {
                     deleted.row(vec![at.topic.as_str().into(), at.partition.into()]);
                     named.entry(at.topic).or_default().push(at.partition);
                 }
                 let sentence = format!("Deleted the committed offsets of group {group} in {}.", self::partitions(&named));
-                print.acknowledge(&sentence, deleted)?;
+                // The broker deletes the other offsets also if it refuses some.
+                if !named.is_empty() {
+                    print.acknowledge(&sentence, deleted)?;
+                }
+                refusal.map_or(Ok(()), Err)?;
             }
         }
         Ok(ExitCode::SUCCESS)
