@@ -151,6 +151,7 @@ fn a_group_with_members_is_not_changed() {
         broker.sentence(&reset, 1),
         "error: group billing has members (1): stop its consumers first, then reset its offsets\n"
     );
+    assert!(broker.sentence(&reset[..5], 0).starts_with("warning: group billing has members"), "a preview is possible");
     assert_eq!(
         broker.sentence(&["group", "delete", "billing"], 1),
         "error: group billing has members: stop its consumers first\n"
@@ -194,7 +195,24 @@ fn a_signal_ends_a_consumer_that_reaches_no_broker() {
 #[test]
 fn a_reset_warns_of_a_group_that_does_not_exist() {
     let broker = start("groups-misspelt");
+    let all = ["group", "reset", "biling", "--all-topics", "--to-earliest", "--execute"];
+    assert_eq!(broker.sentence(&all, 1), "error: group biling does not exist\n");
     let reset = ["group", "reset", "biling", "--topic", "orders", "--to-earliest", "--execute"];
     assert!(broker.sentence(&reset, 0).contains("warning: group biling does not exist"));
     assert!(!broker.sentence(&reset, 0).contains("warning"), "the first reset created the group");
+}
+
+#[test]
+fn commands_warn_of_offsets_that_the_log_does_not_have() {
+    let broker = start("groups-outside");
+    broker.feed(&["produce", "orders", "--partition", "0"], "a\nb\nc\n");
+    let reset = |offset| ["group", "reset", "billing", "--topic", "orders:0", "--to-offset", offset, "--execute"];
+    assert!(broker.sentence(&reset("9"), 0).contains("partition 0 of topic orders has no offset 9; the nearest is 3"));
+    broker.print(&reset("1"));
+    let file = broker.folder.join("delete.json");
+    std::fs::write(&file, r#"{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":3}]}"#).expect("writable");
+    broker.print(&["kafka-delete-records", "--offset-json-file", file.to_str().expect("UTF-8")]);
+    assert!(
+        broker.sentence(&["group", "describe", "billing"], 0).starts_with("warning: 2 records of partition 0 of topic orders")
+    );
 }

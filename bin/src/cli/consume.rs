@@ -65,7 +65,8 @@ pub struct Consume {
     /// Read this partition only.
     #[arg(long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// Where to start: earliest, latest or an offset. With --group, this counts for partitions without a committed offset.
+    /// Where to start: earliest, latest or an offset. With --group, only earliest or latest, for partitions without a
+    /// committed offset.
     #[arg(long, visible_alias = "offset", default_value = "earliest")]
     from: From,
     /// Start at the first record. This is the default; Kafka's console consumer needs the flag.

@@ -13,7 +13,7 @@ use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::{Assignment, Client, Committer, Failure, Group, TopicPartition};
 use ottla_core::protocol::ErrorCode;
-use reset::{Goal, Move, NoPlan};
+use reset::{Adjusted, Goal, Move, NoPlan};
 pub use scope::Scope;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -54,7 +54,8 @@ pub enum GroupCommand {
     },
     /// Change the committed offsets of a group: read records again, or skip them.
     ///
-    /// Without --execute, it only shows what would change. The group must have no members: stop its consumers first.
+    /// Without --execute, it only shows what would change. With --execute, the group must have no members: stop its
+    /// consumers first.
     #[command(
         visible_long_flag_alias = "reset-offsets",
         after_help = "Examples:\n  ottla group reset billing --topic orders --to-earliest\n  \
@@ -268,6 +269,9 @@ fn describe(client: &mut Client, name: &str) -> Result<Report, Failed> {
     ]);
     let mut offsets = Section::new("partitions", &["topic", "partition", "committed", "log end", "lag", "lag seconds"]);
     for (at, lag) in lag::of(client, &group)? {
+        if let Some(deleted) = lag.deleted() {
+            eprintln!("warning: {deleted} records of {at} were deleted before the group read them; LAG counts them");
+        }
         let seconds = lag::seconds(client, &at, lag)?;
         offsets.row(vec![
             at.topic.as_str().into(),
@@ -314,6 +318,9 @@ impl Reset {
     fn run(&self) -> Result<(), Failed> {
         let (group, mut client) = (self.group.as_str(), self.reach.client());
         match client.group(group) {
+            Ok(found) if !found.members.is_empty() && !self.execute => {
+                eprintln!("warning: group {group} has members: stop its consumers before you add --execute");
+            }
             Ok(found) if !found.members.is_empty() => {
                 let count = found.members.len();
                 return Err(Failed(format!(
@@ -321,11 +328,17 @@ impl Reset {
                 )));
             }
             Err(failure) if !failure.is(ErrorCode::GroupIdNotFound) => return Err(failure.into()),
+            Err(failure) if self.all_topics => return Err(explain(group, &failure)),
             // A reset may prepare a group for its first consumer, but the name may also be misspelt.
             Err(_) => eprintln!("warning: group {group} does not exist; committing offsets creates it"),
             Ok(_) => {}
         }
         let plan = self.target.plan(&mut client, group, &self.topic).map_err(|why| Failed(why.to_string()))?;
+        for (at, change) in &plan {
+            if let Some(Adjusted::TooHigh(wish) | Adjusted::TooLow(wish)) = change.adjusted {
+                eprintln!("warning: {at} has no offset {wish}; the nearest is {}", change.then);
+            }
+        }
         if self.execute && !plan.is_empty() {
             client.commit(group, Committer::OUTSIDE, &reset::offsets(&plan)).map_err(|failure| explain(group, &failure))?;
         }

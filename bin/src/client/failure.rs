@@ -7,6 +7,8 @@ use std::fmt;
 const REASONS: &[(ErrorCode, &str)] = &[
     (ErrorCode::InvalidProducerEpoch, ABORTED),
     (ErrorCode::ProducerFenced, ABORTED),
+    (ErrorCode::CoordinatorNotAvailable, "too few brokers may be running; `ottla cluster status` shows which are missing"),
+    (ErrorCode::InvalidGroupId, "a group needs a name"),
     (ErrorCode::InvalidTransactionTimeout, "the brokers allow at most transaction.max.timeout.ms"),
     (
         ErrorCode::InvalidSessionTimeout,

@@ -20,6 +20,11 @@ impl Lag {
     pub fn records(self) -> Option<i64> {
         Some(self.log?.1 - self.committed?.offset)
     }
+
+    /// Offsets that were deleted before the group read them, if there are any.
+    pub fn deleted(self) -> Option<i64> {
+        Some(self.log?.0 - self.committed?.offset).filter(|offsets| *offsets > 0)
+    }
 }
 
 /// The lag in all partitions that have a committed offset, or that a member owns.
