@@ -9,7 +9,7 @@
 //! Source: Kafka `GroupMetadataManager.convertToConsumerGroup`, `convertToClassicGroup`.
 
 use super::group::ConsumerGroup;
-use super::member::Member;
+use super::member::{Member, Progress};
 use super::metadata::hash_of;
 use super::partitions::{Held, Partitions};
 use super::subscriptions::Subscription;
@@ -43,7 +43,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         return refuse("it has more members than group.consumer.max.size allows");
     }
     let generation = group.generation();
-    let mut members = Vec::new();
+    let (mut members, mut owned) = (Vec::new(), Vec::new());
     for (member_id, member) in group.members() {
         let protocol = group.protocol().or_else(|| member.protocols.first().map(|protocol| &protocol.name));
         let metadata = protocol.map(|protocol| member.metadata(protocol)).unwrap_or_default();
@@ -53,6 +53,8 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         let Some(assigned) = embedded::assigned(&member.assignment, context.cluster) else {
             return refuse("it uses a custom assignor");
         };
+        let named = subscription.owned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions));
+        owned.push(embedded::by_id(context.cluster, named));
         let protocols = member.protocols.iter();
         let protocols = protocols.map(|known| SupportedProtocols { name: known.name.clone(), metadata: known.metadata.clone() });
         let classic =
@@ -72,14 +74,23 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         };
         members.push((member_id, member));
     }
+    // A cooperative leader assigns a partition that moves to nobody. Its owner may read it until it joins again without it.
+    let assigned: Partitions = members.iter().flat_map(|(_, member)| member.held()).collect();
+    let mut revoked = BTreeSet::new();
+    for ((_, member), owned) in members.iter_mut().zip(owned) {
+        let moving = owned.into_iter().filter(|partition| !assigned.contains(*partition) && revoked.insert(*partition));
+        member.revoking = moving.map(|partition| (partition, generation)).collect();
+        if !member.revoking.is_empty() {
+            member.progress = Progress::Revoking;
+        }
+    }
     let all = || members.iter().map(|(member_id, member)| (*member_id, member));
-    let target = |member: &Member| member.held().collect::<Partitions>();
+    let target = |member: &Member| member.assigned.iter().map(|(partition, _)| partition).collect::<Partitions>();
     let mut written = vec![records::no_classic_group(id)];
     written.extend(all().map(|(member_id, member)| records::wishes(id, member_id, member)));
     let topics: BTreeSet<&Text> = all().flat_map(|(_, member)| &member.subscription.topics).collect();
-    let held: Partitions = all().flat_map(|(_, member)| member.held()).collect();
     let is_assigned = |topic: &TopicState| {
-        (0..).take(topic.partitions.len()).all(|partition| held.contains(TopicPartition { topic: topic.id, partition }))
+        (0..).take(topic.partitions.len()).all(|partition| assigned.contains(TopicPartition { topic: topic.id, partition }))
     };
     let is_complete = !group.is_rebalancing() && topics.iter().filter_map(|name| context.cluster.topic(name)).all(is_assigned);
     // Without the hash of its topics the group gets a new assignment, also if the consumer only replaces a static member.

@@ -3,6 +3,8 @@
 use super::classic::{Classic, Step};
 use super::*;
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, request as delete};
+use crate::protocol::messages::stored::consumer_protocol_assignment::{AssignedPartitions, ConsumerProtocolAssignment};
+use crate::protocol::messages::sync_group::{SyncGroupRequest, request::Assignments};
 
 const PARTITIONS: i32 = 4;
 
@@ -293,4 +295,34 @@ fn a_deleted_group_has_a_tombstone_for_each_of_its_records() {
     for record in rig.written_bytes().into_iter().rev() {
         assert!(!keys.insert(record.key.clone()) || record.value.is_none(), "{:?}", Record::decode(&record));
     }
+}
+
+/// The only member joins again and assigns itself these partitions. It does not read the answer.
+fn assign_itself(rig: &mut Rig, member: &mut Classic, partitions: Vec<i32>) {
+    let Answer::JoinGroup(joined) = rig.call(5, Question::JoinGroup(member.join())) else { panic!("another answer") };
+    member.generation = joined.generation_id;
+    let assigned_partitions = vec![AssignedPartitions { topic: "t".into(), partitions }];
+    let assignment = ConsumerProtocolAssignment { assigned_partitions, user_data: None }.to_bytes(1);
+    let request = SyncGroupRequest {
+        group_id: GROUP.into(),
+        generation_id: member.generation,
+        member_id: member.id.clone(),
+        assignments: vec![Assignments { member_id: member.id.clone(), assignment }],
+        ..SyncGroupRequest::default()
+    };
+    rig.call(3, Question::SyncGroup(request));
+}
+
+/// In the first round of a cooperative rebalance, the partitions that move are in no assignment.
+#[test]
+fn an_upgrade_waits_for_partitions_that_a_cooperative_member_still_gives_up() {
+    let mut rig = rig(&[]);
+    let (mut first, mut second) = (Classic { is_cooperative: true, ..Classic::new("t") }, Consumer::new("c", &["t"]));
+    settle(&mut rig, &mut [], &mut [&mut first]);
+    assign_itself(&mut rig, &mut first, vec![0, 1]);
+    second.beat(&mut rig);
+    rig.change_coordinator();
+    second.beat(&mut rig);
+    assert_eq!((first.owned.len(), second.owned.len()), (4, 0));
+    assert_eq!(settle(&mut rig, &mut [&mut second], &mut [&mut first]), [2, 2]);
 }
