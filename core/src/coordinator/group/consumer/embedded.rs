@@ -21,11 +21,14 @@ pub fn assigned(assignment: &Bytes, cluster: &ClusterState) -> Option<Vec<TopicP
     Some(by_id(cluster, assignment.assigned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions))))
 }
 
-/// Partitions by the names of their topics.
+/// Partitions by the names of their topics. Those that do not exist are left out: a client can name millions.
 pub fn by_id(cluster: &ClusterState, topics: impl Iterator<Item = (Text, Vec<i32>)>) -> Vec<TopicPartition> {
-    let known = topics.filter_map(|(topic, partitions)| Some((cluster.topic(&topic)?.id, partitions)));
+    let known = topics.filter_map(|(topic, partitions)| Some((cluster.topic(&topic)?, partitions)));
     known
-        .flat_map(|(topic, partitions)| partitions.into_iter().map(move |partition| TopicPartition { topic, partition }))
+        .flat_map(|(topic, partitions)| {
+            let existing = partitions.into_iter().filter(move |partition| topic.partition(*partition).is_some());
+            existing.map(move |partition| TopicPartition { topic: topic.id, partition })
+        })
         .collect()
 }
 

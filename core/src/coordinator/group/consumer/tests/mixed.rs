@@ -326,3 +326,14 @@ fn an_upgrade_waits_for_partitions_that_a_cooperative_member_still_gives_up() {
     assert_eq!((first.owned.len(), second.owned.len()), (4, 0));
     assert_eq!(settle(&mut rig, &mut [&mut second], &mut [&mut first]), [2, 2]);
 }
+
+#[test]
+fn an_upgrade_leaves_out_partitions_that_do_not_exist() {
+    let mut rig = rig(&[]);
+    let mut first = Classic::new("t");
+    settle(&mut rig, &mut [], &mut [&mut first]);
+    assign_itself(&mut rig, &mut first, (-1..1_000).collect());
+    Consumer::new("c", &["t"]).beat(&mut rig);
+    let held: Vec<i32> = group(&rig).members[&first.id].held().map(|held| held.partition).collect();
+    assert_eq!(held, [0, 1, 2, 3]);
+}
