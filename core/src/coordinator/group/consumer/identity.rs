@@ -45,6 +45,10 @@ pub fn find(group: &ConsumerGroup, id: &Text, instance: Option<&Text>, arrival: 
         return Ok(Found { member: group.members.get(id).cloned().unwrap_or_default(), replaces: None });
     };
     if arrival == Arrival::Joins && member.classic.is_none() && member.epoch != LEAVES_FOR_A_WHILE {
+        // The same process joins again: it was fenced, or the answer to its first request got lost.
+        if other == id {
+            return Ok(Found { member: member.clone(), replaces: None });
+        }
         let message = format!("Member {other} still uses the instance id {instance}. It must leave the group first.");
         return Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message));
     }

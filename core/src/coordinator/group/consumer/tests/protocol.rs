@@ -363,3 +363,15 @@ fn members_commit_and_read_offsets_with_their_epoch() {
     }
     assert_eq!(commit(&mut rig, 10, "", -1), ErrorCode::None.code(), "nobody reads");
 }
+
+/// Clients give up for good when they get UNRELEASED_INSTANCE_ID.
+#[test]
+fn a_static_member_may_repeat_its_join() {
+    let mut rig = Rig::new(&[]);
+    let topic = rig.world.create_topic("t", 2);
+    let mut consumer = Consumer { instance: Some("i"), ..Consumer::new("a", &["t"]) };
+    let lost = consumer.clone().beat(&mut rig);
+    rig.change_coordinator();
+    assert_eq!(error(&consumer.beat(&mut rig)), ErrorCode::None);
+    assert_eq!((consumer.epoch, consumer.partitions(topic)), (lost.member_epoch, vec![0, 1]));
+}
