@@ -1,7 +1,8 @@
 //! Finds the topics that match the regular expressions of a group.
 //!
 //! A search starts when a member brings a new regular expression, or when the cluster has new topics. It examines some topics at
-//! a time, so that no client waits for all of them. At its end the group gets a new epoch if the topics have changed.
+//! a time, so that no client waits for all of them. The group gets a new epoch in the same batch as the changed
+//! topics of a regular expression: the next coordinator would not know that one is missing.
 //!
 //! Source: Kafka `GroupMetadataManager.maybeUpdateRegularExpressions`, which searches in a thread of its own.
 
@@ -36,8 +37,6 @@ pub struct Search {
     last: String,
     version: i64,
     timestamp: i64,
-    /// Whether an earlier one matches other topics than before.
-    has_changed: bool,
 }
 
 /// A number that is higher when the cluster has new topics.
@@ -72,19 +71,21 @@ pub fn go_on(groups: &Groups, turn: &mut Turn<'_>, live: &mut Live, id: &Text) {
     if search.examine(cluster) {
         let (pattern, matched) = search.take_result();
         let mut subscriptions = group.subscriptions.clone();
+        let mut has_changed = false;
         if subscriptions.members_with(&pattern) > 0 {
-            search.has_changed |= subscriptions.matched(&pattern).is_none_or(|before| before.topics != matched.topics);
+            has_changed = subscriptions.matched(&pattern).is_none_or(|before| before.topics != matched.topics);
             turn.write(records::matched(id, &pattern, Some(&matched)));
             subscriptions.set_matched(&pattern, Some(matched));
         }
-        let Some(next) = search.rest.pop() else { return finish(turn, live, id, group, &subscriptions, search.has_changed) };
+        finish(turn, live, id, group, &subscriptions, has_changed);
+        let Some(next) = search.rest.pop() else { return };
         search.begin(next);
     }
     live.searches.insert(id.clone(), search);
     turn.timers.set(Timer::ConsumerMatching(id.clone()), turn.context.now.monotonic.plus_ms(NEXT_TURN_MS));
 }
 
-/// All regular expressions have their topics.
+/// A regular expression has its topics.
 fn finish(
     turn: &mut Turn<'_>,
     live: &mut Live,
@@ -108,7 +109,7 @@ impl Search {
     fn new(group: &ConsumerGroup, version: i64, timestamp: i64) -> Option<Search> {
         let mut rest: Vec<Text> = group.subscriptions.patterns().cloned().collect();
         let (pattern, last) = ((rest.pop()?, None), String::new());
-        let mut search = Search { rest, pattern, found: Vec::new(), last, version, timestamp, has_changed: false };
+        let mut search = Search { rest, pattern, found: Vec::new(), last, version, timestamp };
         search.begin(search.pattern.0.clone());
         Some(search)
     }

@@ -375,3 +375,20 @@ fn a_static_member_may_repeat_its_join() {
     assert_eq!(error(&consumer.beat(&mut rig)), ErrorCode::None);
     assert_eq!((consumer.epoch, consumer.partitions(topic)), (lost.member_epoch, vec![0, 1]));
 }
+
+/// The group reads the topic already, so the hash of its topics stays the same.
+#[test]
+fn a_member_gets_the_topics_of_its_regular_expression_when_the_coordinator_changes_during_the_search() {
+    let mut rig = Rig::new(&[]);
+    let topic = rig.world.create_topic("t", 2);
+    let mut first = Consumer { pattern: Some("a.*"), ..Consumer::new("a", &["t"]) };
+    settle(&mut rig, &mut [&mut first]);
+    rig.pass(10_000);
+    let mut second = Consumer { pattern: Some("t.*"), ..Consumer::new("b", &[]) };
+    second.beat(&mut rig);
+    rig.pass(0);
+    rig.change_coordinator();
+    rig.pass(10_000);
+    settle(&mut rig, &mut [&mut first, &mut second]);
+    assert_eq!((first.partitions(topic).len(), second.partitions(topic).len()), (1, 1));
+}
