@@ -392,3 +392,27 @@ fn a_member_gets_the_topics_of_its_regular_expression_when_the_coordinator_chang
     settle(&mut rig, &mut [&mut first, &mut second]);
     assert_eq!((first.partitions(topic).len(), second.partitions(topic).len()), (1, 1));
 }
+
+/// The error of a commit of partition 0 of `t`.
+fn commit_first(rig: &mut Rig, member: &str, epoch: i32) -> ErrorCode {
+    let request = OffsetCommitRequest {
+        group_id: GROUP.into(),
+        member_id: member.into(),
+        generation_id_or_member_epoch: epoch,
+        topics: vec![commit::Topics { name: "t".into(), partitions: vec![commit::Partitions::default()], ..Default::default() }],
+        ..OffsetCommitRequest::default()
+    };
+    let Answer::OffsetCommit(answer) = rig.call(9, Question::OffsetCommit(request)) else { panic!("another answer") };
+    ErrorCode::from_code(answer.topics[0].partitions[0].error_code).expect("Kafka knows it")
+}
+
+#[test]
+fn a_static_member_that_returns_has_its_partitions_since_epoch_zero() {
+    let mut rig = Rig::new(&[]);
+    rig.world.create_topic("t", 1);
+    let with_instance = |id| Consumer { instance: Some("i"), ..Consumer::new(id, &["t"]) };
+    with_instance("a").beat(&mut rig);
+    Consumer { epoch: -2, ..with_instance("a") }.plain(&mut rig);
+    with_instance("b").beat(&mut rig);
+    assert_eq!(commit_first(&mut rig, "b", 0), ErrorCode::None);
+}
