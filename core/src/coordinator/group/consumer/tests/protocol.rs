@@ -416,3 +416,14 @@ fn a_static_member_that_returns_has_its_partitions_since_epoch_zero() {
     with_instance("b").beat(&mut rig);
     assert_eq!(commit_first(&mut rig, "b", 0), ErrorCode::None);
 }
+
+#[test]
+fn a_regular_expression_keeps_its_topics_while_a_member_has_it() {
+    let mut rig = Rig::new(&[]);
+    let topic = rig.world.create_topic("t", 2);
+    let [mut first, mut second] = ["a", "b"].map(|id| Consumer { pattern: Some("t.*"), ..Consumer::new(id, &[]) });
+    settle(&mut rig, &mut [&mut first, &mut second]);
+    second.leave(&mut rig);
+    first.beat(&mut rig);
+    assert_eq!(first.partitions(topic), [0, 1]);
+}
