@@ -337,3 +337,16 @@ fn an_upgrade_leaves_out_partitions_that_do_not_exist() {
     let held: Vec<i32> = group(&rig).members[&first.id].held().map(|held| held.partition).collect();
     assert_eq!(held, [0, 1, 2, 3]);
 }
+
+#[test]
+fn a_classic_member_that_has_synced_stays_beyond_its_rebalance_timeout() {
+    let mut rig = rig(&[]);
+    let (mut first, mut second) = (Classic::new("t"), Consumer::new("c", &["t"]));
+    second.beat(&mut rig);
+    settle(&mut rig, &mut [&mut second], &mut [&mut first]);
+    let before = (first.id.clone(), first.generation);
+    for _ in 0..3 {
+        settle(&mut rig, &mut [&mut second], &mut [&mut first]);
+    }
+    assert_eq!((first.id, first.generation), before);
+}
