@@ -350,3 +350,14 @@ fn a_classic_member_that_has_synced_stays_beyond_its_rebalance_timeout() {
     }
     assert_eq!((first.id, first.generation), before);
 }
+
+#[test]
+fn a_classic_member_with_an_old_generation_is_fenced_in_an_upgraded_group() {
+    let mut rig = rig(&[]);
+    let (mut first, mut second) = (Classic::new("t"), Consumer::new("c", &["t"]));
+    settle(&mut rig, &mut [], &mut [&mut first]);
+    let mut old = first.clone();
+    settle(&mut rig, &mut [&mut second], &mut [&mut first]);
+    old.go_on(&mut rig, PARTITIONS);
+    assert_eq!((old.step, old.owned), (Step::Out, vec![]));
+}
