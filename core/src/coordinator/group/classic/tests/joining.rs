@@ -281,3 +281,12 @@ fn any_protocol_type_works_and_its_bytes_stay_as_they_are() {
     metadata.sort_unstable();
     assert_eq!((metadata, joined[0].protocol_type.as_deref()), (vec![&b"\xfe"[..], b"\xff\x00http://a"], Some("connect")));
 }
+
+#[test]
+fn an_id_that_was_given_out_ends_with_its_group() {
+    let mut rig = rig();
+    let id = rig.new_id();
+    rig.call(2, Question::DeleteGroup("g".into()));
+    let request = rig.join(consumer(&id));
+    assert_eq!(rig.joined(request).map(|response| error(response.error_code)), Some(ErrorCode::UnknownMemberId));
+}
