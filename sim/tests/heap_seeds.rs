@@ -16,7 +16,7 @@ fn all_workers() -> usize {
 fn brokers_keep_their_promises_in_every_seed() {
     let campaign = Campaign {
         base: from_environment("SIM_BASE", 0),
-        seeds: from_environment("SIM_SEEDS", 300),
+        seeds: from_environment("SIM_SEEDS", 100),
         workers: all_workers(),
         is_checked_twice: false,
         options: Options::default(),
@@ -28,7 +28,9 @@ fn brokers_keep_their_promises_in_every_seed() {
     let told: Vec<String> = summary.failures.iter().map(ToString::to_string).collect();
     assert!(told.is_empty(), "{}", told.join("\n\n"));
     assert_eq!(summary.seeds, campaign.seeds);
-    // A campaign without faults proves nothing.
+    // A campaign without faults proves nothing. The rarest events need the 300 seeds of `.ci/run test`.
+    let faults = summary.counters.list().into_iter().filter(|(name, _)| ["crashes", "pauses", "cuts"].contains(name));
+    assert!(campaign.seeds < 100 || faults.map(|(_, count)| count).sum::<u64>() >= 2_000, "{}", summary.line());
     if campaign.seeds >= 300 {
         for (name, count) in summary.counters.list() {
             assert!(count > 0, "{name} never happened: {}", summary.line());
