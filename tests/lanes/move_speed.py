@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Measures how fast a replica moves, and how soon the last replica of a partition goes on alone.
 
-    cargo build --release -p ottla && python3 tests/lanes/move_speed.py        about three minutes, and 12 GB of disk
+    cargo build --release -p ottla && python3 tests/lanes/move_speed.py        about six minutes, and 18 GB of disk
 
 Moves: `ottla cluster drain` moves the only replica of a partition to a second broker at a throttle, and back without one. Meanwhile a
-producer writes 20 MB/s with acks=all to another partition on the second broker.
+producer writes 20 MB/s to another partition on the second broker, in five short runs with acks=all and five with acks=1. The median
+of the five p99s leaves out single stalls of the machine. The same runs beside a plain program that writes a file at the rate of the
+throttle show the share of the disk.
 Deaths: three brokers have a separate controller. Leaders get SIGKILL, ten seconds apart, until one replica is left. Apache Kafka
 runs in the same layout, with its defaults.
 
@@ -14,8 +16,11 @@ import argparse
 import contextlib
 import json
 import os
+import statistics
 import subprocess
+import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from bench import run_json
 from brokers import Cluster, binary, say
@@ -46,6 +51,29 @@ def let_the_disk_rest():
     time.sleep(15)
 
 
+def write_file(megabytes, rate):
+    """Writes and fsyncs one megabyte after the other, as a new replica does. Returns the open file: its deletion is work for the disk."""
+    file, piece, began = tempfile.TemporaryFile(buffering=0), os.urandom(10**6), time.monotonic()
+    for written in range(1, megabytes + 1):
+        file.write(piece)
+        os.fdatasync(file.fileno())
+        time.sleep(max(0, began + written / rate - time.monotonic()))
+    return file
+
+
+def latencies(cluster, seconds, when, calm=None):
+    """Says the p99s of the ten runs, which together take at most so many seconds. Returns their medians by acks."""
+    runs = {"all": [], "1": []}
+    for acks in 5 * list(runs):
+        load = bench(cluster, "produce --topic busy --rate 1220 --acks %s --warm-up 0 --seconds %d" % (acks, max(1, seconds / 10 - 0.5)))
+        runs[acks].append(figure(load, "p99_us") / 1000)
+    medians = {acks: statistics.median(p99s) for acks, p99s in runs.items()}
+    for acks, p99s in runs.items():
+        ratio = ", %.1f times" % (medians[acks] / calm[acks]) if calm else ""
+        say("p99 with acks=%s %s: %.2f ms%s (runs: %s)" % (acks, when, medians[acks], ratio, " ".join("%.2f" % p99 for p99 in p99s)))
+    return medians
+
+
 def moves(megabytes, throttle):
     with Cluster(1) as cluster:
         cluster.join(2)
@@ -54,12 +82,17 @@ def moves(megabytes, throttle):
         ottla(cluster, "bench produce --topic large --record-bytes 100000 --batch-bytes 100000 --warm-up 0 --seconds 600 --requests %d" % (10 * megabytes))
         broker = "kafka-configs --alter --entity-type brokers --entity-name 1 "
         ottla(cluster, broker + "--add-config leader.replication.throttled.rate=%d" % (throttle * 10**6))
-        producer = "produce --topic busy --rate 1220 --seconds %d"
+        seconds = megabytes / throttle
         let_the_disk_rest()
-        calm = figure(bench(cluster, producer % 15), "p99_us") / 1000
-        load = bench(cluster, producer % max(1, megabytes // throttle - 2))
-        say("%d MB at a throttle of %d MB/s: %.1f s" % (megabytes, throttle, drain_seconds(cluster, 1)))
-        say("p99 of the producer: %.2f ms before, %.2f ms meanwhile" % (calm, figure(load, "p99_us") / 1000))
+        calm = latencies(cluster, seconds, "before")
+        with ThreadPoolExecutor() as beside:
+            written = beside.submit(write_file, megabytes, throttle)
+            latencies(cluster, seconds, "beside a plain program", calm)
+            with written.result():
+                let_the_disk_rest()
+                moved = beside.submit(drain_seconds, cluster, 1)
+                latencies(cluster, seconds, "beside the move", calm)
+                say("%d MB at a throttle of %d MB/s: %.1f s" % (megabytes, throttle, moved.result()))
         ottla(cluster, "topic delete busy")
         ottla(cluster, broker + "--delete-config cordoned.log.dirs")
         let_the_disk_rest()
