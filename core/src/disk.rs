@@ -133,6 +133,9 @@ pub enum DiskAction {
         /// Whether a client waits until the bytes are durable. If not, the host may delay the fsync by a few milliseconds to
         /// share it with others.
         is_awaited: bool,
+        /// Whether the bytes are a copy of old records, which no consumer is about to read. Once they are durable, the host may
+        /// drop the file from the page cache, so that a move does not displace the recent records of other partitions.
+        is_cold: bool,
     },
     /// Reads exactly `length` bytes at `position`. Fewer bytes are a failure.
     Read {
@@ -142,6 +145,8 @@ pub enum DiskAction {
         position: u64,
         /// Number of bytes.
         length: u32,
+        /// Whether the bytes are for a replica that catches up. The host need not add them to the page cache.
+        is_cold: bool,
     },
     /// Truncates `file` to `length` bytes. Durable.
     Truncate {

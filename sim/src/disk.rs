@@ -365,7 +365,7 @@ impl SimDisk {
             self.apply(&mut pending, &mut changes)?;
             self.pending.insert(id, pending);
             DiskStage::Written
-        } else if let DiskAction::Read { file, position, length } = &pending.action {
+        } else if let DiskAction::Read { file, position, length, .. } = &pending.action {
             self.damage_met += u64::from(self.is_damaged(*file, *position, *length));
             if self.is_unreadable(*file, *position, *length) {
                 self.broken = Some(READ_ERROR.to_string());

@@ -33,6 +33,10 @@ pub(super) trait Syncs: Debug + Send + Sync {
     fn data(&self, name: FileName, file: &File) -> io::Result<()>;
     /// Makes the entries of a folder durable.
     fn folder(&self, folder: &Path) -> io::Result<()>;
+    /// Drops a durable file from the page cache.
+    fn uncache(&self, _: FileName, file: &File) {
+        super::uncached::drop_pages(file);
+    }
 }
 
 /// The system itself.
@@ -46,6 +50,13 @@ impl Syncs for Kernel {
     fn folder(&self, folder: &Path) -> io::Result<()> {
         sync_folder(folder)
     }
+}
+
+/// What the core says of an append: see [`ottla_core::disk::DiskAction::Append`].
+#[derive(Debug, Clone, Copy)]
+pub struct Hints {
+    pub is_awaited: bool,
+    pub is_cold: bool,
 }
 
 /// The engine.
@@ -87,6 +98,8 @@ struct Dirty {
     appends: Vec<DiskId>,
     /// A client waits for one of the appends.
     is_awaited: bool,
+    /// The last append was cold.
+    is_cold: bool,
     /// It is in the queue.
     is_queued: bool,
 }
@@ -136,21 +149,23 @@ impl Flusher {
         Ok(Flusher { shared })
     }
 
-    /// Adds an append to `file`. `folder` is set if the file is new, `is_awaited` if a client waits until the append is durable. Blocks while too
-    /// many files wait for an fsync.
-    pub fn written(&self, append: DiskId, name: FileName, file: &Arc<File>, folder: Option<PathBuf>, is_awaited: bool) {
+    /// Adds an append to `file`. `folder` is set if the file is new. Blocks while too many files wait for an fsync.
+    pub fn written(&self, append: DiskId, name: FileName, file: &Arc<File>, folder: Option<PathBuf>, hints: Hints) {
+        let Hints { is_awaited, is_cold } = hints;
         let mut state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);
         while state.dirty.len() >= self.shared.dirty_max && !state.dirty.contains_key(&name) {
             state.end_rests(None);
             self.shared.work.notify_all();
             state = self.shared.room.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
-        let new = || Dirty { file: file.clone(), folder: None, appends: Vec::new(), is_awaited: false, is_queued: false };
+        let new =
+            || Dirty { file: file.clone(), folder: None, appends: Vec::new(), is_awaited: false, is_cold, is_queued: false };
         let dirty = state.dirty.entry(name).or_insert_with(new);
         dirty.folder = dirty.folder.take().or(folder);
         dirty.appends.push(append);
         let is_news = dirty.appends.len() == 1 || (is_awaited && !dirty.is_awaited);
         dirty.is_awaited |= is_awaited;
+        dirty.is_cold = is_cold;
         if is_news {
             state.enqueue(name);
         }
@@ -207,7 +222,12 @@ fn work(shared: &Shared) {
         let synced = sync(shared.syncs.as_ref(), name, &dirty);
         shared.report.flushed(begun.elapsed(), shared.start.elapsed().as_secs());
         match synced {
-            Ok(()) => shared.report.all(dirty.appends.iter().map(|append| (*append, DiskStage::Durable))),
+            Ok(()) => {
+                shared.report.all(dirty.appends.iter().map(|append| (*append, DiskStage::Durable)));
+                if dirty.is_cold {
+                    shared.syncs.uncache(name, &dirty.file);
+                }
+            }
             Err(error) => shared.report.failed(dirty.appends[0], format!("{name:?} can't be flushed: {error}")),
         }
         state = shared.state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -255,7 +275,9 @@ mod tests {
         let until = Instant::now() + REST;
         state.resting.push_back((until, NAME));
         let file = Arc::new(File::open("/dev/null").expect("it is there"));
-        state.dirty.insert(NAME, Dirty { file, folder: None, appends: vec![DiskId(1)], is_awaited, is_queued: false });
+        state
+            .dirty
+            .insert(NAME, Dirty { file, folder: None, appends: vec![DiskId(1)], is_awaited, is_cold: false, is_queued: false });
         state.enqueue(NAME);
         (state, until)
     }

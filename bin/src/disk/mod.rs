@@ -18,6 +18,7 @@ mod links;
 mod path_error;
 mod report;
 mod room;
+mod uncached;
 
 pub use flush::sync_folder;
 pub use folders::{FolderSpec, Folders};
@@ -28,7 +29,7 @@ pub use path_error::PathError;
 pub use report::Flushes;
 
 use bytes::Bytes;
-use flush::{Flusher, Syncs};
+use flush::{Flusher, Hints, Syncs};
 use handles::Handles;
 use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
@@ -82,7 +83,7 @@ impl From<String> for Trouble {
 /// A job of the pool.
 #[derive(Debug)]
 enum Job {
-    Read { name: FileName, path: PathBuf, position: u64, length: u32 },
+    Read { name: FileName, path: PathBuf, position: u64, length: u32, is_cold: bool },
     SyncFolder(PathBuf),
     RemoveFolder { log_id: LogId, folder: PathBuf, parent: PathBuf },
     Truncate { path: PathBuf, length: u64 },
@@ -194,8 +195,8 @@ impl FileDisk {
 
     fn perform(&mut self, id: DiskId, action: &DiskAction) -> Result<(), Trouble> {
         match action {
-            DiskAction::Append { file, position, data, is_awaited } => {
-                self.append(id, *file, *position, data, *is_awaited).map_err(|error| {
+            DiskAction::Append { file, position, data, is_awaited, is_cold } => {
+                self.append(id, *file, *position, data, Hints { is_awaited: *is_awaited, is_cold: *is_cold }).map_err(|error| {
                     if is_no_room(&error) {
                         Trouble::NoRoom
                     } else {
@@ -206,9 +207,9 @@ impl FileDisk {
                     }
                 })
             }
-            DiskAction::Read { file, position, length } => {
+            DiskAction::Read { file, position, length, is_cold } => {
                 let path = self.path(*file)?;
-                self.hand(id, Job::Read { name: *file, path, position: *position, length: *length })
+                self.hand(id, Job::Read { name: *file, path, position: *position, length: *length, is_cold: *is_cold })
             }
             DiskAction::CreateLog { log_id, label } => {
                 let folder = self.layout.add_log(*log_id, label);
@@ -247,7 +248,7 @@ impl FileDisk {
         }
     }
 
-    fn append(&mut self, id: DiskId, name: FileName, position: u64, data: &[Bytes], is_awaited: bool) -> io::Result<()> {
+    fn append(&mut self, id: DiskId, name: FileName, position: u64, data: &[Bytes], hints: Hints) -> io::Result<()> {
         let mut new_in = None;
         let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(name);
         let file = match kept {
@@ -282,7 +283,7 @@ impl FileDisk {
         self.lengths.insert(name, position + added);
         self.room.written(added);
         self.report.all(std::iter::once((id, DiskStage::Written)));
-        self.flusher.written(id, name, &file, new_in, is_awaited);
+        self.flusher.written(id, name, &file, new_in, hints);
         Ok(())
     }
 
@@ -374,10 +375,13 @@ fn work(jobs: &Mutex<Receiver<(DiskId, Job, Arc<()>)>>, report: &Report, handles
 
 fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
     match job {
-        Job::Read { name, path, position, length } => {
+        Job::Read { name, path, position, length, is_cold } => {
             let kept = handles.lock().unwrap_or_else(PoisonError::into_inner).get(*name);
             // The cache keeps no read-only handles, because they can't append.
             let file = kept.map_or_else(|| File::open(path).map(Arc::new), Ok)?;
+            if *is_cold && let Some(data) = uncached::read(&file, *position, *length) {
+                return Ok(DiskStage::Read(data));
+            }
             return read_exact(&file, *position, *length).map(DiskStage::Read);
         }
         Job::SyncFolder(folder) => sync_folder(folder)?,

@@ -102,7 +102,7 @@ impl Fixture {
         let position = self.appends.iter().rfind(|(other, _)| *other == file).map_or(0, |(_, end)| *end);
         let id = DiskId(self.appends.len() as u64);
         self.appends.push((file, position + 3));
-        let action = DiskAction::Append { file, position, data: vec![Bytes::from_static(b"abc")], is_awaited };
+        let action = DiskAction::Append { file, position, data: vec![Bytes::from_static(b"abc")], is_awaited, is_cold: false };
         self.disk.submit(vec![DiskOp { id, action }]);
     }
 
@@ -189,4 +189,44 @@ fn no_append_is_reported_as_durable_before_its_fsync() {
             }
         }
     }
+}
+
+/// Reports the length of each file that leaves the page cache.
+#[derive(Debug)]
+struct Uncached(Sender<u64>);
+
+impl Syncs for Uncached {
+    fn data(&self, _: FileName, _: &File) -> io::Result<()> {
+        Ok(())
+    }
+    fn folder(&self, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+    fn uncache(&self, _: FileName, file: &File) {
+        self.0.send(file.metadata().expect("it is open").len()).expect("the test listens");
+    }
+}
+
+#[test]
+fn only_a_cold_append_leaves_the_page_cache_and_it_can_be_read() {
+    let folder = Scratch::new();
+    fs::create_dir(folder.path().join(META)).expect("a fresh folder");
+    let ((inbox, mut done), (lengths, uncached)) = (Inbox::new(), channel());
+    let mut disk = FileDisk::of_test(folder.path(), inbox, Box::new(Uncached(lengths)));
+    let file = FileName::Meta(1);
+    let mut perform = |number, action| {
+        disk.submit(vec![DiskOp { id: DiskId(number), action }]);
+        let stages = std::iter::from_fn(|| super::tests::next(&mut done));
+        let mut stages = stages.filter_map(|input| if let Input::Disk(done) = input { Some(done.stage) } else { None });
+        stages.find(|stage| *stage != DiskStage::Written)
+    };
+    for (number, is_cold) in [(0, false), (1, true)] {
+        let data = vec![Bytes::from_static(b"abc")];
+        let append = DiskAction::Append { file, position: 3 * number, data, is_awaited: true, is_cold };
+        assert_eq!(perform(number, append), Some(DiskStage::Durable));
+    }
+    assert_eq!(uncached.recv_timeout(Duration::from_secs(30)), Ok(6));
+    let read = |length| DiskAction::Read { file, position: 2, length, is_cold: true };
+    assert_eq!(perform(2, read(3)), Some(DiskStage::Read(Bytes::from_static(b"cab"))));
+    assert!(matches!(perform(3, read(5)), Some(DiskStage::Failed(_))), "the file is shorter");
 }

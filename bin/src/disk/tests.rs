@@ -43,7 +43,7 @@ impl Fixture {
     }
     fn append_for(&mut self, is_awaited: bool, file: FileName, position: u64, data: &'static [&'static [u8]]) -> DiskId {
         let data = data.iter().map(|slice| Bytes::from_static(slice)).collect();
-        self.submit(DiskAction::Append { file, position, data, is_awaited })
+        self.submit(DiskAction::Append { file, position, data, is_awaited, is_cold: false })
     }
     fn done(&mut self) -> DiskDone {
         let Some(Input::Disk(done)) = next(&mut self.inbox) else { panic!("the disk only tells completions") };
@@ -53,7 +53,7 @@ impl Fixture {
         (0..count).map(|_| self.done()).map(|done| (done.id, done.stage)).collect()
     }
     fn read(&mut self, file: FileName, position: u64, length: u32) -> DiskStage {
-        self.submit(DiskAction::Read { file, position, length });
+        self.submit(DiskAction::Read { file, position, length, is_cold: false });
         self.done().stage
     }
 }
@@ -232,7 +232,7 @@ fn the_first_failure_is_reported_once_and_nothing_after_it() {
     assert_eq!(done.id, id);
     assert!(matches!(done.stage, DiskStage::Failed(_)), "{done:?}");
     fixture.append(segment(1), 0, &[b"abc"]);
-    fixture.submit(DiskAction::Read { file: segment(3), position: 0, length: 1 });
+    fixture.submit(DiskAction::Read { file: segment(3), position: 0, length: 1, is_cold: false });
     drop(fixture.disk);
     assert!(next(&mut fixture.inbox).is_none(), "no report after a failure");
     assert!(!fixture.folder.path().join("orders-0.7/00000000000000000001.0000000000000002.log").exists());

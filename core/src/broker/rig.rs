@@ -420,7 +420,7 @@ impl Rig {
                 self.logs.remove(&log_id);
                 self.files.retain(|name, _| name.log_id() != Some(log_id));
             }
-            DiskAction::Append { file, position, data, is_awaited } => {
+            DiskAction::Append { file, position, data, is_awaited, .. } => {
                 if matches!(file, FileName::Segment { log_id, .. } if log_id != LogId::CONTROLLER) {
                     self.awaited.push(is_awaited);
                 }
@@ -435,7 +435,7 @@ impl Rig {
                     return;
                 }
             }
-            DiskAction::Read { file, position, length } => {
+            DiskAction::Read { file, position, length, .. } => {
                 self.reads.push(length);
                 let position = usize::try_from(position).expect("small files");
                 let data = &self.files[&file][position..position + length as usize];

@@ -20,6 +20,7 @@ enum Work {
     Append {
         write: Write,
         is_awaited: bool,
+        is_cold: bool,
     },
     Truncation {
         number: u64,
@@ -99,10 +100,10 @@ impl Pipeline {
     }
 
     /// Adds appends. They are durable when [`Pipeline::writes_durable`] reaches the present [`Pipeline::writes`].
-    pub(crate) fn append(&mut self, writes: Vec<Write>, is_awaited: bool) {
+    pub(crate) fn append(&mut self, writes: Vec<Write>, is_awaited: bool, is_cold: bool) {
         self.writes += writes.len() as u64;
         self.unsynced += writes.iter().map(bytes_of).sum::<usize>();
-        self.queue.extend(writes.into_iter().map(|write| Work::Append { write, is_awaited }));
+        self.queue.extend(writes.into_iter().map(|write| Work::Append { write, is_awaited, is_cold }));
     }
 
     /// How many appends were added so far.
@@ -201,9 +202,10 @@ impl Pipeline {
             }
             let owner = Owner::Group(self.log_id);
             match self.queue.pop_front().expect("looked at above") {
-                Work::Append { write, is_awaited } => {
+                Work::Append { write, is_awaited, is_cold } => {
                     let bytes = bytes_of(&write);
-                    let action = DiskAction::Append { file: write.file, position: write.position, data: write.data, is_awaited };
+                    let action =
+                        DiskAction::Append { file: write.file, position: write.position, data: write.data, is_awaited, is_cold };
                     let id = disk.issue(Owner::Append(self.log_id), action, out);
                     self.flights.push_back(Flight {
                         id,

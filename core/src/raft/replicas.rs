@@ -337,7 +337,8 @@ impl Replicas {
     /// segment at any time. `raft/pipeline.rs` keeps the file until all reads that began earlier are complete.
     pub fn read(&mut self, token: u64, file: FileName, position: u64, length: u32, out: &mut Outputs) {
         let log_id = file.log_id();
-        let id = self.disk.issue(Owner::Client { log_id, token }, DiskAction::Read { file, position, length }, out);
+        let id =
+            self.disk.issue(Owner::Client { log_id, token }, DiskAction::Read { file, position, length, is_cold: false }, out);
         if let Some(group) = log_id.and_then(|log_id| self.groups.get_mut(&log_id)) {
             group.read_started(id);
         }
@@ -436,8 +437,13 @@ impl Replicas {
         self.begin_asking(now, &made);
         self.ask_to_recall(now);
         if let Some(append) = self.meta.flush(self.disk.next_id()) {
-            let action =
-                DiskAction::Append { file: append.file, position: append.position, data: vec![append.data], is_awaited: true };
+            let action = DiskAction::Append {
+                file: append.file,
+                position: append.position,
+                data: vec![append.data],
+                is_awaited: true,
+                is_cold: false,
+            };
             self.disk.issue(Owner::Meta, action, out);
         }
         self.outbox.flush(out);

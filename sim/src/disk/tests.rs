@@ -7,7 +7,10 @@ use ottla_core::ids::{DiskId, Index, Offset};
 
 fn append(id: u64, file: u32, position: u64, size: usize) -> DiskOp {
     let data = vec![Bytes::from(vec![u8::try_from(id % 250 + 1).expect("below 256"); size])];
-    DiskOp { id: DiskId(id), action: DiskAction::Append { file: FileName::Meta(file), position, data, is_awaited: true } }
+    DiskOp {
+        id: DiskId(id),
+        action: DiskAction::Append { file: FileName::Meta(file), position, data, is_awaited: true, is_cold: false },
+    }
 }
 
 fn run(disk: &mut SimDisk, op: DiskOp, durable: bool) {
@@ -153,7 +156,7 @@ fn damage_does_not_change_the_bytes_below_it() {
     assert_eq!(&disk.read_now(file, 8, 6).expect("readable")[..], [2, 2, b'x', b'y', b'z', 2]);
     assert!(disk.read_now(file, 90, 20).is_err());
     assert_eq!(disk.inventory().files, vec![(file, 600)]);
-    disk.submit(0, DiskOp { id: DiskId(2), action: DiskAction::Read { file, position: 95, length: 10 } });
+    disk.submit(0, DiskOp { id: DiskId(2), action: DiskAction::Read { file, position: 95, length: 10, is_cold: false } });
     let (done, _) = disk.advance(DiskId(2), false).expect("legal").expect("told once");
     assert!(matches!(done.stage, DiskStage::Failed(_)));
     disk.calm();
@@ -165,7 +168,8 @@ fn damage_does_not_change_the_bytes_below_it() {
 fn a_real_sync_writes_what_earlier_ones_only_claimed_to_write() {
     let file = FileName::Segment { log_id: ottla_core::ids::LogId(3), base_offset: Offset(0), base_index: Index(2) };
     let on = |id: u64, position: u64, at: u64, disk: &mut SimDisk| {
-        let action = DiskAction::Append { file, position, data: vec![Bytes::from(vec![1; 100])], is_awaited: true };
+        let action =
+            DiskAction::Append { file, position, data: vec![Bytes::from(vec![1; 100])], is_awaited: true, is_cold: false };
         disk.submit(at, DiskOp { id: DiskId(id), action });
         disk.advance(DiskId(id), true).expect("in order");
         disk.advance(DiskId(id), false).expect("in order");
@@ -221,7 +225,10 @@ fn a_misread_returns_another_place_once_and_changes_nothing() {
             run(&mut disk, append(11 + n, 7, 700 * n, 700), true);
         }
         let read = |disk: &mut SimDisk, id: u64, at: u64| {
-            disk.submit(at, DiskOp { id: DiskId(id), action: DiskAction::Read { file, position: 700, length: 700 } });
+            disk.submit(
+                at,
+                DiskOp { id: DiskId(id), action: DiskAction::Read { file, position: 700, length: 700, is_cold: false } },
+            );
             let (done, _) = disk.advance(DiskId(id), false).expect("legal").expect("told once");
             let DiskStage::Read(data) = done.stage else { panic!("it is read") };
             data
@@ -253,7 +260,7 @@ fn a_misread_after_a_rename_may_return_the_old_file() {
         disk.submit(0, DiskOp { id: DiskId(3), action: DiskAction::Rename { files } });
         disk.advance(DiskId(3), false).expect("legal").expect("told once");
         disk.misread(1_000, 1_000_000);
-        let action = DiskAction::Read { file: FileName::Meta(7), position: 600, length: 100 };
+        let action = DiskAction::Read { file: FileName::Meta(7), position: 600, length: 100, is_cold: false };
         disk.submit(5, DiskOp { id: DiskId(4), action });
         let (done, _) = disk.advance(DiskId(4), false).expect("legal").expect("told once");
         let DiskStage::Read(data) = done.stage else { panic!("it is read") };

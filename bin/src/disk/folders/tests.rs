@@ -126,7 +126,7 @@ impl Fixture {
 }
 
 fn append(file: FileName, position: u64, data: &[u8]) -> DiskAction {
-    DiskAction::Append { file, position, data: vec![Bytes::copy_from_slice(data)], is_awaited: true }
+    DiskAction::Append { file, position, data: vec![Bytes::copy_from_slice(data)], is_awaited: true, is_cold: false }
 }
 
 #[test]

@@ -227,12 +227,12 @@ impl RaftGroup {
         let action = match step {
             CompactionStep::Read { file, position, length } => {
                 job.bytes = u64::from(length);
-                DiskAction::Read { file, position, length }
+                DiskAction::Read { file, position, length, is_cold: false }
             }
             CompactionStep::Append(piece) => {
                 job.bytes = piece.data.iter().map(|data| data.len() as u64).sum();
                 let Piece { file, position, data, .. } = piece;
-                let action = DiskAction::Append { file, position, data, is_awaited: false };
+                let action = DiskAction::Append { file, position, data, is_awaited: false, is_cold: false };
                 job.appends.insert(round.disk.issue(Owner::Copy(self.id), action, round.out), file);
                 return true;
             }

@@ -348,7 +348,7 @@ impl RaftGroup {
                     if position < have {
                         let length = u64::from(length).min(have - position).min(u64::from(SNAPSHOT_PART_BYTES_MAX));
                         let length = u32::try_from(length).expect("no more than was asked for");
-                        let action = DiskAction::Read { file: range.copy(log_id), position, length };
+                        let action = DiskAction::Read { file: range.copy(log_id), position, length, is_cold: false };
                         let id = round.disk.issue(Owner::Copy(log_id), action, round.out);
                         copies.operations.insert(id, Operation::Read);
                         copying.step = Step::Reading { id };
@@ -388,8 +388,13 @@ impl RaftGroup {
             Step::Came { range, position, data } => {
                 let (range, position, data) = (*range, *position, core::mem::take(data));
                 let place = (range.base_offset, range.base_index);
-                let action =
-                    DiskAction::Append { file: range.copy(log_id), position, data: vec![data.clone()], is_awaited: true };
+                let action = DiskAction::Append {
+                    file: range.copy(log_id),
+                    position,
+                    data: vec![data.clone()],
+                    is_awaited: true,
+                    is_cold: true,
+                };
                 let id = round.disk.issue(Owner::Copy(log_id), action, round.out);
                 copies.operations.insert(id, Operation::Part(place, position + data.len() as u64));
                 copies.files.entry(place).or_insert((0, range.chain));

@@ -253,7 +253,7 @@ impl RaftGroup {
             let loan = &mut self.lending.loans[at];
             loan.asked = None;
             let Some(length) = u32::try_from(length).ok().filter(|length| *length > 0) else { continue };
-            let action = DiskAction::Read { file, position: part.position, length };
+            let action = DiskAction::Read { file, position: part.position, length, is_cold: true };
             let id = round.disk.issue(Owner::Loan { log_id, to: loan.to }, action, round.out);
             loan.reading = Some((id, part));
             self.pipeline.read_started(id);

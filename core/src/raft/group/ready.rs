@@ -2,7 +2,7 @@
 
 use super::{LogEvent, RaftGroup, Round, Ticket};
 use crate::disk::DiskAction;
-use crate::ids::{BrokerId, Index, Term};
+use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::log::{MetaRecord, ProducerEntry, Promises, encode_private, private_payload};
 use crate::mutant::Mutant;
 use crate::raft::disk_queue::Owner;
@@ -248,7 +248,9 @@ impl RaftGroup {
                 self.events.extend(ProducerEntry::read(index, &data).map(LogEvent::Replicated));
             }
         }
-        self.pipeline.append(writes, is_awaited);
+        // A replica votes when it has caught up. Only in the controller's log do brokers remain learners.
+        let is_cold = self.id != LogId::CONTROLLER && !self.members.is_voter(round.config.broker);
+        self.pipeline.append(writes, is_awaited, is_cold);
     }
 
     /// Truncates the log, because the leader has other entries from `from` on. The log in memory changes at once, the files when
@@ -303,7 +305,7 @@ impl RaftGroup {
                 continue;
             }
             let plan = self.log().plan_catch_up(low, round.config.raft.message_bytes_max as u64);
-            let action = DiskAction::Read { file: plan.file, position: plan.position, length: plan.length };
+            let action = DiskAction::Read { file: plan.file, position: plan.position, length: plan.length, is_cold: true };
             let id = round.disk.issue(Owner::Group(self.id), action, round.out);
             self.catch_up_reads.push((id, low, self.raw.raft.term, plan));
             self.pipeline.read_started(id);

@@ -44,8 +44,13 @@ impl SideFiles {
         if let Some((id, _)) = self.writes.iter().find(|(_, other)| **other == index) {
             return Some(*id);
         }
-        let action =
-            DiskAction::Append { file: FileName::Producers { log_id, index }, position: 0, data: vec![data], is_awaited: true };
+        let action = DiskAction::Append {
+            file: FileName::Producers { log_id, index },
+            position: 0,
+            data: vec![data],
+            is_awaited: true,
+            is_cold: false,
+        };
         let id = disk.issue(Owner::SideFile(log_id), action, out);
         self.writes.insert(id, index);
         Some(id)
@@ -86,7 +91,7 @@ impl SideFiles {
         disk: &mut DiskQueue,
         out: &mut Outputs,
     ) -> DiskId {
-        let action = DiskAction::Append { file, position: 0, data: vec![data], is_awaited: true };
+        let action = DiskAction::Append { file, position: 0, data: vec![data], is_awaited: true, is_cold: false };
         let id = disk.issue(Owner::SideFile(log_id), action, out);
         self.index = Some(id);
         id

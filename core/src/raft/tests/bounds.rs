@@ -259,7 +259,10 @@ fn a_leader_sends_segments_in_parts_and_keeps_them_until_the_follower_is_silent(
     tell(&mut leader.alone, name, &CopyMessage::Ask { base_offset, base_index, position: 7, length: u32::MAX });
     settle(&mut leader.alone, NOW);
     let [read] = leader.alone.disk.drain(..).collect::<Vec<_>>().try_into().expect("one read");
-    assert_eq!(read.action, DiskAction::Read { file: large.file(GROUP), position: 7, length: SNAPSHOT_PART_BYTES_MAX });
+    assert_eq!(
+        read.action,
+        DiskAction::Read { file: large.file(GROUP), position: 7, length: SNAPSHOT_PART_BYTES_MAX, is_cold: true }
+    );
     let stage = DiskStage::Read(Bytes::from(vec![7; part_bytes()]));
     leader.alone.replicas.disk_done(NOW, DiskDone { id: read.id, stage }, &mut Outputs::default());
     // Retention removes the segment from the log, but the file stays until the follower was silent for the time of the lease.

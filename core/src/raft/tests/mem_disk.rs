@@ -83,7 +83,7 @@ impl MemDisk {
                 self.syncs.push((op.id, file, mem.data.len()));
                 DiskStage::Written
             }
-            DiskAction::Read { file, position, length } => {
+            DiskAction::Read { file, position, length, .. } => {
                 let data = &self.files[&file].data;
                 let from = usize::try_from(position).expect("small");
                 let read = &data[from..from + usize::try_from(length).expect("small")];

@@ -1,6 +1,7 @@
 //! Replicas take over new members. The tests play the controller.
 
 use super::cluster::{Cluster, GROUP};
+use crate::disk::DiskAction;
 use crate::ids::{BrokerId, Index};
 use crate::log::Members;
 use crate::mutant::Mutant;
@@ -118,6 +119,26 @@ fn a_leader_settles_a_change_after_it_has_truncated_its_log() {
     three.pass(1_000);
     three.hand_over(three.0.leader().expect("the other two have elected one"), 0);
     assert_eq!(three.next_change(0, &ALL), Some(NextChange::Ask(VoterChange::Settle(three.0.group(0).term()))));
+}
+
+#[test]
+fn only_a_learner_lets_its_records_leave_the_page_cache() {
+    let mut three = Three::new();
+    three.change(&[0, 1, 2], |members| members.list[2].is_voter = false);
+    three.pass(300);
+    assert!(three.0.propose(0));
+    let mut are_cold = [None; 3];
+    for _ in 0..1_000 {
+        for (disk, found) in three.0.disks.iter().zip(&mut are_cold) {
+            for operation in &disk.pending {
+                if let DiskAction::Append { file, is_cold, .. } = operation.action {
+                    *found = file.log_id().map(|_| is_cold).or(*found);
+                }
+            }
+        }
+        three.0.step();
+    }
+    assert_eq!(are_cold, [Some(false), Some(false), Some(true)]);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use super::cluster::GROUP;
 use crate::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};
-use crate::ids::{BrokerId, Index, Offset, Term};
+use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::limits::PEER_APPEND_BYTES_MAX;
 use crate::log::{ProducerRules, encode_private};
 use crate::mutant::Mutant;
@@ -121,8 +121,12 @@ impl Alone {
     }
 
     pub(super) fn hear(&mut self, from: BrokerId, message: &Message) {
+        self.hear_of(GROUP, from, message);
+    }
+
+    fn hear_of(&mut self, log_id: LogId, from: BrokerId, message: &Message) {
         let mut frame = FrameBuilder::default();
-        frame.raft(GROUP, &mut message.clone());
+        frame.raft(log_id, &mut message.clone());
         self.replicas.peer_frame(NOW, from, Bytes::from(frame.finish().concat()));
         assert_eq!(self.replicas.dropped().frames + self.replicas.dropped().refused, 0);
     }
@@ -155,7 +159,7 @@ impl Alone {
             let mut stage = DiskStage::Durable;
             if let DiskAction::Append { file, data, .. } = &action {
                 files.entry(*file).or_default().extend(data.concat());
-            } else if let DiskAction::Read { file, position, length } = action {
+            } else if let DiskAction::Read { file, position, length, .. } = action {
                 stage = DiskStage::Read(Bytes::copy_from_slice(&files[&file][position as usize..][..length as usize]));
             }
             let mut out = Outputs::default();
@@ -382,4 +386,38 @@ fn a_leader_reads_ahead_for_a_follower_that_catches_up_unless_it_is_throttled() 
         let to_peer = alone.sent.iter().filter(|message| message.to == PEER.peer());
         assert_eq!(to_peer.flat_map(|message| &message.entries).map(|entry| entry.index).collect::<Vec<_>>(), expected);
     }
+}
+
+#[test]
+#[ignore = "slow; `.ci/run test` runs it"]
+fn only_four_logs_of_a_broker_read_ahead_at_once() {
+    let (mut alone, mut files) = (Alone::leader(), BTreeMap::new());
+    let logs: Vec<LogId> = (1..=6).map(|number| LogId(GROUP.0 + number)).collect();
+    for log_id in logs.iter().copied() {
+        let members = crate::log::Members::first(&[BrokerId(0), PEER, OTHER]);
+        let mut out = Outputs::default();
+        alone.replicas.create(NewReplica { log_id, label: "orders".to_owned(), members, term: Term::BIRTH }, true, &mut out);
+        alone.collect(out);
+        let has_noop = answer(MessageType::MsgAppendResponse, 2);
+        for (from, message) in [(PEER, &vote()), (PEER, &has_noop), (OTHER, &has_noop)] {
+            alone.round();
+            alone.complete_with(&mut files);
+            alone.hear_of(log_id, from, message);
+        }
+        alone.round();
+    }
+    alone.replicas.peer_down(NOW, PEER);
+    for (log_id, index) in logs.iter().flat_map(|log_id| (3..23).map(|index| (*log_id, index))) {
+        let entry = Proposal::Command(Bytes::from(vec![7; PEER_APPEND_BYTES_MAX - 1000]));
+        alone.replicas.propose(log_id, vec![entry]).expect("it leads");
+        alone.round();
+        alone.complete_with(&mut files);
+        alone.hear_of(log_id, OTHER, &answer(MessageType::MsgAppendResponse, index));
+        alone.round();
+    }
+    logs.iter().for_each(|log_id| alone.hear_of(*log_id, PEER, &answer(MessageType::MsgAppendResponse, 4)));
+    alone.round();
+    alone.complete_with(&mut files);
+    let reading_ahead = logs.iter().filter(|log_id| alone.replicas.group(**log_id).expect("it was created").is_reading_ahead());
+    assert_eq!(reading_ahead.count(), 4);
 }

@@ -1,0 +1,32 @@
+//! Keeps the records of a replica that moves out of the page cache.
+//!
+//! A move reads and writes gigabytes once. In the cache they would displace the recent records of other partitions, and the search
+//! for free pages would delay producers. Both functions are hints: they do nothing on a system that does not know them.
+
+use bytes::Bytes;
+use std::fs::File;
+
+/// Reads exactly `length` bytes, and leaves the cache as it was. `None`: read as usual, which also reports errors.
+#[cfg(target_os = "linux")]
+pub fn read(file: &File, position: u64, length: u32) -> Option<Bytes> {
+    use rustix::io::{ReadWriteFlags, preadv2};
+    /// Since Linux 6.14.
+    const RWF_DONTCACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
+    let mut data = vec![0; usize::try_from(length).ok()?];
+    let count = preadv2(file, &mut [std::io::IoSliceMut::new(&mut data)], position, RWF_DONTCACHE).ok()?;
+    (count == data.len()).then(|| data.into())
+}
+
+/// Drops the durable pages of a file from the cache.
+#[cfg(target_os = "linux")]
+pub fn drop_pages(file: &File) {
+    rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed).ok();
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn read(_: &File, _: u64, _: u32) -> Option<Bytes> {
+    None
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn drop_pages(_: &File) {}
