@@ -98,7 +98,7 @@ struct Dirty {
     appends: Vec<DiskId>,
     /// A client waits for one of the appends.
     is_awaited: bool,
-    /// The last append was cold.
+    /// The file leaves the page cache after the fsync.
     is_cold: bool,
     /// It is in the queue.
     is_queued: bool,
@@ -165,7 +165,7 @@ impl Flusher {
         dirty.appends.push(append);
         let is_news = dirty.appends.len() == 1 || (is_awaited && !dirty.is_awaited);
         dirty.is_awaited |= is_awaited;
-        dirty.is_cold = is_cold;
+        dirty.is_cold |= is_cold;
         if is_news {
             state.enqueue(name);
         }

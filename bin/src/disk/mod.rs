@@ -283,7 +283,8 @@ impl FileDisk {
         self.lengths.insert(name, position + added);
         self.room.written(added);
         self.report.all(std::iter::once((id, DiskStage::Written)));
-        self.flusher.written(id, name, &file, new_in, hints);
+        let is_cold = hints.is_cold && uncached::is_due(position, added);
+        self.flusher.written(id, name, &file, new_in, Hints { is_cold, ..hints });
         Ok(())
     }
 

@@ -208,11 +208,11 @@ impl Syncs for Uncached {
 }
 
 #[test]
-fn only_a_cold_append_leaves_the_page_cache_and_it_can_be_read() {
+fn only_cold_appends_leave_the_page_cache_and_they_can_be_read() {
     let folder = Scratch::new();
     fs::create_dir(folder.path().join(META)).expect("a fresh folder");
-    let ((inbox, mut done), (lengths, uncached)) = (Inbox::new(), channel());
-    let mut disk = FileDisk::of_test(folder.path(), inbox, Box::new(Uncached(lengths)));
+    let ((inbox, mut done), (sender, lengths)) = (Inbox::new(), channel());
+    let mut disk = FileDisk::of_test(folder.path(), inbox, Box::new(Uncached(sender)));
     let file = FileName::Meta(1);
     let mut perform = |number, action| {
         disk.submit(vec![DiskOp { id: DiskId(number), action }]);
@@ -220,13 +220,16 @@ fn only_a_cold_append_leaves_the_page_cache_and_it_can_be_read() {
         let mut stages = stages.filter_map(|input| if let Input::Disk(done) = input { Some(done.stage) } else { None });
         stages.find(|stage| *stage != DiskStage::Written)
     };
-    for (number, is_cold) in [(0, false), (1, true)] {
-        let data = vec![Bytes::from_static(b"abc")];
-        let append = DiskAction::Append { file, position: 3 * number, data, is_awaited: true, is_cold };
+    let step = Bytes::from(vec![b'x'; usize::try_from(uncached::STEP_BYTES).expect("small")]);
+    let mut position = 0;
+    for (number, data, is_cold) in [(0, step.clone(), false), (1, "abc".into(), true), (2, step, true)] {
+        let length = data.len() as u64;
+        let append = DiskAction::Append { file, position, data: vec![data], is_awaited: true, is_cold };
         assert_eq!(perform(number, append), Some(DiskStage::Durable));
+        position += length;
     }
-    assert_eq!(uncached.recv_timeout(Duration::from_secs(30)), Ok(6));
-    let read = |length| DiskAction::Read { file, position: 2, length, is_cold: true };
-    assert_eq!(perform(2, read(3)), Some(DiskStage::Read(Bytes::from_static(b"cab"))));
-    assert!(matches!(perform(3, read(5)), Some(DiskStage::Failed(_))), "the file is shorter");
+    assert_eq!(lengths.recv_timeout(Duration::from_secs(30)), Ok(position));
+    let read = |position| DiskAction::Read { file, position, length: 3, is_cold: true };
+    assert_eq!(perform(3, read(uncached::STEP_BYTES + 1)), Some(DiskStage::Read("bcx".into())));
+    assert!(matches!(perform(4, read(position - 2)), Some(DiskStage::Failed(_))), "the file is shorter");
 }

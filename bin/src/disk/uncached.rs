@@ -1,10 +1,18 @@
 //! Keeps the records of a replica that moves out of the page cache.
 //!
 //! A move reads and writes gigabytes once. In the cache they would displace the recent records of other partitions, and the search
-//! for free pages would delay producers. Both functions are hints: they do nothing on a system that does not know them.
+//! for free pages would delay producers. These are hints: they do nothing on a system that does not know them.
 
 use bytes::Bytes;
 use std::fs::File;
+
+/// A file leaves the cache once in so many bytes: the call delays the file's next fsync.
+pub const STEP_BYTES: u64 = 32 * 1024 * 1024;
+
+/// Whether an append is the one of its step.
+pub fn is_due(position: u64, length: u64) -> bool {
+    position / STEP_BYTES != (position + length) / STEP_BYTES
+}
 
 /// Reads exactly `length` bytes, and leaves the cache as it was. `None`: read as usual, which also reports errors.
 #[cfg(target_os = "linux")]
