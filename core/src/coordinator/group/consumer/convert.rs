@@ -24,7 +24,7 @@ use crate::protocol::messages::stored::consumer_group_member_metadata_value::{Cl
 use crate::protocol::messages::stored::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use crate::protocol::messages::stored::group_metadata_value::Members;
 use crate::protocol::{ErrorCode, Text};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The records that make a consumer group of a classic one.
@@ -43,7 +43,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         return refuse("it has more members than group.consumer.max.size allows");
     }
     let generation = group.generation();
-    let (mut members, mut owned) = (Vec::new(), Vec::new());
+    let (mut members, mut claims) = (Vec::new(), Vec::new());
     for (member_id, member) in group.members() {
         let protocol = group.protocol().or_else(|| member.protocols.first().map(|protocol| &protocol.name));
         let metadata = protocol.map(|protocol| member.metadata(protocol)).unwrap_or_default();
@@ -54,7 +54,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
             return refuse("it uses a custom assignor");
         };
         let named = subscription.owned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions));
-        owned.push(embedded::by_id(context.cluster, named));
+        claims.push((subscription.generation_id, embedded::by_id(context.cluster, named)));
         let protocols = member.protocols.iter();
         let protocols = protocols.map(|known| SupportedProtocols { name: known.name.clone(), metadata: known.metadata.clone() });
         let classic =
@@ -76,10 +76,8 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
     }
     // A cooperative leader assigns a partition that moves to nobody. Its owner may read it until it joins again without it.
     let assigned: Partitions = members.iter().flat_map(|(_, member)| member.held()).collect();
-    let mut revoked = BTreeSet::new();
-    for ((_, member), owned) in members.iter_mut().zip(owned) {
-        let moving = owned.into_iter().filter(|partition| !assigned.contains(*partition) && revoked.insert(*partition));
-        member.revoking = moving.map(|partition| (partition, generation)).collect();
+    for ((_, member), moving) in members.iter_mut().zip(moving(&claims, &assigned)) {
+        member.revoking = moving.into_iter().map(|partition| (partition, generation)).collect();
         if !member.revoking.is_empty() {
             member.progress = Progress::Revoking;
         }
@@ -176,4 +174,33 @@ fn held(member: &Member) -> Vec<TopicPartition> {
 pub fn allows(context: &Context<'_>, policies: &[&str]) -> bool {
     let policy = context.text("group.consumer.migration.policy");
     policies.iter().any(|allowed| policy.eq_ignore_ascii_case(allowed))
+}
+
+/// For each member, the partitions that it owns although they are in no assignment. A claim has the generation in which the member
+/// got the partitions. If two members claim one, the later generation counts, as in Kafka's sticky assignor.
+fn moving(claims: &[(i32, Vec<TopicPartition>)], assigned: &Partitions) -> Vec<Vec<TopicPartition>> {
+    let mut owners = BTreeMap::new();
+    for (member, (generation, owned)) in claims.iter().enumerate() {
+        for partition in owned.iter().filter(|partition| !assigned.contains(**partition)) {
+            let owner = owners.entry(*partition).or_insert((*generation, member));
+            *owner = (*generation, member).max(*owner);
+        }
+    }
+    let mut moving = vec![Vec::new(); claims.len()];
+    for (partition, (_, member)) in owners {
+        moving[member].push(partition);
+    }
+    moving
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_that_two_members_claim_belongs_to_the_later_generation() {
+        let [first, second, third] = [0, 1, 2].map(|partition| TopicPartition { topic: crate::ids::TopicId(1), partition });
+        let claims = [(3, vec![first, second]), (5, vec![second, third]), (4, vec![second])];
+        assert_eq!(moving(&claims, &Partitions::from_iter([third])), [vec![first], vec![second], vec![]]);
+    }
 }

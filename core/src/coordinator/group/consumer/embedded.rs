@@ -1,5 +1,5 @@
-//! The metadata of consumers with the classic protocol, which names topics. The coordinator reads it only in groups that have
-//! both protocols. `core/protocol/src/consumer_protocol.rs` has the format.
+//! Converts between topic ids and the topic names in the assignments of classic consumers. The coordinator needs this only in
+//! groups with both classic and KIP-848 members. `core/protocol/src/consumer_protocol.rs` has the format.
 
 use super::member::Member;
 use super::partitions::by_topic;
@@ -7,6 +7,9 @@ use crate::controller::ClusterState;
 use crate::ids::TopicPartition;
 use crate::protocol::messages::stored::consumer_protocol_assignment::{AssignedPartitions, ConsumerProtocolAssignment};
 use crate::protocol::{Bytes, Reader, Text};
+
+/// So many partitions of a member may be unknown to the coordinator.
+const UNKNOWN_PARTITIONS: usize = 1_000;
 
 /// Reads the partitions that a leader assigned. Topics that do not exist any more are left out. `None`: these are no
 /// assignment's bytes, or an assignor of its own has added data to them, which a coordinator can't continue.
@@ -21,14 +24,15 @@ pub fn assigned(assignment: &Bytes, cluster: &ClusterState) -> Option<Vec<TopicP
     Some(by_id(cluster, assignment.assigned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions))))
 }
 
-/// Partitions by the names of their topics. Those that do not exist are left out: a client can name millions.
+/// Partitions by the names of their topics. This broker may not know the newest partitions of a topic yet, so it keeps some that
+/// do not exist. It leaves out the others: a client can name millions.
 pub fn by_id(cluster: &ClusterState, topics: impl Iterator<Item = (Text, Vec<i32>)>) -> Vec<TopicPartition> {
     let known = topics.filter_map(|(topic, partitions)| Some((cluster.topic(&topic)?, partitions)));
-    known
-        .flat_map(|(topic, partitions)| {
-            let existing = partitions.into_iter().filter(move |partition| topic.partition(*partition).is_some());
-            existing.map(move |partition| TopicPartition { topic: topic.id, partition })
-        })
+    let named = known.flat_map(|(topic, partitions)| partitions.into_iter().map(move |partition| (topic, partition)));
+    let mut places = 0..UNKNOWN_PARTITIONS;
+    named
+        .filter(|(topic, partition)| topic.partition(*partition).is_some() || (*partition >= 0 && places.next().is_some()))
+        .map(|(topic, partition)| TopicPartition { topic: topic.id, partition })
         .collect()
 }
 

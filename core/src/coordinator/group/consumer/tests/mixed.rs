@@ -328,14 +328,14 @@ fn an_upgrade_waits_for_partitions_that_a_cooperative_member_still_gives_up() {
 }
 
 #[test]
-fn an_upgrade_leaves_out_partitions_that_do_not_exist() {
+fn an_upgrade_keeps_a_thousand_partitions_that_the_coordinator_does_not_know() {
     let mut rig = rig(&[]);
     let mut first = Classic::new("t");
     settle(&mut rig, &mut [], &mut [&mut first]);
-    assign_itself(&mut rig, &mut first, (-1..1_000).collect());
+    assign_itself(&mut rig, &mut first, (-1..5_000).collect());
     Consumer::new("c", &["t"]).beat(&mut rig);
     let held: Vec<i32> = group(&rig).members[&first.id].held().map(|held| held.partition).collect();
-    assert_eq!(held, [0, 1, 2, 3]);
+    assert_eq!(held, Vec::from_iter(0..PARTITIONS + 1_000));
 }
 
 #[test]
