@@ -1,4 +1,4 @@
-//! [`TokioHost`]: sockets, timers and tasks of a tokio current-thread runtime, for a broker.
+//! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime.
 //!
 //! Work in the background has a thread of its own with low priority ([`Background`]).
 //!

@@ -1,4 +1,4 @@
-//! [`Logs`]: the broker's log on stderr, for people or as JSON.
+//! [`Logs`]: writes the broker's log lines to stderr, as plain text or JSON.
 //!
 //! The broker formats a line at the time of its event. A separate thread writes it, so that a slow reader of stderr never delays the broker.
 //! - Waiting lines ≤ [`WAITING_BYTES_MAX`]. Beyond that, the log drops lines. The next line that fits follows one that says how many are

@@ -68,10 +68,10 @@ enum Command {
     /// Tools.
     #[command(flatten)]
     Tool(cli::Command),
-    /// Make links to this program, so that it answers to the names of Kafka's commands, such as kafka-topics.
+    /// Install Kafka's commands, such as kafka-topics, as links to this program.
     #[command(after_help = kafka::LINK_EXAMPLES)]
     InstallLinks(kafka::InstallLinks),
-    /// Print a script with which a shell completes the commands and options of ottla.
+    /// Print a shell completion script for ottla.
     #[command(
         after_help = "Examples:\n  ottla completions bash >> ~/.bashrc\n  ottla completions zsh >> ~/.zshrc\n  ottla completions fish > ~/.config/fish/completions/ottla.fish"
     )]

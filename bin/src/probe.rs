@@ -1,4 +1,4 @@
-//! Asks a broker on this machine for the controller and the number of brokers, for `ottla dev`.
+//! Asks a local broker which node is the controller and how many brokers the cluster has. `ottla dev` uses the answer.
 //!
 //! Each question is a blocking request on a new connection with a short timeout.
 

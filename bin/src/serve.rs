@@ -149,7 +149,7 @@ fn configuration(layers: &Layers, log: &Logger) -> Result<NodeConfiguration, Str
     }
     if !judgement.idle.is_empty() {
         let names: Vec<&str> = judgement.idle.iter().map(|entry| entry.name.as_str()).collect();
-        info!(log, "settings of Kafka without effect in Ottla: {}", names.join(", "));
+        info!(log, "these Kafka settings have no effect in Ottla: {}", names.join(", "));
     }
     let Some(node) = judgement.node else {
         let faults: Vec<String> = judgement.faults.iter().map(Finding::to_string).collect();
@@ -253,8 +253,8 @@ async fn ask_cluster_id(host: &TokioHost, node: &NodeConfiguration, log: &Logger
                 Err(reason) if attempts.is_multiple_of(60) => {
                     warn!(
                         log,
-                        "this broker waits for a running cluster, but {address} can't be reached: {reason}; it needs a CONTROLLER listener, and \
-                         the first controllers of a new cluster need controller.quorum.voters"
+                        "this broker waits to join a cluster, but can't reach {address}: {reason}; check that this address is a \
+                         CONTROLLER listener; to start a new cluster, set controller.quorum.voters on its first controllers"
                     );
                 }
                 Err(_) => {}
@@ -296,7 +296,8 @@ fn serve_metrics(place: &MetricsPlace, log: &Logger) -> Result<Option<(Metrics, 
         (Err(error), MetricsPlace::ByDefault(_)) => {
             warn!(
                 log,
-                "no metrics and no health: the broker can't listen on {address} ({error}); set {METRICS_LISTENER} to another address, or to off"
+                "the broker does not serve /metrics and /health, because it can't listen on {address} ({error}); \
+                 set {METRICS_LISTENER} to another address, or to off"
             );
             return Ok(None);
         }

@@ -409,5 +409,5 @@ fn invalid_data_on_the_brokers_port_costs_little_and_disturbs_no_client() {
     serves(&broker);
     let most = broker.memory_most();
     assert!(most <= REST, "{most} bytes");
-    assert!(broker.log().matches("refused a connection to the brokers' port").count() < 100, "strangers fill the log");
+    assert!(broker.log().matches("refused a connection to the inter-broker port").count() < 100, "strangers fill the log");
 }

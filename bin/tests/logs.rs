@@ -104,9 +104,10 @@ fn the_json_log_covers_the_broker_from_start_to_stop() {
     child.stop();
     let goodbye = lines.until("stopped");
     let said = messages(&goodbye);
-    for expected in
-        ["SIGTERM received: the broker hands over its leaderships and stops", "shutdown: no leadership is left to hand over"]
-    {
+    for expected in [
+        "SIGTERM received: the broker hands over its leaderships and stops",
+        "shutdown: the broker has finished handing over partition leadership",
+    ] {
         assert!(said.contains(&expected), "{expected:?} is not in {said:?}");
     }
     let (code, out, _) = end(child);

@@ -132,5 +132,5 @@ fn an_address_that_was_asked_for_must_work_and_the_default_need_not() {
     // Whoever holds the default's port, a broker starts.
     let _holder = std::net::TcpListener::bind("127.0.0.1:9404");
     let broker = Broker::start("default");
-    assert!(broker.log().contains("no metrics and no health: the broker can't listen on 127.0.0.1:9404"), "{}", broker.log());
+    assert!(broker.log().contains("/health, because it can't listen on 127.0.0.1:9404"), "{}", broker.log());
 }

@@ -1,4 +1,5 @@
-//! The broker takes inputs and runs rounds.
+//! The broker's main loop. In each pass (a *round*), the broker takes inputs such as client requests, decides them, and returns
+//! outputs such as responses and disk writes.
 //!
 //! No business logic lives here. [`crate::api`] decides requests, `broker::events` handles the events of logs, and
 //! `broker::parking` keeps the requests that wait. This file has the order of a round:

@@ -1,4 +1,4 @@
-//! Everything that a broker receives from its host.
+//! Defines everything that a broker receives from its *host*: the server or simulator that does the network and disk I/O.
 //!
 //! The host promises three orders. Requests of one connection arrive in the order of their numbers. Frames from one peer and one
 //! [`crate::output::PeerClass`] arrive in the order in which the peer sent them; some may be missing, but none is damaged,

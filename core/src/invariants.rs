@@ -1,4 +1,4 @@
-//! Relations between modules that always hold at the end of a round, each written once.
+//! Checks the invariants that span several modules. They hold after each pass of the broker's main loop (a *round*).
 //!
 //! The simulator checks them after every round, and so do tests. The checks change nothing, so a run is the same with and without
 //! them. Each module checks its own promises with its `check_*` functions.

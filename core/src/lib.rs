@@ -1,4 +1,5 @@
-//! The whole broker as one value. The host calls `step(now, Input, &mut Outputs)` and `end_round`, and performs the outputs.
+//! This crate is the broker's logic, as a state machine without I/O. A server or simulator (the *host*) calls
+//! `step(now, Input, &mut Outputs)` and `end_round`, and performs the I/O that the outputs request.
 //!
 //! This crate is defined by what it does not have. It has no clock, no socket, no file, no thread, no environment and no source
 //! of entropy. It never waits, and never retries a disk operation. It does not know whether it runs on a real machine or in a

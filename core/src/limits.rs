@@ -1,4 +1,4 @@
-//! All bounds in one place. Each says its unit, where it comes from, and what happens when it is reached.
+//! Defines all limits of the broker in one place. Each limit states its unit, its origin, and what happens when it is reached.
 
 /// Bytes of one client request, Kafka's `socket.request.max.bytes`. The broker closes the connection on a larger one.
 pub const REQUEST_BYTES_MAX: usize = 104_857_600;

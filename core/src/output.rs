@@ -1,4 +1,5 @@
-//! Everything that a broker asks its host to do.
+//! Defines everything that a broker asks its *host* to do. The host is the server or simulator that does the network and disk
+//! I/O.
 //!
 //! The host may perform outputs in any order, in parallel or late. Only two orders matter: appends to one file, and replies of
 //! one connection, which sorts them by request number. If an output depends on another one, the core holds it back until that one

@@ -74,7 +74,7 @@ impl Chronicle {
         notices.warnings.iter().for_each(|sentence| warn!(self.log, "{}", sentence));
         notices.news.iter().for_each(|sentence| info!(self.log, "{}", sentence));
         if notices.left_out > 0 {
-            warn!(self.log, "the replicas of more partitions changed"; "count" => notices.left_out);
+            warn!(self.log, "replicas changed too often to log each change"; "count" => notices.left_out);
         }
         self.coordinators.round(broker.take_coordinator_news(), now);
     }
@@ -125,7 +125,7 @@ impl Chronicle {
         if all != before && (at == Instant(0) || now.since_us(at) >= COMPACTIONS_EVERY_MS * 1000) {
             self.compacted = (all, now);
             info!(
-                self.log, "compacted partitions";
+                self.log, "the broker compacted partitions";
                 "bytes_after" => all.bytes_after - before.bytes_after,
                 "bytes_before" => all.bytes_before - before.bytes_before,
                 "compactions" => all.count - before.count
@@ -148,7 +148,8 @@ impl Chronicle {
             let waits_for = here.waits_for.map(|broker| broker.0);
             warn!(
                 self.log,
-                "the data folder is empty, but the cluster knows this broker: it asks all others for its earlier votes and acknowledgements";
+                "the data folder is empty, but the cluster knows this broker: the broker asks the other replicas which \
+                 Raft votes and acknowledgements it sent before it lost its data";
                 "replicas" => here.asking, "waits_for" => waits_for
             );
         }
@@ -157,7 +158,7 @@ impl Chronicle {
         }
         if here.asking + here.below == 0 && last.asking + last.below > 0 && here.has_past {
             self.asked = None;
-            info!(self.log, "all replicas recovered their votes and acknowledgements"; "replicas" => here.recalled);
+            info!(self.log, "all replicas on this broker recovered their lost Raft state"; "replicas" => here.recalled);
         }
     }
 
@@ -182,7 +183,7 @@ impl Chronicle {
     pub(crate) fn ends(&self, now: Instant) {
         if let Some(since) = self.stopping {
             let took_ms = now.since_us(since) / 1000;
-            info!(self.log, "shutdown: no leadership is left to hand over"; "took_ms" => took_ms);
+            info!(self.log, "shutdown: the broker has finished handing over partition leadership"; "took_ms" => took_ms);
         }
     }
 
@@ -272,7 +273,7 @@ pub(crate) mod tests {
         let whole = Recalling { below: 0, recalled: 9, lost: 1, ..below };
         let lines = [
             "WARN partitions with a single replica lost all records",
-            "INFO all replicas recovered their votes and acknowledgements",
+            "INFO all replicas on this broker recovered their lost Raft state",
         ];
         assert_eq!(tells(20_002, whole), lines);
     }
@@ -298,7 +299,7 @@ pub(crate) mod tests {
         chronicle.ends(Instant(2));
         chronicle.said_goodbye(true);
         chronicle.said_goodbye(false);
-        said(&["INFO shutdown: no leadership is left", "WARN shutdown: some clients"]);
+        said(&["INFO shutdown: the broker has finished", "WARN shutdown: some clients"]);
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! [`Complaints`]: limits the log lines about refused connections, so that strangers and retrying brokers don't fill the log.
+//! [`Complaints`]: limits the log lines about refused connections, so that unknown programs and retrying brokers don't fill the
+//! log.
 
 use core::cell::{Cell, RefCell};
 use ottla_core::time::Instant;

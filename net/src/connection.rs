@@ -1,4 +1,5 @@
-//! [`Connection`]: one client connection as a value. It turns bytes into numbered requests and sends the replies in request order.
+//! [`Connection`]: the state of one client connection, without I/O. It turns bytes into numbered requests, and returns the
+//! responses in request order.
 //!
 //! Sans-IO: knows no socket, no task and no clock. The caller reads into [`Connection::space`], takes requests out, puts replies in and writes
 //! the result. Both the shell and the simulator do so.

@@ -51,10 +51,10 @@ impl CoordinatorChronicle {
     fn write(&self, partition: &str, change: &CoordinatorChange) {
         match change {
             CoordinatorChange::Loaded { groups, took_ms } => {
-                info!(self.log, "this broker coordinates the groups of {}", partition; "groups" => groups, "took_ms" => took_ms);
+                info!(self.log, "this broker coordinates the groups in {}", partition; "groups" => groups, "took_ms" => took_ms);
             }
             CoordinatorChange::Resigned { groups } => {
-                info!(self.log, "this broker no longer coordinates the groups of {}", partition; "groups" => groups);
+                info!(self.log, "this broker no longer coordinates the groups in {}", partition; "groups" => groups);
             }
             CoordinatorChange::Rebalances { group, member, why } => {
                 let MemberName { id, client_id, client_host } = member;
@@ -72,7 +72,7 @@ impl CoordinatorChronicle {
             CoordinatorChange::Empty { group } => info!(self.log, "group {} has no members", cut(group)),
             CoordinatorChange::TransactionTimedOut { transactional_id, after_ms } => info!(
                 self.log,
-                "aborted the transaction of {}: it was open for more than {} ms, its transaction.timeout.ms",
+                "aborted the transaction of {}: it was open for more than {} ms (transaction.timeout.ms)",
                 cut(transactional_id),
                 after_ms
             ),
@@ -135,15 +135,15 @@ mod tests {
         ];
         chronicle.round(news(changes), Instant(5));
         let expected = [
-            "INFO this broker coordinates the groups of __consumer_offsets-12",
+            "INFO this broker coordinates the groups in __consumer_offsets-12",
             "INFO group orders rebalances: a member joined",
             "INFO group orders rebalances: the session of a member ended, after 45000 ms without a heartbeat",
             "INFO group orders rebalances: its topics or their partitions changed",
             "INFO group orders is stable",
             &format!("INFO group {} has no members", "é".repeat(100)),
             "INFO group a\u{fffd}b has no members",
-            "INFO this broker no longer coordinates the groups of __consumer_offsets-12",
-            "INFO aborted the transaction of import: it was open for more than 60000 ms, its transaction.timeout.ms",
+            "INFO this broker no longer coordinates the groups in __consumer_offsets-12",
+            "INFO aborted the transaction of import: it was open for more than 60000 ms (transaction.timeout.ms)",
             "INFO aborted the transaction of import: a producer with this id started, or an operator aborted it",
         ];
         assert_eq!(memory.take(), expected);

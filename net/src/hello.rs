@@ -1,4 +1,4 @@
-//! [`Hello`]: the first message on a connection between brokers, and the frame around every message.
+//! [`Hello`]: the first message on a connection between brokers. This file also defines how brokers frame all their messages.
 //!
 //! Knows neither sockets nor the content of later frames. All numbers are little-endian.
 //!

@@ -1,4 +1,4 @@
-//! [`Host`]: the shell's access to network, tasks, clocks and disk.
+//! [`Host`]: the trait through which a broker uses the network, tasks, clocks and disks.
 //!
 //! The trait is small, because tokio and the simulator each implement it. Futures need not be `Send`: a broker runs on one thread.
 //!

@@ -1,5 +1,5 @@
-//! [`Inbox`]: the only input queue of a broker. Connections, peers, the disk and signals add events, and the main loop takes them
-//! out.
+//! [`Inbox`]: the only input queue of a broker. Clients, other brokers, the disk and signals add events, and the main loop takes
+//! them out.
 //!
 //! The queue has no bound of its own, because its sources have one. Requests: [`crate::limits::CONNECTIONS_MAX`] times the in-flight bounds of
 //! a connection. Frames of peers: [`crate::limits::PEER_UNREAD_BYTES_MAX`]. Disk completions: the operations that the core issued. Requests for

@@ -1,4 +1,5 @@
-//! The network shell around the broker: frames, connections, peers, and the loop that runs the core.
+//! The broker's network layer: connections to clients and other brokers, and the main loop that runs the broker's state machine
+//! (the core).
 //!
 //! The shell decides nothing about records, leadership or offsets. It knows neither an async runtime nor the simulator: the [`Host`] trait is
 //! its only access to network, clock and disk. So the same [`Node`] runs in the binary (tokio) and in the simulator. Everything runs on one

@@ -1,5 +1,5 @@
-//! The limits of the shell, each with its unit, its reason, and what happens at the limit. The limits of requests and peer frames
-//! are in [`ottla_core::limits`].
+//! The limits of the network layer, each with its unit, its reason, and what happens at the limit. The limits of requests and of
+//! messages between brokers are in [`ottla_core::limits`].
 
 /// Open client connections of a broker, whatever `max.connections` says. About half of the 20,000 file handles a broker plans with. What
 /// happens at the bound: [`crate::ClientLimits::connections_max`].

@@ -1,4 +1,4 @@
-//! [`NodeMetrics`]: the metrics of a running node, from the core and the shell, as values.
+//! [`NodeMetrics`]: the current metric values of a running broker, from its state machine and its network layer.
 //!
 //! The shell counts connections and bytes, and measures all times. `bin/src/metrics/` formats them for Prometheus.
 

@@ -1,4 +1,5 @@
-//! [`Node`]: the loop of a broker. Each round gives the inputs to the core and carries out the core's outputs.
+//! [`Node`]: the main loop of a broker. Each pass (a round) gives the inputs to the broker's state machine (the core), and
+//! carries out its outputs.
 //!
 //! It decides nothing and knows no runtime: the binary and the simulator run it over different [`Host`]s. A round takes all waiting inputs up
 //! to a bound. So batches grow under load, and an idle broker answers at once.

@@ -1,4 +1,5 @@
-//! [`Outbox`]: a bounded queue of outgoing frames. Each peer has one for control frames and one for data frames.
+//! [`Outbox`]: a bounded queue of messages to another broker. A broker keeps two for each other broker: one for control messages
+//! and one for data.
 
 use crate::bell::Bell;
 use crate::hello::encode_frame;

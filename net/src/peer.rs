@@ -1,4 +1,5 @@
-//! [`Peers`]: the connections between brokers, one for control and one for data to each peer.
+//! [`Peers`]: the connections to the other brokers (peers). A broker opens two to each peer: one for control messages and one for
+//! data.
 //!
 //! Each broker connects to every other one and sends on its own connections. On accepted ones it receives, and sends heartbeats only. This
 //! module does not know the content of frames. The transport may lose frames; it never damages them or reorders them within a class.
@@ -300,7 +301,8 @@ impl Link {
         if self.control_in.end_if(is_other) | self.data_in.end_if(is_other) {
             warn!(
                 peers.0.log,
-                "another process answers as broker {}: this broker closed the connections of the earlier one; if both still run, give each its own node.id",
+                "a new process identifies itself as broker {}, so this broker disconnected the previous process; \
+                 if both still run, give each its own node.id",
                 peer.0
             );
         }
@@ -443,7 +445,7 @@ async fn send<H: Host>(peers: &Peers, host: &H, peer: BrokerId, link: &Link, out
                 return error.to_string();
             }
             if outbox.has_lost() {
-                warn!(peers.0.log, "dropped frames for broker {}: it reads too slowly", peer.0);
+                warn!(peers.0.log, "this broker dropped messages to broker {}, which reads too slowly", peer.0);
                 peers.0.inbox.send(Input::PeerDown { peer });
                 peers.0.inbox.send(Input::PeerUp { peer });
             }

@@ -1,4 +1,5 @@
-//! [`Strangers`]: a bounded set of connections that have not authenticated yet. At the bound, the oldest one is closed.
+//! [`Strangers`]: a bounded set of connections that have not authenticated yet. When the set is full, the broker closes the
+//! oldest.
 //!
 //! A broker sends its hello at once, and a silent stranger soon is the oldest one. So silent connections can't lock out a broker.
 

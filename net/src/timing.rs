@@ -1,4 +1,4 @@
-//! [`Timing`]: a histogram of durations since the start, and quantiles of the last one to two minutes.
+//! [`Timing`]: keeps a histogram of durations since the broker started, and quantiles for the last one to two minutes.
 //!
 //! Buckets grow by a quarter of a power of two, so a quantile is at most a quarter too high. Fixed size, no allocation after the first.
 //! Knows no clock: callers pass the time.

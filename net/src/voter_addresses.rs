@@ -1,4 +1,5 @@
-//! [`VoterAddresses`]: the IP addresses from which a broker accepts others when the cluster has no secret.
+//! [`VoterAddresses`]: the IP addresses from which a broker accepts connections of other brokers when `ottla.cluster.secret` is
+//! not set.
 //!
 //! A connection from an unknown address makes the broker resolve all names again, because a restarted container may have a new address.
 

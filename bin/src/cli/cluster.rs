@@ -1,4 +1,4 @@
-//! `ottla cluster`: shows the state of the cluster, moves replicas, and adds and removes its processes.
+//! `ottla cluster`: shows the state of the cluster, moves replicas, adds and removes controllers, and unregisters brokers.
 
 mod moves;
 
@@ -28,10 +28,10 @@ pub enum ClusterCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Move all replicas off a broker, and say when you may stop it.
+    /// Move all replicas off a broker, and report when it is safe to stop the broker.
     ///
-    /// A running broker gets no new replicas afterwards, until you delete its setting cordoned.log.dirs. If you interrupt the command, the
-    /// moves that have begun go on. Run it again for the rest.
+    /// If the broker is running, it gets no new replicas until you delete its setting cordoned.log.dirs. If you interrupt the
+    /// command, reassignments in progress continue. Run the command again to move the remaining replicas.
     #[command(after_help = "Examples:\n  ottla cluster drain 3 --dry-run\n  ottla cluster drain 3")]
     Drain {
         /// The id of the broker
@@ -39,16 +39,16 @@ pub enum ClusterCommand {
         #[command(flatten)]
         moving: moves::Moving,
     },
-    /// Even out disks and preferred leaders with few moves, for example after you added a broker.
+    /// Reassign replicas to balance disk usage and preferred leaders across brokers, for example after you add a broker.
     #[command(after_help = "Examples:\n  ottla cluster balance --dry-run\n  ottla cluster balance")]
     Balance(moves::Moving),
-    /// Make a running node a controller. Its process.roles must allow that.
+    /// Add a running node to the controller quorum. Its process.roles must include controller.
     #[command(after_help = "Examples:\n  ottla cluster add-controller 4")]
     AddController(Node),
-    /// Take a node out of the quorum of controllers. It goes on as a broker.
+    /// Remove a node from the controller quorum. If the node is also a broker, it keeps running as a broker.
     #[command(after_help = "Examples:\n  ottla cluster remove-controller 3")]
     RemoveController(Node),
-    /// Remove a drained broker from the cluster for good. It stops if it still runs.
+    /// Remove a drained broker from the cluster permanently. If the broker is still running, it shuts down.
     #[command(after_help = "Examples:\n  ottla cluster unregister 3")]
     Unregister(Node),
     /// Complete an upgrade when all brokers run the new release.
@@ -61,7 +61,7 @@ pub enum ClusterCommand {
 /// A broker or controller of a cluster.
 #[derive(Debug, clap::Args)]
 pub struct Node {
-    /// Its node.id
+    /// The node.id of the broker or controller
     id: i32,
     #[command(flatten)]
     reach: Reach,

@@ -18,7 +18,7 @@ const SOURCE_DEFAULT: i8 = 5;
 /// A verb of `ottla config`.
 #[derive(Debug, clap::Subcommand)]
 pub enum ConfigCommand {
-    /// Show values and where they are set. Without a name: all settings that differ from their default.
+    /// Show settings and where they are set. Without a name, show all settings that differ from their default.
     #[command(after_help = "Examples:\n  ottla config get --topic orders\n  ottla config get --broker 1 message.max.bytes")]
     Get {
         /// Names of settings.
@@ -33,7 +33,7 @@ pub enum ConfigCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Set values. The broker accepts all of them or none.
+    /// Change settings. The broker applies all of the changes or none.
     #[command(after_help = "Example:\n  ottla config set --topic orders retention.ms=86400000 max.message.bytes=2000000")]
     Set {
         /// Settings and their new values.
@@ -46,7 +46,7 @@ pub enum ConfigCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Remove values, so that the next value applies: that of all brokers, of the configuration file, or the default.
+    /// Delete overrides. Each setting falls back to the cluster-wide value, the configuration file or the default.
     #[command(after_help = "Example:\n  ottla config delete --topic orders retention.ms")]
     Delete {
         /// Names of settings.

@@ -49,7 +49,7 @@ pub struct Check {
 /// The command line of `ottla config print`.
 #[derive(Debug, Args)]
 pub struct PrintFile {
-    /// A Kafka `.properties` file, or TOML if the name ends in `.toml`. Without a file: the environment and --set only.
+    /// A Kafka `.properties` file, or TOML if the name ends in `.toml`. Without a file, read only the environment and --set.
     file: Option<PathBuf>,
     /// Show where each value is set.
     #[arg(long)]

@@ -65,7 +65,7 @@ pub struct Consume {
     /// Read this partition only.
     #[arg(long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// Where to start: earliest, latest or an offset. With --group, only earliest or latest, for partitions without a
+    /// Start at earliest, latest or an offset. With --group, use earliest or latest; it applies only to partitions without a
     /// committed offset.
     #[arg(long, visible_alias = "offset", default_value = "earliest")]
     from: From,
@@ -81,7 +81,7 @@ pub struct Consume {
     /// Stop when no record arrives for this many milliseconds. Without this option, wait for new records until Ctrl-C.
     #[arg(long, value_name = "MS")]
     timeout_ms: Option<u64>,
-    /// Print key and value with this text between them. A record without a key prints null.
+    /// Print key and value with this text between them. A missing key appears as null.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! Reads points in time and durations in the form of ISO 8601, as Kafka's tools take them, and prints times in the form of a pattern.
+//! Parses ISO 8601 times and durations, as Kafka's tools do, and formats times with a pattern such as `yyyy-MM-dd`.
 
 use crate::logs::date;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! `ottla config explain`: explains settings. Brokers validate values and answer DescribeConfigs with the same tables.
+//! `ottla config explain`: explains settings. It reads the tables that brokers use to validate values and answer DescribeConfigs.
 
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print};
@@ -23,7 +23,7 @@ const COLUMNS: [&str; 9] =
 /// The command line of `ottla config explain`.
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// Names of settings. Without a name: all settings.
+    /// Names of settings. Without a name, explain all settings.
     names: Vec<String>,
     #[command(flatten)]
     print: Print,

@@ -54,7 +54,7 @@ pub enum GroupCommand {
     },
     /// Change the committed offsets of a group: read records again, or skip them.
     ///
-    /// Without --execute, it only shows what would change. With --execute, the group must have no members: stop its
+    /// Without --execute, the command only shows what would change. With --execute, the group must have no members: stop its
     /// consumers first.
     #[command(
         visible_long_flag_alias = "reset-offsets",
@@ -131,16 +131,16 @@ pub struct ResetTarget {
     /// Continue at this offset.
     #[arg(long, value_name = "OFFSET")]
     to_offset: Option<i64>,
-    /// Skip so many records, or read them again if the number is negative.
+    /// Skip this many records, or read them again if the number is negative.
     #[arg(long, value_name = "RECORDS", allow_negative_numbers = true)]
     shift_by: Option<i64>,
-    /// Continue at the first record from this time on, such as 2026-01-31T18:30:00.000. Without a zone, the time is UTC.
+    /// Continue at the first record at or after this time, such as 2026-01-31T18:30:00.000. Without a zone, the time is UTC.
     #[arg(long, value_name = "TIME", value_parser = datetime)]
     to_datetime: Option<i64>,
-    /// Continue at the first record of the last PT1H (an hour), P7D (seven days) or another duration.
+    /// Go back this long from now. Use an ISO 8601 duration, such as PT1H (one hour) or P7D (seven days).
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     by_duration: Option<Duration>,
-    /// Continue at the offsets of this file, which has a line topic,partition,offset for each partition.
+    /// Read the new offsets from this CSV file, which has one line per partition: topic,partition,offset.
     #[arg(long, value_name = "FILE")]
     pub from_file: Option<PathBuf>,
 }

@@ -39,7 +39,7 @@ pub enum LogCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Verify all segments of data folders, and that replicas are equal byte by byte.
+    /// Check all segments in the data folders for damage, and check that replicas match byte for byte.
     ///
     /// Exit code 1 means damage: standard error names the first damaged file.
     #[command(after_help = "Example:\n  ottla log verify ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
@@ -50,7 +50,7 @@ pub enum LogCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Repair brokers that refuse to start because a partition is in a term that no election reaches.
+    /// Repair brokers that refuse to start because a partition's Raft term (leader epoch) is impossibly high.
     ///
     /// Stop all brokers first. Then repair the data folders of all of them.
     #[command(after_help = "Example:\n  ottla log repair ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
@@ -59,9 +59,10 @@ pub enum LogCommand {
         #[arg(required = true)]
         folders: Vec<PathBuf>,
     },
-    /// Tell a stopped broker that one of its data folders is lost for good.
+    /// Mark a data folder of a stopped broker as permanently lost.
     ///
-    /// At its next start, the broker copies the replicas of that folder from their leaders. Partitions with one replica begin empty.
+    /// At its next start, the broker copies the replicas of that folder from their leaders. Partitions with one replica restart
+    /// empty.
     #[command(after_help = "Example:\n  ottla log give-up /disk1/data /disk2/data")]
     GiveUp {
         /// The first folder of log.dirs.

@@ -1,4 +1,5 @@
-//! The command line tools. A tool asks a running cluster or reads files; `ottla serve` and `ottla dev` run brokers.
+//! The command line tools. Each tool sends requests to a running cluster or reads files. `ottla serve` and `ottla dev`, which run
+//! brokers, are in other modules.
 //!
 //! Tools print data on standard output and sentences on standard error. Exit codes: 0 success, 1 failure, 2 wrong usage.
 //! Kafka's flags work everywhere: [`Reach`] and [`names::TopicName`] define them once for all commands.
@@ -56,7 +57,7 @@ pub enum Command {
     /// Show and change settings of topics and brokers; explain settings; check a broker's configuration file.
     #[command(subcommand, after_help = config::EXAMPLES)]
     Config(config::ConfigCommand),
-    /// Show whether brokers, controller and partitions work.
+    /// Show the cluster's health, move replicas, add or remove nodes, and finalize upgrades.
     #[command(subcommand, after_help = cluster::EXAMPLES)]
     Cluster(cluster::ClusterCommand),
     /// Find out why clients can't connect.
@@ -98,7 +99,7 @@ impl Command {
 /// How to reach the cluster. Every tool that asks a cluster has these options.
 #[derive(Debug, Args)]
 pub struct Reach {
-    /// Addresses of one or more brokers, separated by commas. The brokers name all others.
+    /// Addresses of one or more brokers, separated by commas. The tool discovers the other brokers from them.
     #[arg(
         long,
         visible_alias = "bootstrap",

@@ -1,4 +1,4 @@
-//! The topic, group or transactional id of a command, written `orders` or, as with Kafka's tools, `--topic orders`.
+//! Parses the topic, group or transactional id of a command. Users write `orders` or, as with Kafka's tools, `--topic orders`.
 
 /// Makes a type for both spellings. Clap accepts exactly one of them.
 macro_rules! names {

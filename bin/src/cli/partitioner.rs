@@ -1,4 +1,4 @@
-//! Chooses the partition of a key with the hash of Java clients, so that both send a key to the same partition.
+//! Chooses the partition for a key with the same hash as Kafka's Java producer, so that both send a key to the same partition.
 //!
 //! Source: murmur2 by Austin Appleby with the seed that Kafka's default partitioner uses.
 

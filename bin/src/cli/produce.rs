@@ -39,7 +39,7 @@ pub struct Produce {
     /// Split each line at the first occurrence of this text into key and value. Lines without it get no key.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
-    /// Write null for a key or value that is this text. In a compacted topic, a record with a null value deletes its key.
+    /// Write null if a key or value equals this text. In a compacted topic, a record with a null value deletes its key.
     #[arg(long, value_name = "TEXT")]
     null_marker: Option<String>,
     /// Which replicas must have a record before the leader acknowledges it.
@@ -56,7 +56,7 @@ pub struct Produce {
     /// Commit after this many records, and begin the next transaction.
     #[arg(long, value_name = "RECORDS", requires = "transactional_id", value_parser = clap::value_parser!(u64).range(1..))]
     transaction_records: Option<u64>,
-    /// The broker aborts a transaction that takes longer than this.
+    /// The broker aborts a transaction that takes longer than this many milliseconds.
     #[arg(long, value_name = "MS", requires = "transactional_id", default_value_t = 60_000, value_parser = clap::value_parser!(i32).range(1..))]
     transaction_timeout_ms: i32,
     #[command(flatten)]

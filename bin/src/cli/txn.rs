@@ -36,9 +36,9 @@ pub enum TxnCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Abort the open transaction of a transactional id. Its producer can't continue: restart the program.
+    /// Abort the open transaction of a transactional id. This fences its producer, which you must then restart.
     ///
-    /// A consumer with isolation level read_committed waits for open transactions. They end by themselves after the producer's
+    /// A consumer with isolation level read_committed waits for open transactions. The broker aborts them after the producer's
     /// transaction.timeout.ms.
     #[command(visible_long_flag_alias = "abort", after_help = "Example:\n  ottla txn abort import")]
     Abort {

@@ -1,4 +1,4 @@
-//! Requests of administrators: each method sends one request about one thing to the right broker and retries it as [`Client::persist`] does.
+//! Sends admin requests. Each method sends one request to the right broker, and retries it as [`Client::persist`] does.
 
 use super::{Client, Failure, Target};
 use ottla_core::protocol::Text;

@@ -1,4 +1,4 @@
-//! Finds the coordinators of consumer groups and of transactions, and asks them.
+//! Finds group coordinators and transaction coordinators, and sends requests to them.
 
 use super::{Client, Failure, Target};
 use ottla_core::protocol::messages::find_coordinator::FindCoordinatorRequest;

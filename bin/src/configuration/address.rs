@@ -1,4 +1,4 @@
-//! [`Address`] and [`Listener`]: `host:port`, and the same with the name of a listener.
+//! [`Address`] and [`Listener`]: an address is `host:port`, and a listener is `NAME://host:port`.
 
 use std::fmt;
 

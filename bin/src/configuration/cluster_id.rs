@@ -1,4 +1,4 @@
-//! Formats ids as Kafka does.
+//! Formats cluster ids and other UUIDs as Kafka does.
 
 /// 128 bits as Kafka shows them: 22 characters of base64url, never starting with a dash (which a shell would take for an option).
 #[must_use]

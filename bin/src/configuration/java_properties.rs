@@ -1,4 +1,4 @@
-//! The `.properties` format of Java: `name=value` lines, comments, escapes, lines that go on.
+//! Parses Java's `.properties` format: `name=value` lines, comments, escapes and continuation lines.
 //!
 //! Source: the documentation of Java's `Properties.load`.
 

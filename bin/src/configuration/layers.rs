@@ -1,4 +1,4 @@
-//! [`Layers`]: the settings from all sources, and their validation.
+//! [`Layers`]: merges the settings from the file, the environment and the command line, and validates them.
 //!
 //! A broker ignores unknown settings in files and environment variables with a warning, because Kafka's plugins and container images use such
 //! names. On the command line, and for `ottla config check`, they are errors. Settings of Kafka without effect in Ottla are legal everywhere;

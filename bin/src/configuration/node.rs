@@ -1,4 +1,5 @@
-//! [`NodeConfiguration`]: the settings of the shell: identity, listeners, voters and data folders. The core gets all others.
+//! [`NodeConfiguration`]: the settings of the network and storage layer: ids, listeners, controller quorum and data folders. All
+//! other settings go to the broker's state machine in `core/`.
 //!
 //! Source: Kafka's `KafkaConfig` for names and defaults. Differences: PLAINTEXT only, and `cluster.id` may be set (otherwise it follows from the voters).
 

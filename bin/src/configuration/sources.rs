@@ -1,4 +1,4 @@
-//! [`Sources`]: the configuration file, the environment and `--set`.
+//! [`Sources`]: the places that a broker reads its settings from: the configuration file, the environment and `--set`.
 
 use super::{Entry, Finding, Layers, Origin, environment, java_properties, toml_file};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The flush engine: fsyncs appended files, several at once, and reports the appends as durable.
+//! Fsyncs files after appends, several files at once, and reports the appends as durable.
 //!
 //! Knows files and operation ids, not the data. While an fdatasync of a file runs, further appends to the file wait and share the next one. So
 //! batches grow with the disk's latency.

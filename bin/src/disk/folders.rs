@@ -1,4 +1,4 @@
-//! [`Folders`]: all data folders of a running broker. Hands each operation to the folder that has its log.
+//! [`Folders`]: all data folders (`log.dirs`) of a running broker. Routes each disk operation to the folder that holds the log.
 //!
 //! A new log goes to the folder with the most free space for each of its logs. If a further folder fails, its logs are offline
 //! until the next start, and the other folders go on.

@@ -1,4 +1,4 @@
-//! [`FoundDisk`]: the data folder before the broker runs. Fsyncs all files and reads them for recovery.
+//! [`FoundDisk`]: fsyncs the files of a data folder at startup, and reads them for log recovery.
 //!
 //! When an fsync fails, Linux marks the pages that it could not write as clean. Reads return them, the next fsync succeeds without writing them,
 //! and a power cut loses them. So an fsync at a start proves nothing about the content of files, and recovery reads some of it past the page cache.

@@ -1,4 +1,4 @@
-//! [`FileDisk`]: one data folder on a real file system. It carries out the core's disk operations. [`Folders`] has one for each
+//! [`FileDisk`]: performs the broker's disk operations in one data folder on a real file system. [`Folders`] has one for each
 //! folder of `log.dirs`.
 //!
 //! Knows the names of files, not their contents. Its guarantees are those of [`ottla_core::disk`]. An append writes to the page cache on the

@@ -1,4 +1,4 @@
-//! [`PathError`]: an error that remembers its file, so that a start can tell which data folder has failed.
+//! [`PathError`]: an I/O error with the path of its file, so that a starting broker can tell which data folder has failed.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, io};

@@ -1,4 +1,4 @@
-//! [`Report`]: tells the core about the completions of one data folder.
+//! [`Report`]: notifies the broker's state machine when disk operations in one data folder complete.
 //!
 //! It is silent after a failure. A failure of the first folder stops the broker. A further folder keeps its failure and its open
 //! operations for `folders`, which takes its logs offline.

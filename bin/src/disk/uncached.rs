@@ -1,4 +1,4 @@
-//! Keeps the records of a replica that moves out of the page cache.
+//! Keeps a replica's records out of the page cache while the broker moves the replica.
 //!
 //! A move reads and writes gigabytes once. In the cache they would displace the recent records of other partitions, and the search
 //! for free pages would delay producers. These are hints: they do nothing on a system that does not know them.

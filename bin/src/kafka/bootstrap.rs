@@ -1,4 +1,4 @@
-//! [`Bootstrap`]: `--bootstrap-server` and `--command-config`, which all tools that ask a cluster have.
+//! [`Bootstrap`]: the options `--bootstrap-server` and `--command-config`, shared by the tools that connect to a cluster.
 
 use super::client_settings::ClientSettings;
 use crate::cli::{Failed, host_and_port};

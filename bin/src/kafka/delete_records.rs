@@ -1,4 +1,4 @@
-//! `kafka-delete-records`: deletes the oldest records of partitions, as a JSON file says.
+//! `kafka-delete-records`: deletes the records before the offsets that a JSON file lists.
 
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;

@@ -1,4 +1,4 @@
-//! `kafka-get-offsets`: prints offsets of partitions: the next one, the first one, or that of a time.
+//! `kafka-get-offsets`: prints the latest or earliest offset of partitions, or the offset for a timestamp.
 
 use super::KafkaTool;
 use super::bootstrap::Bootstrap;

@@ -1,4 +1,4 @@
-//! [`Verdict`]: the health of a broker, as a flag and a sentence.
+//! [`Verdict`]: says whether a broker is healthy, and gives the reason in one sentence.
 //!
 //! *Live*: the broker's loop answers and its disk works. If not, restart it. *Ready*: the broker is live, registered, not fenced and knows a
 //! controller. Then clients can use it.

@@ -1,5 +1,5 @@
-//! AlterPartitionReassignments: moves the replicas of partitions, or cancels that. This file translates between the wire and the
-//! controller; the controller leader checks and decides (`controller::plan_reassign`).
+//! AlterPartitionReassignments: starts or cancels partition reassignments. This file converts the request and the response; the
+//! active controller checks and decides (`controller::plan_reassign`).
 //!
 //! Source: KIP-455, KIP-860; golden `reassign-*`, `move-reorder`.
 

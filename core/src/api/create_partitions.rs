@@ -1,5 +1,5 @@
-//! CreatePartitions: adds partitions to topics. This file translates between the wire and the controller; the controller leader
-//! checks and decides (`controller::plan_grow`).
+//! CreatePartitions: adds partitions to topics. This file converts the request and the response; the active controller checks and
+//! decides (`controller::plan_grow`).
 //!
 //! Source: KIP-195; golden `grow-*`, README 32.
 

@@ -1,4 +1,4 @@
-//! CreateTopics: this file translates between the wire and the controller; the controller leader checks and decides
+//! CreateTopics: creates topics. This file converts the request and the response; the active controller checks and decides
 //! (`controller::plan_create`).
 //!
 //! From version 5 on the answer has the number of partitions, the replication factor and all settings of the topic, from version

@@ -1,4 +1,4 @@
-//! DeleteTopics: this file translates between the wire and the controller; the controller leader checks and decides
+//! DeleteTopics: deletes topics. This file converts the request and the response; the active controller checks and decides
 //! (`controller::plan_delete`).
 //!
 //! From version 6 on a client may name topics by id.

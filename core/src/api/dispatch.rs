@@ -1,5 +1,4 @@
-//! The macro behind the table of `served.rs`. It makes the list of APIs, the decoder of requests, and the calls of their
-//! handlers.
+//! Defines the macro that turns the API table in `served.rs` into the list of APIs, the request decoder and the handler calls.
 //!
 //! The macro knows four kinds of APIs. [`View`] and [`Plan`] say what a handler gets and gives.
 //!

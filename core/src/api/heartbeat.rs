@@ -1,4 +1,4 @@
-//! Heartbeat: a member of a group is alive, and learns of rebalances.
+//! Heartbeat: a group member tells the coordinator that it is alive, and learns whether the group is rebalancing.
 
 use super::View;
 use super::questions::{Answers, Questions, of_member, only};

@@ -1,4 +1,5 @@
-//! Questions to coordinators, and their answers, for the APIs of the section `decided_by_a_coordinator`.
+//! Defines the *questions* into which the broker splits a client request for group or transaction coordinators, and their
+//! answers.
 
 use super::View;
 use crate::coordinator::transaction::Producer;

@@ -1,4 +1,4 @@
-//! SyncGroup: the leader of a group hands in the assignment, and each member gets its part.
+//! SyncGroup: the group leader sends the assignments to the coordinator, and each member receives its own.
 
 use super::View;
 use super::questions::{Answers, Questions, of_member, only};

@@ -1,4 +1,4 @@
-//! Requests that the controller decides, and topics that the broker creates because a client needs them.
+//! Forwards admin requests to the controller, and asks the controller to auto-create topics that a client needs.
 
 use super::Broker;
 use super::parking::Parked;

@@ -1,4 +1,5 @@
-//! The cluster's balancer (`ottla.balancer`): the active controller plans a few moves at a time, and logs or starts them.
+//! Balances partitions over the brokers (`ottla.balancer`). The active controller plans a few moves at a time, and either starts
+//! them or only logs them.
 //!
 //! Leaders send it the sizes of their partitions: log u64 and bytes u64 for each, little-endian. It plans only while all brokers
 //! run, no replica moves, and it knows every size. `controller/balancer.rs` chooses the moves.

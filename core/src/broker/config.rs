@@ -1,4 +1,5 @@
-//! [`BrokerConfig`]: the settings with which a broker starts. Also the views of a broker for checkers and the shell.
+//! [`BrokerConfig`] holds the settings with which a broker starts. This file also defines read-only views of a running broker,
+//! for the simulator's checks and the server.
 
 use crate::controller::{ListenerEndpoint, Profile};
 use crate::ids::BrokerId;

@@ -1,4 +1,4 @@
-//! [`CoordinatorWork`]: a request that waits for coordinators.
+//! [`CoordinatorWork`] holds a client request while it waits for answers from group or transaction coordinators.
 
 use crate::api::CoordinatorJob;
 use crate::api::questions::Answer;

@@ -1,5 +1,5 @@
-//! Connects coordinators with the broker: starts a coordinator when this broker leads its log, reads the log for it, appends its
-//! records, runs its timers, and returns the outcomes.
+//! Runs the group and transaction coordinators. The broker starts a coordinator when it becomes the leader of the coordinator's
+//! partition. It then loads that partition, appends the coordinator's records, runs its timers, and returns its answers.
 //!
 //! Works for every kind of coordinator. A [`Kind`] adds its topic, and the way of its answers to the client.
 

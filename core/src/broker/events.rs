@@ -1,4 +1,5 @@
-//! Handles the events of logs and changes of the cluster: acknowledges batches, wakes fetches, makes and removes replicas.
+//! The broker reacts to changes of its logs and of the cluster metadata: it acknowledges batches, wakes waiting Fetch requests,
+//! and creates and removes replicas.
 
 use super::Broker;
 use super::told::Told;

@@ -1,5 +1,5 @@
 //! Handles multiple data folders (`log.dirs`). The broker stops the replicas in a failed folder, recreates lost replicas, and
-//! forwards the operator's requests to the host.
+//! forwards the operator's requests to the storage layer.
 //!
 //! Does not know which folder has a log. `raft/replicas/offline.rs` has the steps of a lost replica.
 

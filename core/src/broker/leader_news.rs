@@ -1,4 +1,4 @@
-//! Leaders tell all other brokers which logs they lead and who is in sync.
+//! Each broker tells all other brokers which partitions it leads, and which of their replicas are in sync.
 
 use super::Broker;
 use crate::ids::LogId;

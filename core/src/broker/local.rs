@@ -1,4 +1,5 @@
-//! The broker's replicas, the cluster's metadata and the table of leaders.
+//! Holds the state that request handlers read: this broker's replicas, its copy of the cluster metadata, and the leader of each
+//! partition.
 //!
 //! A value of its own, so that handlers can read all of it while the broker changes a parked request.
 

@@ -1,4 +1,5 @@
-//! Applies membership changes to this broker's replicas, and removes replicas that are no longer assigned to this broker.
+//! Applies changes of a partition's replica set to this broker's replica, and removes replicas that are no longer assigned to
+//! this broker.
 //!
 //! The controller has decided all of it. `raft/group/membership.rs` has the rules for a replica that goes on.
 

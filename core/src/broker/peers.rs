@@ -1,4 +1,4 @@
-//! Connections to other brokers: hands each message to the module that it is for.
+//! Passes each message from another broker to the module that handles it.
 //!
 //! Does not know what the messages say. Raft takes its own messages out of a frame first.
 

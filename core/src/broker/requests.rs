@@ -1,4 +1,5 @@
-//! Takes client requests to their handlers in `api`, parks those that must wait, and answers them.
+//! Passes client requests to their handlers in `api`, and sends the responses. A request that must wait is *parked*, as in
+//! Kafka's purgatory.
 
 use super::Broker;
 use super::markers::error_of;

@@ -1,4 +1,4 @@
-//! One broker with a disk in memory that completes at once, for tests of what clients see.
+//! Runs one broker on an in-memory disk without delays, for tests of the responses that clients receive.
 //!
 //! Requests go through the same frames as real ones. After every round the invariants are checked.
 

@@ -1,4 +1,4 @@
-//! [`Status`]: rare changes that the operator's log reports.
+//! [`Status`] holds the broker's state that rarely changes. The server logs each change for the operator.
 //!
 //! The core writes no log. The shell reads the status after each round and logs what changed. Reading it is cheap, unlike
 //! [`Broker::metrics`].

@@ -1,4 +1,5 @@
-//! Runs the work that needs no exact time, ten times a second: joining, data folders, throttles, the balancer, and voters.
+//! Runs the broker's periodic tasks ten times a second: joining the cluster, checking data folders, updating replication
+//! throttles, balancing partitions, and changing which replicas vote in Raft.
 //!
 //! Raft's ticks come often enough, so the upkeep has no deadline of its own.
 

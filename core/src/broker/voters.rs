@@ -1,4 +1,4 @@
-//! Asks the controller for the changes of voters that this broker's replicas need, and for unclean elections.
+//! Asks the controller to change which replicas of a partition vote in Raft (the *voters*), and to hold unclean leader elections.
 //!
 //! The broker looks at its replicas ten times a second. It keeps no list of open requests: the next look repeats those that had no
 //! effect. `raft/group/next_change.rs` has the rules.

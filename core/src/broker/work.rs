@@ -1,4 +1,4 @@
-//! [`Work`]: the reason why a parked request waits.
+//! [`Work`] describes why a request is *parked*, that is, waiting as in Kafka's purgatory.
 
 use super::coordinator_work::CoordinatorWork;
 use crate::api::ControllerJob;

@@ -1,4 +1,4 @@
-//! The settings of a topic that have an effect, parsed, and the validation of its overrides.
+//! Parses the topic settings that have an effect in Ottla, and validates a topic's overrides.
 //!
 //! Overrides are replicated as texts, and each broker combines them with its own file. An override that this version can't parse
 //! (a later version may have written it) is ignored.

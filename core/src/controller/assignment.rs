@@ -1,4 +1,4 @@
-//! The members of a log, and the replicas that it should have.
+//! Holds a partition's current replicas, and the target replicas of its reassignment.
 //!
 //! A reassignment sets the target and adds its brokers as learners. The log's leader then asks for one change of the voters after
 //! the other (`raft/group/next_change.rs`). When only the target votes, the other replicas go. A cancellation is a reassignment

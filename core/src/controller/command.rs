@@ -1,4 +1,4 @@
-//! The commands of the controller's log and their bytes.
+//! Defines the controller's *commands* (Kafka's metadata records) and their binary format.
 //!
 //! A command holds results, so that every broker applies it alike: the leader has drawn the ids, placed the replicas and chosen
 //! the blocks. [`super::ClusterState::apply`] decides whether a command is legal.

@@ -1,4 +1,5 @@
-//! The leader of the controller: decides requests, fences silent brokers and proposes commands to log 0.
+//! The active controller decides requests, fences brokers whose heartbeats stop, and appends metadata records (*commands*) to the
+//! metadata log (log 0).
 //!
 //! The leader decides against `shadow`: the applied state, plus all proposals of this term that are not applied yet. So of two
 //! requests for one topic name only the first succeeds, even before raft commits it. Each proposal is legal after all before it.

@@ -1,4 +1,4 @@
-//! The requests of the controller to its broker, and the changes that it reports.
+//! Defines the controller's outputs: actions that it requests from the broker that runs it, and cluster changes that it reports.
 
 use super::command::RequestId;
 use super::request::ControllerResponse;

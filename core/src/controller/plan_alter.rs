@@ -1,4 +1,5 @@
-//! Plans AlterConfigs and IncrementalAlterConfigs: a command for each resource whose settings change, or a refusal.
+//! The controller turns AlterConfigs and IncrementalAlterConfigs into a metadata record (*command*) for each resource whose
+//! settings change, or into an error.
 //!
 //! A command holds the new value of each changed setting, so a repeated request does no harm. `config::changed` checks the
 //! values. The broker that took the request has checked that the client changes no other broker's settings.

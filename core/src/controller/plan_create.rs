@@ -1,4 +1,4 @@
-//! Plans CreateTopics: a command for each topic, or a refusal with Kafka's error.
+//! The controller turns CreateTopics into a metadata record (*command*) or an error for each topic.
 //!
 //! The leader plans against a state with all its proposals. So of two requests for one name only the first succeeds.
 //!

@@ -1,4 +1,4 @@
-//! Plans DeleteTopics: a command for each topic, or a refusal.
+//! The controller turns DeleteTopics into a metadata record (*command*) or an error for each topic.
 //!
 //! Source: Kafka `ControllerApis.deleteTopics`; the cases are named in golden `delete-*`.
 

@@ -1,4 +1,4 @@
-//! Plans CreatePartitions: a command for each topic, or a refusal.
+//! The controller turns CreatePartitions into a metadata record (*command*) or an error for each topic.
 //!
 //! Source: Kafka `ReplicationControlManager.createPartitions`; the cases are named in golden `grow-*`. Two differences:
 //!

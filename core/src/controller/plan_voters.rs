@@ -1,4 +1,5 @@
-//! Decides the changes of voters that replicas ask for, as Kafka's controller decides AlterPartition.
+//! The controller decides a replica's request to change which replicas of its partition vote in Raft. Kafka's controller decides
+//! AlterPartition in a similar way.
 //!
 //! A request names the epoch of the members that the replica knows, and counts only if that is the present one. It gets no
 //! answer: the replica sees the command, or asks again. Only one broker's vote changes until a leader has settled that. So any two

@@ -1,4 +1,4 @@
-//! Questions to another broker, repeated until it answers.
+//! Tracks the controller's requests to another broker (*questions*), and repeats each until it is answered or times out.
 //!
 //! Messages between brokers may be lost, repeated or late. So each question has an id that no other one ever has ([`RequestId`]),
 //! and the broker that asks repeats it until the answer comes or the time is over. The asked broker recognises a repeated

@@ -1,4 +1,4 @@
-//! The cluster's state on this broker's disk: the last snapshot, and the committed commands after it.
+//! Holds the cluster metadata that a broker finds on its disk: the last snapshot, and the committed metadata records after it.
 //!
 //! A start applies each command as it reads it, so that memory never holds all of them.
 

@@ -1,4 +1,5 @@
-//! Bytes of the requests to the controller's leader, and of its responses. Brokers of the previous version read them, too.
+//! Encodes and decodes requests to the active controller, and its responses. Brokers of the previous version read this format,
+//! too.
 //!
 //! ```text
 //! request:  u8 1 CreateTopics (list topics, validate only bool), 2 DeleteTopics (list), 3 AllocateProducerIds,

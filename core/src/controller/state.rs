@@ -1,4 +1,4 @@
-//! The state of the cluster: the result of all commands of log 0, applied in order.
+//! Holds the cluster metadata: the result of applying all records (*commands*) of the metadata log (log 0) in order.
 //!
 //! [`ClusterState::apply`] depends on the state and the command alone, so all brokers come to the same state. They all ignore an
 //! illegal command. Such a command comes from a race of two leaders, or from a later version.

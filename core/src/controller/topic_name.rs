@@ -1,4 +1,4 @@
-//! Which topic names are legal, and which two can't exist side by side.
+//! Checks whether a topic name is legal, and whether two names collide.
 //!
 //! Source: Kafka `org.apache.kafka.common.internals.Topic`, whose wording clients show to their users.
 

@@ -1,4 +1,5 @@
-//! [`answers!`]: makes the type of a coordinator's answers. The API that asked converts the answer into the type that it expects.
+//! The [`answers!`] macro defines an enum of a coordinator's answers. Each API handler converts the answer into the type that it
+//! expects.
 
 /// Makes an enum `Answer`. The answers in brackets convert into their bodies; those after them don't.
 macro_rules! answers {

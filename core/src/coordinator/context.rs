@@ -1,4 +1,4 @@
-//! [`Context`]: the facts that a decision may depend on beside the coordinator's own state. A coordinator can't change them.
+//! [`Context`] gives a coordinator read-only facts from outside its own state, such as settings.
 
 use crate::config::{BrokerLayers, BrokerSettings, broker_value};
 use crate::controller::{ClusterState, ConfigResource};

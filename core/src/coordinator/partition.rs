@@ -1,5 +1,5 @@
-//! Chooses the partition of a coordinators' topic for the records of a group or a transactional id. The leader of that partition
-//! is the coordinator.
+//! Maps a group id or a transactional id to a partition of `__consumer_offsets` or `__transaction_state`. The leader of that
+//! partition is the coordinator.
 //!
 //! Kafka chooses the same partition, so its tools find the records there.
 //!

@@ -1,4 +1,5 @@
-//! Hosts the coordinators of one kind, one per log that this broker leads.
+//! Runs the group coordinators or the transaction coordinators: one for each partition of their internal topic that this broker
+//! leads.
 //!
 //! ```text
 //! lead ─► loading: reads the log in slices ─► active: decides, appends, answers after the commit

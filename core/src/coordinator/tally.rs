@@ -1,4 +1,5 @@
-//! A coordinator that counts, for tests and the simulator only.
+//! Implements a minimal coordinator that only keeps counts. Tests and the simulator use it to check the code that runs
+//! coordinators.
 //!
 //! It is as small as a coordinator can be, and needs everything that the runtime promises: a count that forgets an answered
 //! addition, or counts one twice, gives two clients the same number.

@@ -1,4 +1,5 @@
-//! Data types for multiple data folders (`log.dirs`). The host decides which folder holds a log, and moves logs between folders.
+//! Defines the data types for multiple data folders (`log.dirs`). The storage layer (the *host*) decides which folder holds a
+//! log, and moves logs between folders.
 //!
 //! The core knows only which logs it can't use. The first folder has the meta log and the controller's log, so the broker stops if
 //! that one fails.

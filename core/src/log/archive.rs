@@ -1,4 +1,4 @@
-//! The archive of a log: committed batches in files of their own, before the live part. Compaction writes it, so offsets have
+//! The *archive* is the older, clean part of a compacted log. Compaction writes it into separate files, and its offsets may have
 //! gaps.
 //!
 //! An archived file is a sequence of plain Kafka batches. Its sparse index has rows of about [`ROW_BYTES`]. Each row knows where

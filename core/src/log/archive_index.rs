@@ -1,4 +1,5 @@
-//! The index file (`.idx`) of an archived file. Startup reads it instead of the file.
+//! Encodes and decodes the index (`.idx`) of a file that compaction wrote (an *archived file*). At startup, the broker reads the
+//! index instead of the whole file.
 //!
 //! Binary form, little-endian:
 //! - version u32 = 1001, CRC-32C u32 of everything after it;

@@ -1,4 +1,5 @@
-//! The list of a log's archived files, for the meta log and for snapshots, with the leader epochs before the live part.
+//! Lists the files and leader epochs of a log's compacted part (the *archive*). The broker stores this list on disk, and sends it
+//! to followers that copy the log.
 //!
 //! Binary form, little-endian: length u32 of everything after it, then parts. A part has a tag u16, a length u32 and its bytes.
 //! - Tag 1: the files, as in a manifest.

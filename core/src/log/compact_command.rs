@@ -1,4 +1,4 @@
-//! The Compact entry: a leader appends it to make every replica compact its log.
+//! Defines the Compact entry. A leader appends it to a partition's log to make every replica compact that log.
 //!
 //! Each such entry begins a segment, on every replica. Replicas compact the records before one of these borders, so they all
 //! compact the same ones. When the entry is committed, each replica computes the result for itself (see `compaction`).

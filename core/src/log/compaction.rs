@@ -1,4 +1,5 @@
-//! Compacts a log: keeps the newest record of each key in the archive and in the segments before a border.
+//! Compacts a log: keeps only the newest record of each key, in the already compacted part (the *archive*) and in the segments up
+//! to a given point.
 //!
 //! A value without I/O. [`Compaction::poll`] says what the broker has to read or write next, and [`Compaction::work`] computes.
 //! The work takes longer than other clients can wait, so the host does it beside the core.

@@ -1,4 +1,4 @@
-//! The log start, and the entry with which a leader moves it.
+//! Defines the log start offset, and the Raft entry with which a leader advances it on all replicas.
 //!
 //! The leader proposes a *log start entry* with the first offset that consumers can still read. When the entry is committed, each
 //! replica works out the new start for its own segments, records it, shows it when the record is durable, and then deletes whole

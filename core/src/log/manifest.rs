@@ -1,4 +1,5 @@
-//! A snapshot's manifest lists its segments, and holds the state that a follower can't read from those segments.
+//! A *manifest* describes a snapshot: the segments that a lagging follower copies from its leader. It lists those segments, and
+//! holds the state that the follower can't read from them.
 //!
 //! All entries of a manifest are committed, so the bytes never change. The leader copies nothing to make a snapshot, and the
 //! follower fetches the segments at its own pace. Each range has the hash over all entries before it, which identifies it: a

@@ -1,4 +1,4 @@
-//! The members of a log: which brokers have a replica, and which of these vote.
+//! Lists the *members* of a log: the brokers that have a replica, and which of them vote in Raft.
 //!
 //! The controller decides them, and numbers its decisions with an epoch. A value of this type is a committed fact, so a broker may
 //! learn it from any other one. `core/decisions/2026-12-25-the-controller-decides-the-members.md` proves the rules.

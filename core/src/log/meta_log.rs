@@ -1,4 +1,5 @@
-//! The meta log: one small file per broker with the terms, votes, members and truncations of all its logs.
+//! The *meta log* is one small local file in which a broker records the Raft terms, votes, replica sets and truncations of all
+//! its logs. It is not the cluster's metadata log.
 //!
 //! All records of a round are written with one append. A file begins with a checkpoint of the whole state. When it is full, the
 //! next file begins with the next checkpoint, and the broker deletes the old file once that is durable. Knows nothing of raft.

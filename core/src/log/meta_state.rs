@@ -1,5 +1,5 @@
-//! The state that a broker rebuilds by applying all records of the meta log. For each log it holds the members, term, vote,
-//! durable mark (recovery point) and unfinished truncations.
+//! At startup, a broker rebuilds this state from its *meta log*, the local file with the Raft state of all its logs. For each log
+//! it holds the replica set, term, vote, recovery point (*durable mark*) and unfinished truncations.
 //!
 //! A *truncation* removes entries that the leader does not have (Raft section 5.3). Its record (`TruncationOpened`) is durable
 //! before the first file changes. A second record (`TruncationClosed`) follows when the files are truncated. Until that is

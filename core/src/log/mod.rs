@@ -1,4 +1,4 @@
-//! Logs on disk: one log per partition replica, and the meta log of the broker.
+//! Stores logs on disk: one log per partition replica, and one *meta log* with the Raft state of all replicas on the broker.
 //!
 //! Everything here is a state machine: it plans reads and writes as values, and the host performs them. Knows neither raft's
 //! types nor clients.

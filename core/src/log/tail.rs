@@ -1,4 +1,4 @@
-//! The newest entries in memory. Followers and consumers at the end of the log read them without a disk.
+//! Keeps the newest entries of a log in memory, so that followers and consumers at the end of the log need no disk read.
 //!
 //! A contiguous run that ends with the last entry of the log. If it exceeds its budget, the oldest entries go, but never one that
 //! is not in the page cache yet.

@@ -1,4 +1,5 @@
-//! Finds a record by its timestamp, for ListOffsets. Runs beside the core, because it decompresses batches.
+//! Finds a record by its timestamp, for ListOffsets. The search runs outside the broker's main loop, because it decompresses
+//! batches.
 //!
 //! Works on bytes that were read before, and knows neither logs nor leaders. The caller checks the result against the log's
 //! present state. Source: Kafka `FileRecords.searchForTimestamp`, KIP-79, KIP-734.

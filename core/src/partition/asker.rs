@@ -1,4 +1,5 @@
-//! [`Asker`]: a request or coordinator that waits for a log or for the disk, and gets the answer.
+//! [`Asker`] identifies the client request or coordinator that waits for an append or a disk read, so that the broker can deliver
+//! the result.
 //!
 //! Clients wait with a parked request. A coordinator waits inside this broker: for its own records, or for the log that it loads.
 //!

@@ -1,4 +1,5 @@
-//! The table of leaders, and the message with which leaders update the tables of other brokers.
+//! Each broker keeps a table with the leader of every partition, to answer Metadata requests. This file also defines the message
+//! with which leaders update the tables of other brokers.
 //!
 //! Every broker answers Metadata for all partitions, also for those without a replica on it. So each leader sends all brokers the
 //! logs that it leads: the changes every [`SPREAD_MS`], and all of them every [`REPEAT_MS`] and when a broker connects, because a

@@ -1,4 +1,5 @@
-//! Partitions of this broker: their producers, the requests that wait for them, and the table of leaders.
+//! Keeps the Kafka state of this broker's partitions: their producers and waiting requests. Also tracks the leader of every
+//! partition in the cluster.
 
 mod acks;
 mod asker;

@@ -1,4 +1,4 @@
-//! The replicas that are offline on brokers that run, for Metadata.
+//! Tracks the replicas that are offline because a data folder failed on a running broker. Metadata responses report them.
 //!
 //! A broker with a failed data folder repeats its list, and the others forget a list that they no longer hear. So a lost message
 //! and a restart need no rule. Nothing but Metadata depends on the table.

@@ -1,4 +1,5 @@
-//! One replica of a partition on this broker: its place in a topic, its settings, its producers, and who waits for it.
+//! Holds the Kafka state of one replica on this broker: its topic and partition, its settings, its producers, and the requests
+//! that wait for it.
 //!
 //! The raft group owns the log, the high watermark and the role; none of them is copied here. A partition collects the batches of
 //! a round, so that the round makes one proposal of them. It keeps those who wait: askers for their batch, fetch requests for the

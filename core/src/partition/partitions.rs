@@ -1,4 +1,4 @@
-//! The partitions that this broker has a replica of, by their logs.
+//! Holds all partitions that have a replica on this broker, indexed by log id.
 //!
 //! What belongs to one partition lives in [`Partition`] and goes with it. This file adds the two work lists of a round:
 //! partitions that collect batches, and partitions whose acks=all askers wait for more replicas than a commit proves.

@@ -1,4 +1,4 @@
-//! Numbers the disk operations and remembers which part of the engine started each.
+//! Numbers the disk operations of the replication layer, and remembers which part of that layer waits for each.
 //!
 //! The numbers ascend, so the owners form a queue whose front is the oldest open operation.
 

@@ -1,4 +1,5 @@
-//! The frame that brokers exchange: messages of many groups, and messages of other modules, in one list of slices.
+//! Encodes and decodes *frames*, the unit that brokers send to each other. One frame carries the Raft messages of many
+//! partitions, and the messages of other modules.
 //!
 //! A frame comes from another broker, but the decoder treats it as hostile. It checks every length, and the structure and CRC of
 //! every batch, and drops the whole frame if anything is wrong. Raft's protobuf form never leaves the process, so the broker

@@ -1,5 +1,5 @@
-//! One raft group: tikv raft driven as a pure state machine over a [`ReplicaLog`]. Knows nothing of topics, consumers or other
-//! groups.
+//! Runs Raft for one replica: drives TiKV's `raft` crate as a state machine over a [`ReplicaLog`]. A Raft *group* is the replicas
+//! of one log. This file knows nothing of topics, consumers or other Raft groups.
 //!
 //! A message waits for the disk writes that it depends on. Raft wants some messages sent only after a term, a vote or an entry is
 //! durable. Each set of such messages sits in a *ticket* until the appends, records of the meta log and truncations that it

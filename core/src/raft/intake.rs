@@ -1,4 +1,4 @@
-//! Bounds the memory for appends that leaders have sent and the disk has not fsynced yet, over all groups of this broker.
+//! Limits the memory that this broker's followers together use for entries that they have received and not yet fsynced.
 //!
 //! Every append stays in memory until it is fsynced. Each leader sends up to 32 appends ahead. If a disk hangs or is full, 10,000
 //! partitions would need more memory than any machine has.

@@ -1,4 +1,4 @@
-//! Kinds of messages between brokers, beside raft's own.
+//! Lists the kinds of messages that brokers exchange in addition to Raft's messages.
 
 /// The module that handles a message. The numbers are part of the protocol between brokers and never change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,5 +1,5 @@
-//! Collects the messages of a round, so that heartbeats and acknowledgements of thousands of groups share a frame. Each peer has
-//! one lane for control messages and one for data. A full frame is followed by the next, in order.
+//! Batches outgoing messages to each broker, so that the Raft heartbeats and acknowledgements of thousands of partitions share
+//! one network frame. Control messages and data use separate queues. When a frame is full, the next one continues in order.
 //!
 //! Invariant: no frame is larger than [`crate::limits::PEER_FRAME_BYTES_MAX`].
 

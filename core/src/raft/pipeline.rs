@@ -1,4 +1,4 @@
-//! The order of one group's disk operations.
+//! Orders the disk operations of one replica, such as appends, truncations and segment deletions.
 //!
 //! Appends go to the disk at once and in order. A truncation waits for all appends and reads before it, and for its record in the
 //! meta log; everything after it waits for the truncation. The same holds for an install, which replaces the files by copies from

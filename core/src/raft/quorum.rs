@@ -1,4 +1,4 @@
-//! The progress of a group's voters as its leader sees it, for DescribeQuorum. Nothing is decided by it.
+//! Reports how far each Raft voter has replicated the leader's log, for DescribeQuorum. No decision depends on this report.
 //!
 //! Positions are exclusive ends that count entries, including the first dummy entry, as Kafka shows offsets of its metadata log.
 //!

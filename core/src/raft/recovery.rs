@@ -1,4 +1,5 @@
-//! Starts the replication engine from its disk: reads the newest complete file of the meta log, then the segments of every group.
+//! Restores all replicas from disk at startup. The broker first reads their Raft state from its local *meta log*, then the
+//! segments of each replica.
 //!
 //! Recovery only plans. It asks the host for reads, and the repairs (torn tails, open truncations, left-over files) leave with
 //! the first outputs. A group takes part in raft only after its repairs and a fresh checkpoint of the meta log are durable.

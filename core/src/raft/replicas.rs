@@ -1,4 +1,5 @@
-//! The replication engine of one broker: all raft groups, the meta log, disk operations, and frames to other brokers.
+//! Replicates all logs of one broker. This *engine* owns one Raft state machine per replica, the local file with their Raft state
+//! (the *meta log*), their disk operations, and their messages to other brokers.
 //!
 //! The engine works in rounds. An input only marks its group dirty. [`Replicas::end_round`] then visits each dirty group once,
 //! writes the records of all groups with one append to the meta log, and sends all messages for a peer together. The engine knows

@@ -1,4 +1,4 @@
-//! Settings of raft groups and of the replication engine.
+//! Defines the replication settings: those of each Raft group, and those that all replicas of a broker share.
 //!
 //! Does not know where the values come from. A group asserts `heartbeat_ticks < election_ticks` when it is created.
 

@@ -1,4 +1,4 @@
-//! [`raft::Storage`] on top of a [`ReplicaLog`].
+//! Implements [`raft::Storage`], through which the Raft library reads a log, on top of a [`ReplicaLog`].
 //!
 //! Raft looks only at size and kind of committed entries. So callers that can't wait get *stubs*: index and term without payload.
 //! That is safe because the group took everything it needs when it appended the entry, and no entry changes raft's members

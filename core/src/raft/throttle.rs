@@ -1,4 +1,4 @@
-//! Limits the bytes per second that leaders send to learners (KIP-73).
+//! Limits the bytes per second that leaders send to *learners*, the replicas that are catching up and do not vote (KIP-73).
 //!
 //! A throttled learner has one append on its way, and its answer makes the leader send the next one. So the engine holds the
 //! answers, and releases one whenever the earlier bytes are paid for. That costs no memory for records. Requests for parts of a

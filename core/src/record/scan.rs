@@ -1,4 +1,4 @@
-//! Checks the batches of a log, each by itself and against the one before.
+//! Validates each record batch of a log, and checks that its offset and leader epoch continue from the previous batch.
 //!
 //! Recovery, `ottla log` and the simulator read files in their own ways and share these checks. The caller decides what a fault
 //! means: a torn tail to truncate, or damage that stops the broker.

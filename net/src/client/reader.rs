@@ -1,4 +1,4 @@
-//! The reading task of a connection: reads bytes and sends requests to the node in the order of arrival.
+//! Reads requests from a client connection, and passes them to the broker's main loop in the order of arrival.
 
 use super::{Client, Clients};
 use crate::host::{Host, Reader};

@@ -1,4 +1,4 @@
-//! Accepts connections on the brokers' port, and hands their frames to the node.
+//! Accepts connections from other brokers, and passes their messages to the main loop.
 //!
 //! Kafka's Admin client may connect here, too (KIP-919). It can't prove the cluster's secret, so it must run on a broker's machine.
 
@@ -60,7 +60,7 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
         Err(reason) => {
             if let Some(left_out) = peers.0.complaints.next(host.now().monotonic, &reason) {
                 let reason = if left_out > 0 { format!("{reason} ({left_out} more before)") } else { reason };
-                warn!(peers.0.log, "refused a connection to the brokers' port: {}", reason; "from" => from);
+                warn!(peers.0.log, "refused a connection to the inter-broker port: {}", reason; "from" => from);
             }
             return;
         }

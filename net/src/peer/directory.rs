@@ -1,4 +1,4 @@
-//! Adds and removes connections to peers when brokers join or leave the cluster.
+//! Opens and closes connections to other brokers when they join or leave the cluster.
 //!
 //! The core names the brokers of the cluster. A new broker knows only an address: it asks who listens there, and connects. The other
 //! side takes it as a guest, and connects back to the address in its hello.

@@ -1,4 +1,4 @@
-//! `ottla bench consume`.
+//! `ottla bench consume`: measures consumer throughput.
 
 use super::super::{Failed, Print, Reach};
 use super::Measure;

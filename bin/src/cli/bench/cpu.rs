@@ -1,4 +1,4 @@
-//! CPU time of other processes of this machine, as the kernel counts it.
+//! Reads the CPU time of other processes on this machine from the kernel.
 
 use super::super::Failed;
 use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};

@@ -1,4 +1,4 @@
-//! `ottla bench end-to-end`: a producer with a fixed rate and a waiting consumer, in one thread that never sleeps.
+//! `ottla bench end-to-end`: measures the latency from producer to consumer. Both run in one thread that never sleeps.
 //!
 //! A record carries the time at which it was due, and its latency starts there: a stall raises the latency of every record that it delays.
 //! Each batch has one record (`linger.ms=0`). The consumer fetches with `fetch.min.bytes=1` and sends the next fetch after each response.
@@ -36,7 +36,7 @@ pub struct EndToEnd {
     /// Name of the topic. The command uses partition 0, and creates the topic with one partition if it does not exist.
     #[arg(long, default_value = "bench-end-to-end")]
     topic: String,
-    /// Replication factor, if the topic does not exist yet; -1: the broker's default.
+    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Which replicas must have a record before the leader acknowledges it.

@@ -15,10 +15,10 @@ pub(super) const TIMEOUT_MS: i32 = 30_000;
 /// Which replicas must have a batch before the leader acknowledges it.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub enum Acks {
-    /// The leader, in memory. Ottla writes and fsyncs the batch after the acknowledgement.
+    /// The leader, which has the batch in memory. Ottla writes and fsyncs the batch after the acknowledgement.
     #[value(name = "1")]
     Leader,
-    /// The in-sync replicas. Ottla fsyncs the batch on a majority before the acknowledgement.
+    /// The in-sync replicas. Ottla fsyncs the batch on a majority of the voting replicas before the acknowledgement.
     All,
 }
 

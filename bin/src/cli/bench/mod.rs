@@ -37,14 +37,14 @@ const LOOK: Duration = Duration::from_millis(20);
 /// A verb of `ottla bench`.
 #[derive(Debug, clap::Subcommand)]
 pub enum BenchCommand {
-    /// Measure producing: records per second and latencies.
+    /// Measure producer throughput and latency.
     ///
     /// Creates the topic if it does not exist. With --pid, also measures the CPU time that a request costs the broker.
     #[command(
         after_help = "Examples:\n  ottla bench produce --acks all --in-flight 16 --seconds 5\n  ottla bench produce --rate 500 --record-bytes 100 --batch-bytes 100 --connections 4 --seconds 5"
     )]
     Produce(produce::Produce),
-    /// Measure consuming: read a topic from the beginning, and start again at its end.
+    /// Measure consumer throughput by reading a topic from beginning to end, repeatedly.
     #[command(after_help = "Example:\n  ottla bench consume --topic bench --fetch-bytes 65536 --seconds 5")]
     Consume(consume::Consume),
     /// Measure the time from sending a record until a waiting consumer receives it.
@@ -60,7 +60,7 @@ pub enum BenchCommand {
     /// Each producer begins the next transaction when the last one is committed.
     #[command(after_help = "Example:\n  ottla bench transactions --producers 16 --records 1000 --partitions 10 --seconds 5")]
     Transactions(transactions::Transactions),
-    /// Run a server that acknowledges produce requests without a log, to measure the limits of this machine.
+    /// Run a server that acknowledges produce requests without a partition log, to measure the limits of this machine.
     ///
     /// Point `ottla bench produce --bootstrap-server` at it. Ctrl-C stops it.
     #[command(after_help = "Example:\n  ottla bench null --port 9999 --mode durable --file null.dat")]
@@ -90,7 +90,7 @@ pub struct Measure {
     /// Seconds of load before the measurement starts.
     #[arg(long, value_name = "S", default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=3_600))]
     warm_up: u64,
-    /// Process ids of brokers on this machine, separated by commas: report their CPU time.
+    /// Report the CPU time of these brokers on this machine. Give their process ids, separated by commas.
     #[arg(long, value_name = "PID", value_delimiter = ',')]
     pid: Vec<u32>,
 }

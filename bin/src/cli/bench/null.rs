@@ -1,4 +1,5 @@
-//! `ottla bench null`: a server that acknowledges produce requests without a log. Its figures are the ceiling of this machine.
+//! `ottla bench null`: a server that acknowledges produce requests without a partition log. It shows the highest throughput that
+//! this machine allows.
 //!
 //! It has one blocking thread per connection and trusts its input, so it listens on loopback only.
 
@@ -26,11 +27,11 @@ const READ_BYTES: usize = 1 << 18;
 /// The work that the server does for a produce request before it answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 enum Mode {
-    /// Nothing.
+    /// Discard the request.
     Discard,
-    /// Write it to a file, without fsync.
+    /// Write the request to a file, without fsync.
     PageCache,
-    /// Write it to a file and fsync it. Connections share an fsync.
+    /// Write the request to a file and fsync it. Connections share an fsync.
     Durable,
 }
 
@@ -40,7 +41,7 @@ pub struct Null {
     /// The work that the server does for a request before it answers.
     #[arg(long, value_enum, default_value = "discard")]
     mode: Mode,
-    /// Port on loopback; 0: any free port.
+    /// Listen on this port of localhost; 0 picks a free port.
     #[arg(long, default_value_t = 0)]
     port: u16,
     /// The file for the modes page-cache and durable.

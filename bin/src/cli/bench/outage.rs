@@ -31,13 +31,13 @@ pub struct Outage {
     /// Number of partitions to write to. An outage ends when all partitions of the failed leader accept records again.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     partitions: i32,
-    /// Records per second, at most. The pause between two records counts as an outage. Default: no pause.
+    /// Send at most this many records per second (default: no limit). The measured outage includes the pause between records.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
     /// Size of a record's value.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(0..=8192))]
     record_bytes: u16,
-    /// Replication factor, if the topic does not exist yet; -1: the broker's default.
+    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Duration of the measurement after the first acknowledgement, in seconds.

@@ -1,4 +1,4 @@
-//! One connection that keeps a pipeline of requests full, or sends them at a rate.
+//! Sends a benchmark's requests over one connection, either at a fixed rate or with a fixed number in flight.
 //!
 //! The request is encoded once; only its correlation id differs. If the load needs different requests, each is encoded when it is sent.
 //! Answers come in order, so the oldest request is the one answered.

@@ -1,4 +1,4 @@
-//! `ottla bench produce`.
+//! `ottla bench produce`: measures producer throughput and latency.
 
 use super::super::datetime::now_ms;
 use super::super::{Failed, Print, Reach};
@@ -23,7 +23,7 @@ pub struct Produce {
     /// Number of partitions, if the topic does not exist yet. The connections are spread over the partitions.
     #[arg(long, default_value_t = 1)]
     partitions: i32,
-    /// Replication factor, if the topic does not exist yet; -1: the broker's default.
+    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Which replicas must have a batch before the leader acknowledges it.
@@ -35,7 +35,7 @@ pub struct Produce {
     /// Size of a batch in bytes. A batch has at least one record.
     #[arg(long, default_value_t = 16_384)]
     batch_bytes: usize,
-    /// Give each record one of so many random keys, to measure a topic with cleanup.policy=compact. Without it, records have no keys.
+    /// Pick each record's key at random from this many keys, to measure a compacted topic. By default, records have no keys.
     #[arg(long, value_name = "N", default_value_t = 0)]
     keys: u64,
     /// Number of connections, each with its own thread.
@@ -44,13 +44,13 @@ pub struct Produce {
     /// Maximum number of unanswered requests per connection.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     in_flight: u32,
-    /// Requests per second of all connections together; 0: as many as the broker answers.
+    /// Send this many requests per second over all connections; 0 means no limit.
     #[arg(long, default_value_t = 0)]
     rate: u32,
-    /// Stop after this many requests of all connections together, if --seconds are not over before.
+    /// Stop after this many requests over all connections, or after --seconds, whichever comes first.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     requests: Option<u64>,
-    /// A note for the column FSYNC: when the measured server fsyncs, if it is not Ottla.
+    /// Print this text in the FSYNC column of the result. Use it to note when a server other than Ottla fsyncs.
     #[arg(long, value_name = "TEXT")]
     fsync: Option<String>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! The topic of a measurement. Creates it if it does not exist.
+//! Creates the topic of a benchmark if it does not exist.
 
 use super::super::Failed;
 use super::load::TIMEOUT_MS;

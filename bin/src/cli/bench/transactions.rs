@@ -1,4 +1,4 @@
-//! `ottla bench transactions`: producers that commit one transaction after the other.
+//! `ottla bench transactions`: measures how many transactions per second producers can commit.
 
 use super::super::produce::{Acks, Producer, Settings};
 use super::super::{Failed, Print, Reach};
@@ -23,13 +23,13 @@ pub struct Transactions {
     /// Number of partitions, if the topic does not exist yet.
     #[arg(long, default_value_t = 1)]
     partitions: i32,
-    /// Replication factor, if the topic does not exist yet; -1: the broker's default.
+    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Number of producers, each with its own transactional id and thread.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1024))]
     producers: u32,
-    /// Records of a transaction, spread over all partitions.
+    /// Number of records per transaction, spread over all partitions.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     records: u32,
     /// Size of a record's value in bytes.

@@ -1,4 +1,5 @@
-//! `ottla cluster drain` and `balance`: plan moves, start them, and wait for them. The moves go on if the command ends.
+//! `ottla cluster drain` and `balance`: plan partition reassignments, start them, and wait for them. Reassignments in progress
+//! continue if the command exits.
 
 use crate::cli::output::{Cell, Report, Section};
 use crate::cli::{Failed, Print, Reach};
@@ -17,7 +18,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// The options of a command that moves replicas.
 #[derive(Debug, clap::Args)]
 pub struct Moving {
-    /// Show the moves, and change nothing
+    /// Show the planned reassignments, and change nothing
     #[arg(long)]
     dry_run: bool,
     /// Move this many partitions at a time

@@ -1,4 +1,4 @@
-//! [`Session`]: reads records and prints them until there are enough, none arrive any more, or the user stops the program.
+//! [`Session`]: prints records until it reaches the record limit, it times out, or the user stops the program.
 
 use super::super::{Failed, print_bytes};
 use super::reader::{Flow, Found, Reader};

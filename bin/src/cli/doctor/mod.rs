@@ -26,7 +26,7 @@ Examples:
 /// A verb of `ottla doctor`.
 #[derive(Debug, clap::Subcommand)]
 pub enum DoctorCommand {
-    /// Connect to a bootstrap server and then to every broker that it names, as a client does.
+    /// Connect to a bootstrap server and then to every broker that it advertises, as a client does.
     ///
     /// Run this command on the client's machine, or in its container: names may resolve differently elsewhere. For each broker it checks
     /// that the advertised name resolves, that the port is open, and that the right broker of the right cluster answers. Exit code 1 means

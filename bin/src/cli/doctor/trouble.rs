@@ -1,4 +1,4 @@
-//! [`Trouble`]: a problem that keeps clients from connecting, and its remedy. This file has all sentences of the doctor.
+//! [`Trouble`]: a problem that keeps clients from connecting, and its remedy. This file has the messages of `ottla doctor`.
 
 use super::knock::Heard;
 use crate::client::Failure;

@@ -1,4 +1,4 @@
-//! `ottla log dump`: one line per batch, optionally one per record; for programs as JSON.
+//! `ottla log dump`: prints one line per record batch, and optionally one per record, as text or JSON.
 //!
 //! ```text
 //! offsets 0..9  index 2  epoch 0  codec gzip  records 10  created 1700000000000..1700000000009  producer 7:0  sequences 0..9  crc 3172262836 ok  size 183  position 0

@@ -1,4 +1,4 @@
-//! `ottla log dump --output json`: one object per line, of a batch or of a record.
+//! `ottla log dump --output json`: prints each batch or record as a JSON object on its own line.
 //!
 //! All lines of a kind have the same members; what a batch or record does not have is `null`. `"type":"batch"` has `kind` `records`, or the kind
 //! of a batch that takes no offset, whose `offset_last` is `null` and whose `offset_first` is that of the next record. Keys and values are

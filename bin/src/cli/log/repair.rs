@@ -1,5 +1,5 @@
-//! `ottla log repair`: repairs replicas whose Raft term is so high that no election can reach it. Another program sent that term
-//! to their broker.
+//! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is impossibly high. Such a term does not come from
+//! elections: another program sent it to the broker.
 //!
 //! Works on the data folders of stopped brokers. The core decides the new terms (`raft/term_repair.rs`); this file reads and writes.
 

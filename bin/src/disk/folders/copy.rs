@@ -1,4 +1,4 @@
-//! Copies the files of a log to another data folder, one pass after the other, while the broker writes to the log.
+//! Copies the files of a log to another data folder. It copies in several passes, because the broker keeps writing to the log.
 //!
 //! Does not know what the files contain. A file only grows unless the pass lists it as stale, so a pass copies only the new bytes.
 

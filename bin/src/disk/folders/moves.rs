@@ -1,4 +1,5 @@
-//! Moves logs between the data folders of a broker, one at a time. The core notices only that some operations take longer.
+//! Moves logs between the data folders of a broker, one at a time. The rest of the broker sees only that some disk operations
+//! take longer.
 //!
 //! 1. A thread copies the log to `<new folder>/future/<name>/files`, in passes, until little is missing.
 //! 2. The broker holds the log's operations back, and waits for the open ones.
@@ -148,7 +149,7 @@ impl Folders {
     fn set_aside(&self, folder: &Path) -> io::Result<()> {
         let mut names = (1..).map(|number| folder.with_added_extension(format!("{number}-stray")));
         let aside = names.find(|path| !path.exists()).expect("the numbers never end");
-        warn!(self.log, "the broker does not use {}; delete it if you do not need it", aside.display());
+        warn!(self.log, "the broker does not use the stray replica in {}; delete it if you do not need it", aside.display());
         fs::rename(folder, aside)
     }
 

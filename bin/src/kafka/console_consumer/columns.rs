@@ -1,4 +1,4 @@
-//! [`Columns`]: the lines of Kafka's `DefaultMessageFormatter`.
+//! [`Columns`]: formats records as Kafka's `DefaultMessageFormatter` does.
 
 use super::deserializer::Deserializer;
 use crate::cli::Failed;

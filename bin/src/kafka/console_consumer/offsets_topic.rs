@@ -1,5 +1,5 @@
-//! [`OffsetsTopic`]: the records of `__consumer_offsets` as JSON, one object after the other without a separator, as Kafka's formatters write
-//! them.
+//! [`OffsetsTopic`]: formats the records of `__consumer_offsets` as JSON. Like Kafka's formatters, it writes no separator between
+//! objects.
 
 use crate::cli::Failed;
 use crate::cli::consume::Found;

@@ -1,4 +1,4 @@
-//! Translates a change of the cluster's state into what this broker has to do.
+//! Translates a change of the cluster metadata into actions for this broker.
 
 use super::Controller;
 use crate::config::TopicSettings;

@@ -1,4 +1,4 @@
-//! The leader epochs of deleted topics, by name: a topic that is created again begins above them.
+//! Remembers the leader epochs of deleted topics by name, so that a recreated topic starts with a higher leader epoch.
 //!
 //! Clients keep the highest leader epoch of a partition and ignore Metadata with a smaller one. librdkafka does so by name
 //! (confluentinc/librdkafka#4898): a recreated topic that began at epoch 0, as in Kafka, would stop its producers for good.

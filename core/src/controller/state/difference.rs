@@ -1,4 +1,5 @@
-//! The changes between two states. A broker that takes over a snapshot did not see the commands before it.
+//! Computes the changes between two versions of the cluster metadata. A broker needs them when it installs a metadata snapshot,
+//! because it did not see the records before that snapshot.
 
 use super::{Change, ClusterState};
 

@@ -1,4 +1,5 @@
-//! The cluster state that feature level 1 adds: broker profiles, changed members of logs, and unregistered brokers.
+//! Holds the cluster metadata that level 1 of the feature `ottla.version` adds: each broker's roles and abilities, changed
+//! replica sets, and unregistered brokers.
 //!
 //! Invariants: all of it is empty at level 0; the controller's log has an assignment from level 1 on; a partition's `replicas` are
 //! the target of its assignment, followed by the other members.

@@ -1,4 +1,4 @@
-//! [`Ask`] and [`Answer`]: the questions of clients to the coordinator of a group.
+//! [`Ask`] is a client's request to the group coordinator, and [`Answer`] is the coordinator's response.
 //!
 //! Both carry the messages of Kafka's protocol as they are. Where a request names several groups, each group is a question of its
 //! own, with the part of the request that concerns it.

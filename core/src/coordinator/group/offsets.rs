@@ -1,4 +1,4 @@
-//! Committed offsets: the state of a group, look-ups and deletions. `commit` writes new ones.
+//! Stores, looks up and deletes the committed offsets of a group. The `commit` module writes new ones.
 //!
 //! A commit names its topic by id. A deleted topic has no offsets any more, also if a new topic gets its name. `expiry` removes
 //! the records later.

@@ -1,4 +1,4 @@
-//! Offsets in open transactions. `commit` writes them.
+//! Holds the offsets that a producer has committed in a transaction that is still open. The `commit` module writes them.
 //!
 //! A transactional producer commits the offsets that it consumed together with the records that it made of them. The offset is
 //! pending until the marker of the transaction is in this partition of `__consumer_offsets`. Then it is committed, or gone.

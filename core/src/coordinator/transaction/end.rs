@@ -1,4 +1,4 @@
-//! A client ends its transaction.
+//! The transaction coordinator commits or aborts a transaction at its producer's request (EndTxn).
 //!
 //! With transaction version 0, the epoch stays. A complete transaction accepts the same end again.
 //!

@@ -1,4 +1,4 @@
-//! The newest offset of each key, in a table that grows up to a fixed size.
+//! Maps each record key to its newest offset during a compaction. The table grows up to a fixed size.
 //!
 //! Knows keys only by a hash of 16 bytes with a secret salt, as Kafka does with MD5. Two keys with the same hash would be taken
 //! for one. That does not happen by accident, and no client knows the salt.

@@ -1,4 +1,4 @@
-//! Collects the batches that a compaction keeps into archived files, and plans the appends.
+//! Collects the batches that a compaction keeps into new files (*archived files*), and plans the disk writes.
 
 use crate::disk::FileName;
 use crate::ids::{Index, LogId};

@@ -1,4 +1,5 @@
-//! Builds the snapshot manifest on the leader, and replaces the follower's old log with the copied one.
+//! Lets a lagging follower copy its leader's segments (a *snapshot*). The leader lists the files to copy, and the follower
+//! replaces its old log with the copy.
 
 use super::ReplicaLog;
 use crate::disk::FileName;

@@ -1,4 +1,5 @@
-//! Sealed segments. The log writes the index of a sealed segment to a file, and startup reads that file instead of the segment.
+//! Writes an index file for each *sealed* segment, one that receives no more appends. At startup, the broker reads that file
+//! instead of the segment.
 
 use super::ReplicaLog;
 use crate::disk::FileName;

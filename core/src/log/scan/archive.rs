@@ -1,4 +1,4 @@
-//! Reads the archive of a log at startup, or while it is copied from another broker.
+//! Reads the compacted part of a log (the *archive*) at startup, or while the broker copies it from another broker.
 //!
 //! All of it was durable before a record named it, so any damage is fatal. Startup reads the index files instead of the archived
 //! files, if they are there. It deletes archived files that no record names: a compaction left them behind, or was about to

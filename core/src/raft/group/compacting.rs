@@ -1,4 +1,4 @@
-//! Compacts the log of this replica, as Compact entries ask for.
+//! Compacts this replica's log when the leader requests it with a Compact entry in that log.
 //!
 //! Every replica compacts for itself. It handles the entries in the order of the log, each when it is committed and durable here:
 //! 1. The replica reads the log and writes new archived files in small steps (`log/compaction.rs`). Consumers and followers still

@@ -1,4 +1,4 @@
-//! Drops an append whose offsets do not continue this log.
+//! A follower drops entries from the leader if their offsets do not continue its log.
 //!
 //! Raft compares only terms and indexes. The log stops the process at an offset that is not the next one, so such an append must
 //! not get that far.

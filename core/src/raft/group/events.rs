@@ -1,4 +1,5 @@
-//! Proposals to a group, the events that it reports, and the view of it that the simulator checks.
+//! Defines a Raft group's interface to the broker: proposals to append to its log, the events that it reports, and a read-only
+//! view for the simulator's checks.
 
 use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::log::{CompactCommand, ProducerEntry, ProducerTable};

@@ -1,4 +1,5 @@
-//! Chooses the next change of voters that a replica requests from the controller.
+//! Chooses which replica of a partition should gain or lose its Raft vote next. A replica then requests that change from the
+//! controller.
 //!
 //! The leader gives the vote to learners that have caught up. It takes the vote from replicas that move away, and from dead ones
 //! as far as `min.insync.replicas` allows. After each change it waits until a majority of the new voters has the new members and

@@ -1,4 +1,4 @@
-//! Finds out that a follower lost entries that it had acknowledged.
+//! The leader detects that a follower has lost entries that the follower had already acknowledged.
 //!
 //! A follower acknowledges only fsynced entries, so within a term raft's `matched` never goes back. Some disks lose in a power
 //! cut what they reported as synced: after a failed fsync, with a write cache without a battery, or when a volume is restored to

@@ -1,4 +1,4 @@
-//! Passes the host's results and the resource limits to compactions.
+//! Passes the results of background compaction work to the replicas, and sets the resource limits for compaction.
 
 use super::Replicas;
 use crate::log::Compaction;

@@ -1,4 +1,4 @@
-//! Hands each completed disk operation to the group that waits for it.
+//! Passes each completed disk operation to the replica that waits for it.
 
 use super::{ReadDone, Replicas};
 use crate::disk::{DiskAction, DiskDone, DiskStage};

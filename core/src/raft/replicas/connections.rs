@@ -1,4 +1,5 @@
-//! Tells the groups that the connection to another broker broke or is back, and wakes followers that lost their leader with it.
+//! Tells this broker's replicas when the connection to another broker breaks or returns. Wakes the followers whose leader was on
+//! the disconnected broker, so that they can elect a new one.
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};

@@ -1,4 +1,5 @@
-//! Creates a replica: its record in the meta log, its folder, and raft's first state.
+//! Creates a replica on this broker: records it in the local file of Raft state (the *meta log*), creates its folder, and
+//! initializes Raft.
 //!
 //! A group begins in a term without a vote, and its first leader has the next term. That first term is [`Term::BIRTH`]. It is
 //! higher if clients know leader epochs of an earlier partition with the same name.

@@ -1,5 +1,5 @@
-//! Passes new members from the controller or another replica to the Raft groups. Asks each group which membership change it
-//! needs.
+//! Passes changed replica sets from the controller or another replica to this broker's Raft groups. Asks each Raft group which
+//! change of its replica set it needs next.
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};

@@ -1,4 +1,5 @@
-//! The engine's part in throttled replication: `raft/throttle.rs` explains it.
+//! Applies replication throttles (KIP-73) to the replicas that are catching up with this broker's leaders. `raft/throttle.rs`
+//! explains how.
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};

@@ -1,4 +1,4 @@
-//! Rebalances: leads a group from one generation to the next.
+//! The coordinator rebalances a group of the classic protocol, which moves the group to its next generation.
 //!
 //! 1. [`ClassicGroup::begin_rebalance`]: a member joins, changes, leaves or times out. Heartbeats tell all others to join again.
 //! 2. [`ClassicGroup::complete_join`]: all have joined, or the longest rebalance timeout of a member is over. Members that did

@@ -1,4 +1,4 @@
-//! SyncGroup: the leader brings the assignments, and every member gets its own.
+//! SyncGroup: the group leader sends the assignments to the coordinator, and each member receives its own.
 //!
 //! All answers wait until the record of the generation is committed, so that no later coordinator knows another assignment.
 

@@ -1,4 +1,5 @@
-//! [`GroupTurn`]: a decision about one group of the classic protocol: its answers, timers and records.
+//! [`GroupTurn`] collects the responses, timers and records that result from one decision of the coordinator about a classic
+//! group.
 //!
 //! Keeps a list of the clients that wait, so that a client that disconnects costs no search.
 

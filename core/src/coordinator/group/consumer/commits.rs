@@ -1,4 +1,4 @@
-//! Whether a member may commit and read offsets.
+//! Checks whether a member of a consumer group may commit or fetch offsets.
 //!
 //! A member commits with its epoch. A commit on its way while the member gets the next epoch counts for partitions that the
 //! member has had since before (KIP-1251). Without that, a rebalance would fail the commits of all members.

@@ -1,4 +1,5 @@
-//! [`ConsumerGroup`]: a group of the consumer protocol, as its records say.
+//! [`ConsumerGroup`] holds the state of one group of the consumer protocol (KIP-848), built from its records in
+//! `__consumer_offsets`.
 //!
 //! ```text
 //! subscriptions, topics ─► group epoch ─► target assignment, with its epoch ─► members, each with an epoch ≤ that

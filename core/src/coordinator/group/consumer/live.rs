@@ -1,5 +1,5 @@
-//! [`Live`]: the state of groups of the consumer protocol beside their records. The broker drops it when it loses the leadership.
-//! The next coordinator compares the topics of each group again.
+//! [`Live`] holds the coordinator's in-memory state of consumer groups (KIP-848) that no record stores. The broker drops it when
+//! it stops being the coordinator. The next coordinator checks each group's topics for changes again.
 
 use super::group::ConsumerGroup;
 use super::matching::Search;

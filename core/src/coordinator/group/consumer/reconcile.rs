@@ -1,4 +1,4 @@
-//! Leads a member to its target assignment, one heartbeat after the other.
+//! Moves a member's assignment toward its target assignment, one step per heartbeat (reconciliation, KIP-848).
 //!
 //! ```text
 //!             partitions to give up              all given up

@@ -1,4 +1,4 @@
-//! The records of a group, in the order in which Kafka writes them.
+//! Builds the `__consumer_offsets` records of a consumer group, in the order in which Kafka writes them.
 
 use super::group::ConsumerGroup;
 use super::member::Member;

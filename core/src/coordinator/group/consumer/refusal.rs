@@ -1,4 +1,4 @@
-//! [`Refusal`]: why the coordinator does not do what a member asks.
+//! [`Refusal`] is the error with which the coordinator rejects a group member's request.
 
 use crate::protocol::ErrorCode;
 

@@ -1,4 +1,4 @@
-//! The steps of a group when a member joins, or reports its subscription and partitions:
+//! The coordinator updates a consumer group in three steps when a member joins, or reports its subscription and partitions:
 //!
 //! 1. A changed subscription, or changed topics, give the group a new epoch.
 //! 2. A group whose epoch is ahead of its target assignment gets a new one, at most once per
