@@ -207,7 +207,13 @@ impl Folders {
             self.cancel_move(log_id);
             return None;
         };
-        info!(self.log, "{} moves from {} to {}", label(&name), self.places[from].spec.path, self.places[to].spec.path);
+        info!(
+            self.log,
+            "the broker began to move partition {} from data folder {} to {}",
+            label(&name),
+            self.places[from].spec.path,
+            self.places[to].spec.path
+        );
         let stage = Stage::Fenced(self.disk(from).fence(), None);
         Some(Move { log_id, name, from, to, stale: BTreeSet::new(), held: None, progress: Arc::default(), stage })
     }
@@ -277,13 +283,20 @@ impl Folders {
         let (old, new) = (self.places[*from].spec.path.clone(), self.places[*to].spec.path.clone());
         let garbage = match error {
             None => {
-                info!(self.log, "{} has moved to {}", label(name), new);
+                info!(self.log, "the broker has moved partition {} to data folder {}", label(name), new);
                 self.settle(*log_id, name, *from, *to);
                 self.places[*from].spec.root.join(TRASH)
             }
             Some(error) => {
                 if !is_cancelled {
-                    warn!(self.log, "{} can't move to {}, and stays in {}: {}", label(name), new, old, error);
+                    warn!(
+                        self.log,
+                        "the broker can't move partition {} to data folder {}, and leaves it in {}: {}",
+                        label(name),
+                        new,
+                        old,
+                        error
+                    );
                 }
                 self.places[*to].spec.root.join(FUTURE).join(name)
             }
