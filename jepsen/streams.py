@@ -135,7 +135,8 @@ def trial(args, dice, cluster, java):
     for topic in (TOPIC, COUNTS):
         retry("create the topic " + topic, lambda: create(admin, args.partitions, topic, len(cluster.brokers)))
     retry("all replicas in sync", lambda: all_in_sync(admin, [b.node for b in cluster.brokers]))
-    epoch = int(time.time()) // WINDOW * WINDOW * 1000
+    # The time of the messages runs faster than the clock, and brokers refuse timestamps that are an hour ahead.
+    epoch = int(time.time() - 20 * 3600) // WINDOW * WINDOW * 1000
     if not args.kafka:
         check_refused(cluster, java, epoch)
     programs = [WordCount(cluster, n, java, epoch, dice, args.guarantee) for n in range(PROGRAMS)]
