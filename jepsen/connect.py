@@ -8,13 +8,14 @@ Three broker processes, and two workers with `exactly.once.source.support=enable
   a message when it goes on here.
 - Three sinks write the topic to files. They read each line as JSON, and some lines are none. One sink stops at the first of these,
   until the lane sets its offset behind it. One skips them, one puts them into a dead-letter topic. No good line may be missing.
-  Sinks may write a line again after a kill.
+  Sinks may write a line again after a kill, and a killed worker may lose the dead letters that it had not sent yet.
 
     connect.py [--minutes 0.5] [--seed N] [--rate 100] [--no-mirror] [--kafka]
 
 The seed decides what is killed when. Needs confluent-kafka, Java and Maven.
 """
 import argparse
+import itertools
 import json
 import os
 import random
@@ -205,6 +206,8 @@ def check_the_check():
     for copy, word in (("abc", None), ("ac", "lost"), ("abbc", "twice"), ("acb", "order"), ("abcd", "no such")):
         findings = check_copy("copy", "abc", copy)
         assert len(findings) == (word is not None) and all(word in finding for finding in findings), findings
+    has_letter = {39: False, 79: True, 119: False, 159: False, 199: True, 239: False}
+    assert never_sent(has_letter, [1, 170, 165, 300]) == {119, 159} and not never_sent(has_letter, [1, 170, 300])
 
 
 def letter_of(message):
@@ -229,8 +232,23 @@ def check_lines(cluster, sinks, count):
     findings = check_copy("topic", [line(number) for number in range(count)], values(cluster, LINES)[0])
     for name in ("skips", "buries"):
         findings += check_sink(name, sinks, count)
-    letters = [(line(n), LINES, "0", str(offset), "buries", "VALUE_CONVERTER") for n, offset in enumerate(offsets(cluster)[:count]) if not is_json(n)]
-    return findings + check_copy("dead letters", letters, list(dict.fromkeys(values(cluster, DEAD, parse=letter_of)[0])))
+    letters = {n: (line(n), LINES, "0", str(offset), "buries", "VALUE_CONVERTER") for n, offset in enumerate(offsets(cluster)[:count]) if not is_json(n)}
+    found = dict.fromkeys(values(cluster, DEAD, parse=letter_of)[0])
+    unsent = never_sent({n: letter in found for n, letter in letters.items()}, [int(text) for text in read_file(sinks["buries"])])
+    findings += check_copy("dead letters", [letter for n, letter in letters.items() if n not in unsent], list(found))
+    if not findings:
+        say("%d dead letters; %d more died with their worker" % (len(found), len(unsent)))
+    return findings
+
+
+def never_sent(has_letter, written):
+    """The bad lines whose dead letters may have died with a worker. Connect (4.3.1) commits the offsets of a sink without waiting for
+    its dead letters. So the last letters may be missing before each line at which the sink began again, and only these."""
+    unsent = set()
+    for again in [number for before, number in zip(written, written[1:]) if number <= before]:
+        earlier = [n for n in has_letter if n < again]
+        unsent.update(itertools.takewhile(lambda n: not has_letter[n], reversed(earlier)))
+    return unsent
 
 
 def check_sink(name, sinks, count):
