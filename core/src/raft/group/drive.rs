@@ -346,10 +346,16 @@ impl RaftGroup {
         Ok(())
     }
 
-    /// Whether several appends are on their way to a follower whose next entries are only on the disk.
+    /// Whether several appends are on their way to a follower whose next entries are only on the disk. An append counts from when
+    /// the leader wants to read it.
     pub(crate) fn is_reading_ahead(&self) -> bool {
         let is_on_disk = |index| index <= self.log().last_index() && !self.log().has_in_tail(index);
-        self.is_leader() && self.raw.raft.prs().iter().any(|(_, peer)| peer.ins.count() > 1 && is_on_disk(Index(peer.next_idx)))
+        let is_read = |index| {
+            self.raw.raft.store().catchup.borrow().wanted.contains(&index)
+                || self.catch_up_reads.iter().any(|(_, low, ..)| *low == index)
+        };
+        let mut peers = self.raw.raft.prs().iter().map(|(_, peer)| (Index(peer.next_idx), peer.ins.count()));
+        self.is_leader() && peers.any(|(next, sent)| is_on_disk(next) && sent + usize::from(is_read(next)) > 1)
     }
 
     /// Reads the follower's next entries while those from `sent` on are on their way. Raft alone would wait for their fsync.
