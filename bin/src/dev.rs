@@ -42,16 +42,18 @@ pub struct Dev {
     /// Number of brokers.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// Folder for data, configuration and logs of the brokers. The next run continues with the same data.
+    /// Folder for the brokers' data, configuration files and log output. If you run `ottla dev` again with the same folder, the
+    /// brokers keep their data.
     #[arg(long, value_name = "DIR", default_value = "ottla-data")]
     data: PathBuf,
     /// Port of the first broker. The other brokers use the next ports.
     #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
-    /// Format of the brokers' logs. `ottla dev` writes it to their configuration files, so it applies to later runs, too.
+    /// Format of the brokers' log messages. `ottla dev` saves the format in the brokers' configuration files, so later runs use
+    /// it too.
     #[arg(long, value_name = "FORMAT", value_parser = ["human", "json"])]
     log_format: Option<String>,
-    /// Log lines of this level and above.
+    /// The brokers log only messages of this severity or higher.
     #[arg(long, value_name = "LEVEL", value_parser = ["error", "warn", "info", "debug"])]
     log_level: Option<String>,
 }

@@ -76,7 +76,7 @@ enum Command {
         after_help = "Examples:\n  ottla completions bash >> ~/.bashrc\n  ottla completions zsh >> ~/.zshrc\n  ottla completions fish > ~/.config/fish/completions/ottla.fish"
     )]
     Completions {
-        /// The shell.
+        /// The shell for which to print the completion script.
         shell: clap_complete::Shell,
     },
 }

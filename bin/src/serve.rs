@@ -50,19 +50,22 @@ pub struct Serve {
     /// The broker's configuration: a Kafka `.properties` file, or TOML if the name ends in `.toml`.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Override a setting. Repeat the option for more settings; the last value of a setting applies.
+    /// Override a setting of the configuration file, such as num.partitions=3. Repeat the option for more settings. If you give a
+    /// setting twice, the last value applies.
     #[arg(long, value_name = "KEY=VALUE", value_parser = crate::cli::key_and_value)]
     set: Vec<(String, String)>,
-    /// Address of /metrics and /health, or `off`; short for --set ottla.metrics.listener=...
+    /// Serve the HTTP endpoints /metrics and /health at this address; `off` disables them. This option sets
+    /// ottla.metrics.listener.
     #[arg(long, value_name = "HOST:PORT")]
     metrics: Option<String>,
-    /// Format of the log on stderr; short for --set ottla.log.format=... With json, stderr gets JSON lines only and stdout stays empty.
+    /// Format of the broker's log messages on standard error. With `json`, the broker writes one JSON object per line, and
+    /// nothing to standard output. This option sets ottla.log.format.
     #[arg(long, value_name = "FORMAT", value_parser = ["human", "json"])]
     log_format: Option<String>,
-    /// Log lines of this level and above; short for --set ottla.log.level=...
+    /// Log only messages of this severity or higher. This option sets ottla.log.level.
     #[arg(long, value_name = "LEVEL", value_parser = ["error", "warn", "info", "debug"])]
     log_level: Option<String>,
-    /// Log connections and single partitions, too; short for --log-level debug.
+    /// Also log events of individual connections and partitions. Same as `--log-level debug`.
     #[arg(long)]
     verbose: bool,
     /// Stop gracefully when standard input ends: the brokers of `ottla dev` stop when it ends.

@@ -19,8 +19,8 @@ Examples:
 pub enum ClusterCommand {
     /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
-    /// Exit code 1 means that clients can't use the whole cluster: no broker answers, there is no controller, or a partition has no
-    /// leader. A partition with a replica out of sync still works.
+    /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader. An
+    /// out-of-sync replica alone does not cause exit code 1.
     #[command(after_help = EXAMPLES)]
     Status {
         #[command(flatten)]
@@ -30,11 +30,13 @@ pub enum ClusterCommand {
     },
     /// Move all replicas off a broker, and report when it is safe to stop the broker.
     ///
-    /// If the broker is running, it gets no new replicas until you delete its setting cordoned.log.dirs. If you interrupt the
-    /// command, reassignments in progress continue. Run the command again to move the remaining replicas.
+    /// The command sets cordoned.log.dirs on the broker, if the broker is running. The broker then gets no new replicas until you
+    /// delete that setting.
+    ///
+    /// If you interrupt the command, the reassignments that it has started continue. Run it again to move the remaining replicas.
     #[command(after_help = "Examples:\n  ottla cluster drain 3 --dry-run\n  ottla cluster drain 3")]
     Drain {
-        /// The id of the broker
+        /// The node.id of the broker whose replicas you want to move
         broker: i32,
         #[command(flatten)]
         moving: moves::Moving,
@@ -42,18 +44,20 @@ pub enum ClusterCommand {
     /// Reassign replicas to balance disk usage and preferred leaders across brokers, for example after you add a broker.
     #[command(after_help = "Examples:\n  ottla cluster balance --dry-run\n  ottla cluster balance")]
     Balance(moves::Moving),
-    /// Add a running node to the controller quorum. Its process.roles must include controller.
+    /// Add a running node to the controller quorum. The node's process.roles setting must include `controller`.
     #[command(after_help = "Examples:\n  ottla cluster add-controller 4")]
     AddController(Node),
     /// Remove a node from the controller quorum. If the node is also a broker, it keeps running as a broker.
     #[command(after_help = "Examples:\n  ottla cluster remove-controller 3")]
     RemoveController(Node),
-    /// Remove a drained broker from the cluster permanently. If the broker is still running, it shuts down.
+    /// Remove a broker from the cluster permanently. First move its replicas away with `ottla cluster drain`. If the broker is
+    /// still running, it shuts down.
     #[command(after_help = "Examples:\n  ottla cluster unregister 3")]
     Unregister(Node),
-    /// Complete an upgrade when all brokers run the new release.
+    /// Finalize a rolling upgrade. Run this command after you have upgraded all brokers.
     ///
-    /// The cluster then uses the new formats and features. You can't go back to the previous release afterwards.
+    /// After you finalize an upgrade, the cluster uses the data formats and features of the new release. You can no longer
+    /// downgrade the brokers.
     #[command(after_help = "Examples:\n  ottla cluster finalize")]
     Finalize(Reach),
 }

@@ -18,12 +18,13 @@ const SOURCE_DEFAULT: i8 = 5;
 /// A verb of `ottla config`.
 #[derive(Debug, clap::Subcommand)]
 pub enum ConfigCommand {
-    /// Show settings and where they are set. Without a name, show all settings that differ from their default.
+    /// Show the settings of a topic or broker, and the source of each value. If you name no setting, the command shows all that
+    /// differ from their default.
     #[command(after_help = "Examples:\n  ottla config get --topic orders\n  ottla config get --broker 1 message.max.bytes")]
     Get {
-        /// Names of settings.
+        /// Names of the settings, such as retention.ms.
         names: Vec<String>,
-        /// Show defaults, too.
+        /// Also show the settings that have their default value.
         #[arg(long)]
         all: bool,
         #[command(flatten)]
@@ -33,10 +34,10 @@ pub enum ConfigCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Change settings. The broker applies all of the changes or none.
+    /// Change settings of a topic or of brokers. If one change is invalid, the broker applies none of them.
     #[command(after_help = "Example:\n  ottla config set --topic orders retention.ms=86400000 max.message.bytes=2000000")]
     Set {
-        /// Settings and their new values.
+        /// Each setting to change, with its new value, such as retention.ms=86400000.
         #[arg(required = true, value_name = "KEY=VALUE", value_parser = super::topic::setting)]
         values: Vec<(String, String)>,
         #[command(flatten)]
@@ -46,10 +47,11 @@ pub enum ConfigCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Delete overrides. Each setting falls back to the cluster-wide value, the configuration file or the default.
+    /// Remove settings that were set on a topic or on running brokers. Each setting reverts to its cluster-wide value, to its
+    /// value in the configuration file, or to its default.
     #[command(after_help = "Example:\n  ottla config delete --topic orders retention.ms")]
     Delete {
-        /// Names of settings.
+        /// Names of the settings, such as retention.ms.
         #[arg(required = true)]
         names: Vec<String>,
         #[command(flatten)]
@@ -59,13 +61,14 @@ pub enum ConfigCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Explain settings: type, default, legal values and effect. Needs no broker.
+    /// Explain the type, default, valid values and effect of settings. This command works without a running broker.
     #[command(after_help = super::explain::HELP)]
     Explain(super::explain::Explain),
-    /// Check a broker's configuration file and list all errors. Needs no broker.
+    /// Check a broker's configuration file and list all errors. This command works without a running broker.
     #[command(after_help = super::config_file::CHECK_HELP)]
     Check(super::config_file::Check),
-    /// Print the settings with which `ottla serve` would start. Needs no broker.
+    /// Print the settings that a broker would use if you started it with `ottla serve`. This command works without a running
+    /// broker.
     #[command(after_help = super::config_file::PRINT_HELP)]
     Print(super::config_file::PrintFile),
 }
@@ -74,13 +77,13 @@ pub enum ConfigCommand {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub struct Whose {
-    /// Settings of this topic.
+    /// Run the command on the settings of this topic.
     #[arg(long, value_name = "TOPIC")]
     topic: Option<String>,
-    /// Settings of the broker with this id.
+    /// Run the command on the settings of the broker with this node.id.
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     broker: Option<i32>,
-    /// Settings that apply to all brokers.
+    /// Run the command on the cluster-wide defaults, which apply to all brokers.
     #[arg(long, visible_alias = "broker-defaults")]
     all_brokers: bool,
 }

@@ -40,7 +40,7 @@ Examples:
 /// The command line of `ottla config check`.
 #[derive(Debug, Args)]
 pub struct Check {
-    /// A Kafka `.properties` file, or TOML if the name ends in `.toml`.
+    /// The broker configuration file to check: a Kafka `.properties` file, or TOML if the name ends in `.toml`.
     file: PathBuf,
     #[command(flatten)]
     print: Print,
@@ -49,15 +49,16 @@ pub struct Check {
 /// The command line of `ottla config print`.
 #[derive(Debug, Args)]
 pub struct PrintFile {
-    /// A Kafka `.properties` file, or TOML if the name ends in `.toml`. Without a file, read only the environment and --set.
+    /// The broker's configuration file: a Kafka `.properties` file, or TOML if the name ends in `.toml`. Without a file, the
+    /// command reads settings only from environment variables and --set options.
     file: Option<PathBuf>,
-    /// Show where each value is set.
+    /// Show the source of each value, such as the configuration file, an environment variable or a --set option.
     #[arg(long)]
     origin: bool,
-    /// Show defaults, too.
+    /// Also show the settings that have their default value.
     #[arg(long)]
     all: bool,
-    /// Override a setting, as with `ottla serve`. Repeat the option for more settings.
+    /// Override a setting of the configuration file, such as num.partitions=3. Repeat the option for more settings.
     #[arg(long, value_name = "KEY=VALUE", value_parser = super::key_and_value)]
     set: Vec<(String, String)>,
     #[command(flatten)]

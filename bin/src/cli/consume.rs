@@ -58,21 +58,22 @@ impl std::str::FromStr for From {
 pub struct Consume {
     #[command(flatten)]
     topic: TopicName,
-    /// Join this consumer group: share the partitions with its other members, continue at the committed offsets, and commit the offsets of
-    /// printed records.
+    /// Consume as a member of this consumer group. The command starts at the group's committed offsets, and commits the offsets
+    /// of the records that it prints.
     #[arg(long, value_name = "GROUP", conflicts_with = "partition")]
     group: Option<String>,
     /// Read this partition only.
     #[arg(long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// Start at earliest, latest or an offset. With --group, use earliest or latest; it applies only to partitions without a
-    /// committed offset.
+    /// Where to start reading: `earliest`, `latest` or an offset number. With --group, you can't give a number, and the option
+    /// applies only to partitions without a committed offset.
     #[arg(long, visible_alias = "offset", default_value = "earliest")]
     from: From,
-    /// Start at the first record. This is the default; Kafka's console consumer needs the flag.
+    /// Start at the earliest offset. This is already the default; the flag exists for compatibility with kafka-console-consumer.
     #[arg(long, conflicts_with = "from")]
     from_beginning: bool,
-    /// `read_committed` waits for the end of transactions and skips the records of aborted ones.
+    /// The consumer's isolation.level. With `read_committed`, the command prints records of a transaction only after it commits.
+    /// With `read_uncommitted`, it also prints records of open and aborted transactions.
     #[arg(long, visible_alias = "isolation-level", value_name = "LEVEL", default_value = "read_uncommitted", value_parser = ["read_committed", "read_uncommitted"])]
     isolation: String,
     /// Stop after this many records.
@@ -81,7 +82,7 @@ pub struct Consume {
     /// Stop when no record arrives for this many milliseconds. Without this option, wait for new records until Ctrl-C.
     #[arg(long, value_name = "MS")]
     timeout_ms: Option<u64>,
-    /// Print key and value with this text between them. A missing key appears as null.
+    /// Print each record's key, then this text, then its value. A missing key appears as `null`.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
     #[command(flatten)]

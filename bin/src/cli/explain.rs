@@ -23,7 +23,7 @@ const COLUMNS: [&str; 9] =
 /// The command line of `ottla config explain`.
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// Names of settings. Without a name, explain all settings.
+    /// Settings to explain, such as retention.ms. If you name none, the command explains all settings.
     names: Vec<String>,
     #[command(flatten)]
     print: Print,

@@ -39,7 +39,8 @@ pub enum GroupCommand {
     },
     /// Show the members of a group, and its offsets and lag in each partition.
     ///
-    /// LAG is the number of records that the group has not read yet. LAG SECONDS is the time since the first of them was written.
+    /// In the output, the LAG column counts the records after the group's committed offset. The LAG SECONDS column shows the age
+    /// of the oldest of these records.
     #[command(
         visible_long_flag_alias = "describe",
         after_help = "Examples:\n  ottla group describe billing\n  ottla group describe billing --output json"
@@ -52,17 +53,16 @@ pub enum GroupCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Change the committed offsets of a group: read records again, or skip them.
+    /// Reset the committed offsets of a consumer group, so that its consumers reread or skip records.
     ///
-    /// Without --execute, the command only shows what would change. With --execute, the group must have no members: stop its
-    /// consumers first.
+    /// By default, the command only prints the new offsets. To commit them, stop all consumers of the group and add --execute.
     #[command(
         visible_long_flag_alias = "reset-offsets",
         after_help = "Examples:\n  ottla group reset billing --topic orders --to-earliest\n  \
                       ottla group reset billing --topic orders:0,1 --by-duration PT1H --execute"
     )]
     Reset(Reset),
-    /// Delete a group with its committed offsets. It must have no members.
+    /// Delete a consumer group and its committed offsets. Stop the group's consumers first.
     #[command(visible_long_flag_alias = "delete", after_help = "Example:\n  ottla group delete billing")]
     Delete {
         #[command(flatten)]
@@ -80,7 +80,7 @@ pub enum GroupCommand {
     DeleteOffsets {
         #[command(flatten)]
         group: GroupName,
-        /// A topic, or some of its partitions, such as orders:0,2. Repeat the option for more topics.
+        /// Select a topic (`orders`) or some of its partitions (`orders:0,2`). Repeat the option for more topics.
         #[arg(long, required = true)]
         topic: Vec<Scope>,
         #[command(flatten)]
@@ -95,18 +95,18 @@ pub enum GroupCommand {
 pub struct Reset {
     #[command(flatten)]
     group: GroupName,
-    /// A topic, or some of its partitions, such as orders:0,2. Repeat the option for more topics.
+    /// Select a topic (`orders`) or some of its partitions (`orders:0,2`). Repeat the option for more topics.
     #[arg(long, required_unless_present_any = ["all_topics", "from_file"], conflicts_with_all = ["all_topics", "from_file"])]
     topic: Vec<Scope>,
-    /// All partitions for which the group has a committed offset.
+    /// Reset every partition for which the group has a committed offset.
     #[arg(long, conflicts_with = "from_file")]
     all_topics: bool,
     #[command(flatten)]
     target: ResetTarget,
-    /// Commit the new offsets.
+    /// Commit the new offsets. Without this flag, the command only prints them.
     #[arg(long, conflicts_with = "dry_run")]
     execute: bool,
-    /// Change nothing. This is the default; Kafka's tool has the flag, too.
+    /// Print the new offsets, but do not commit them. This is the default unless you give --execute.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -119,25 +119,27 @@ pub struct Reset {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub struct ResetTarget {
-    /// Continue at the first record.
+    /// Reset the group's offsets to the earliest offset, so that it reads all records again.
     #[arg(long)]
     to_earliest: bool,
-    /// Continue at the end: skip all records.
+    /// Reset the group's offsets to the latest offset, so that it skips all existing records.
     #[arg(long)]
     to_latest: bool,
-    /// Keep the committed offsets; partitions without one continue at the end.
+    /// Keep the group's committed offsets. If a partition has no committed offset, use its latest offset.
     #[arg(long)]
     to_current: bool,
-    /// Continue at this offset.
+    /// Reset the group's offset to this value in each selected partition.
     #[arg(long, value_name = "OFFSET")]
     to_offset: Option<i64>,
-    /// Skip this many records, or read them again if the number is negative.
+    /// Add this number to the group's committed offsets. A positive number skips records; a negative number rereads them.
     #[arg(long, value_name = "RECORDS", allow_negative_numbers = true)]
     shift_by: Option<i64>,
-    /// Continue at the first record at or after this time, such as 2026-01-31T18:30:00.000. Without a zone, the time is UTC.
+    /// Reset the group's offsets to the first record at or after this time, such as 2026-01-31T18:30:00.000. The default time
+    /// zone is UTC.
     #[arg(long, value_name = "TIME", value_parser = datetime)]
     to_datetime: Option<i64>,
-    /// Go back this long from now. Use an ISO 8601 duration, such as PT1H (one hour) or P7D (seven days).
+    /// Reset the group's offsets to the current time minus this duration. Use ISO 8601, such as PT1H (one hour) or P7D (seven
+    /// days).
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     by_duration: Option<Duration>,
     /// Read the new offsets from this CSV file, which has one line per partition: topic,partition,offset.

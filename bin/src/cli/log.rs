@@ -26,12 +26,12 @@ Examples:
 /// A verb of `ottla log`.
 #[derive(clap::Subcommand, Debug)]
 pub enum LogCommand {
-    /// Print the batches of a segment, of a partition or of a whole data folder.
+    /// Print the record batches in a segment file, in a partition's folder, or in a broker's whole data folder.
     #[command(
         after_help = "Examples:\n  ottla log dump ottla-data/broker-1\n  ottla log dump --records --output json ottla-data/broker-1"
     )]
     Dump {
-        /// A `.log` file, or a folder with `.log` files.
+        /// The segment file (`.log`) to print, or a folder that contains segment files.
         path: PathBuf,
         /// Print the records of each batch too.
         #[arg(long)]
@@ -41,10 +41,10 @@ pub enum LogCommand {
     },
     /// Check all segments in the data folders for damage, and check that replicas match byte for byte.
     ///
-    /// Exit code 1 means damage: standard error names the first damaged file.
+    /// If the command finds a damaged file, it prints the file's name on standard error and exits with code 1.
     #[command(after_help = "Example:\n  ottla log verify ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
     Verify {
-        /// Data folders of brokers.
+        /// The data folders (log.dirs) to check. Give the folders of several brokers to compare their replicas.
         #[arg(required = true)]
         folders: Vec<PathBuf>,
         #[command(flatten)]
@@ -52,22 +52,22 @@ pub enum LogCommand {
     },
     /// Repair brokers that refuse to start because a partition's Raft term (leader epoch) is impossibly high.
     ///
-    /// Stop all brokers first. Then repair the data folders of all of them.
+    /// Stop all brokers of the cluster first. Then run this command on the data folder of every broker.
     #[command(after_help = "Example:\n  ottla log repair ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
     Repair {
-        /// Data folders of stopped brokers.
+        /// The data folders to repair. Their brokers must be stopped.
         #[arg(required = true)]
         folders: Vec<PathBuf>,
     },
-    /// Mark a data folder of a stopped broker as permanently lost.
+    /// Mark one of a broker's data folders (log.dirs) as permanently lost, for example after a disk fails. Stop the broker first.
     ///
-    /// At its next start, the broker copies the replicas of that folder from their leaders. Partitions with one replica restart
-    /// empty.
+    /// When you start the broker again, it copies the replicas that were in the lost folder from their leaders. A partition whose
+    /// only replica was in that folder loses all its records.
     #[command(after_help = "Example:\n  ottla log give-up /disk1/data /disk2/data")]
     GiveUp {
-        /// The first folder of log.dirs.
+        /// The first folder in the broker's log.dirs setting. The command records the loss in this folder.
         first: PathBuf,
-        /// The lost folder.
+        /// The path of the lost data folder, as listed in log.dirs. It can't be the first folder of that list.
         lost: PathBuf,
     },
 }

@@ -38,14 +38,16 @@ pub enum Command {
     Topic(topic::TopicCommand),
     /// Write lines from standard input to a topic.
     ///
-    /// Each line becomes one record. With --key-separator, the text before the separator becomes the key. Records with the same key go to
-    /// the same partition, as with Java clients. The default is acks=all: the cluster loses no acknowledged line when a broker
-    /// fails. If an acknowledgement gets lost, the tool sends the line again, and the broker does not write it twice.
+    /// Each input line becomes one record. With --key-separator, the text before the separator becomes the key. Records with the
+    /// same key go to the same partition, as with Java clients.
+    ///
+    /// By default the command uses acks=all. If it receives no acknowledgement, it retries, and the broker discards duplicates.
     #[command(after_help = produce::EXAMPLES)]
     Produce(produce::Produce),
     /// Print the records of a topic.
     ///
-    /// Reads all partitions, or only --partition. Waits for new records until Ctrl-C; --max-messages and --timeout-ms stop it earlier.
+    /// The command reads all partitions of the topic, unless you choose one with --partition. It waits for new records until you
+    /// press Ctrl-C. To stop earlier, use --max-messages or --timeout-ms.
     #[command(after_help = consume::EXAMPLES)]
     Consume(consume::Consume),
     /// List, describe, reset and delete consumer groups.
@@ -109,7 +111,7 @@ pub struct Reach {
         value_parser = host_and_port
     )]
     bootstrap_server: Vec<String>,
-    /// Stop retrying after this many milliseconds.
+    /// Stop retrying a failed request to the cluster after this many milliseconds.
     #[arg(long, value_name = "MS", default_value_t = 30_000, value_parser = clap::value_parser!(u64).range(1..))]
     patience_ms: u64,
 }
@@ -135,7 +137,7 @@ impl Reach {
 /// How to print.
 #[derive(Debug, Args)]
 pub struct Print {
-    /// Format of the data on standard output.
+    /// Print the result as a table or as JSON.
     #[arg(long, value_enum, default_value_t = output::Format::Table)]
     output: output::Format,
 }

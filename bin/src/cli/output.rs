@@ -7,9 +7,9 @@ use std::fmt::Write as _;
 /// The output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 pub enum Format {
-    /// Aligned columns.
+    /// Print text for people, in aligned columns.
     Table,
-    /// JSON.
+    /// Print JSON, for scripts.
     Json,
 }
 

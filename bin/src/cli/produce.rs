@@ -36,10 +36,11 @@ pub struct Produce {
     /// Write to this partition only.
     #[arg(long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// Split each line at the first occurrence of this text into key and value. Lines without it get no key.
+    /// Split each input line into key and value at the first occurrence of this text. A line without the text becomes a record
+    /// without a key.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
-    /// Write null if a key or value equals this text. In a compacted topic, a record with a null value deletes its key.
+    /// If a key or value in the input equals this text, send null instead. In a compacted topic, a null value is a tombstone.
     #[arg(long, value_name = "TEXT")]
     null_marker: Option<String>,
     /// Which replicas must have a record before the leader acknowledges it.
@@ -48,12 +49,11 @@ pub struct Produce {
     /// Maximum number of records in a batch.
     #[arg(long, value_name = "RECORDS", default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
     batch: u32,
-    /// Write all records in one transaction, which commits at the end of the input. Consumers with `--isolation read_committed` see
-    /// all of them or none. You choose the id: a new run with the same id aborts the transaction that an earlier one left open.
-    /// Ctrl-C aborts the transaction, too.
+    /// Write all records in one transaction, with this transactional.id. The command commits when the input ends, and aborts if
+    /// you press Ctrl-C. If an earlier run with the same id left a transaction open, the broker aborts that transaction.
     #[arg(long, value_name = "ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     transactional_id: Option<String>,
-    /// Commit after this many records, and begin the next transaction.
+    /// Commit the transaction after this many records, and begin a new one. Requires --transactional-id.
     #[arg(long, value_name = "RECORDS", requires = "transactional_id", value_parser = clap::value_parser!(u64).range(1..))]
     transaction_records: Option<u64>,
     /// The broker aborts a transaction that takes longer than this many milliseconds.

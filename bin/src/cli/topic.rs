@@ -44,7 +44,7 @@ pub enum TopicCommand {
         /// A setting of the topic, such as retention.ms=86400000. Repeat the option for more settings.
         #[arg(long, value_name = "KEY=VALUE", value_parser = setting)]
         config: Vec<(String, String)>,
-        /// Succeed without a change if the topic exists.
+        /// Do nothing and report no error if the topic already exists.
         #[arg(long)]
         if_not_exists: bool,
         #[command(flatten)]
@@ -76,7 +76,8 @@ pub enum TopicCommand {
     },
     /// Add partitions to a topic.
     ///
-    /// Existing records stay in their partition. New records with the same key may go to another one.
+    /// Adding partitions does not move existing records. New records may therefore go to a different partition than older records
+    /// with the same key.
     #[command(
         visible_alias = "alter",
         visible_long_flag_alias = "alter",
@@ -99,13 +100,13 @@ pub enum TopicCommand {
     DeleteRecords {
         #[command(flatten)]
         topic: TopicName,
-        /// Number of the partition.
+        /// The partition to delete records from, such as 0.
         #[arg(long, value_parser = clap::value_parser!(i32).range(0..))]
         partition: i32,
         /// Delete the records before this offset.
         #[arg(long, value_parser = clap::value_parser!(i64).range(0..), required_unless_present = "all", conflicts_with = "all")]
         before: Option<i64>,
-        /// Delete all committed records (up to the high watermark).
+        /// Delete all records of the partition, up to the high watermark.
         #[arg(long)]
         all: bool,
         #[command(flatten)]
@@ -118,7 +119,7 @@ pub enum TopicCommand {
     Delete {
         #[command(flatten)]
         topic: TopicName,
-        /// Succeed without a change if the topic does not exist.
+        /// Do nothing and report no error if the topic does not exist.
         #[arg(long)]
         if_exists: bool,
         #[command(flatten)]

@@ -38,8 +38,8 @@ pub enum TxnCommand {
     },
     /// Abort the open transaction of a transactional id. This fences its producer, which you must then restart.
     ///
-    /// A consumer with isolation level read_committed waits for open transactions. The broker aborts them after the producer's
-    /// transaction.timeout.ms.
+    /// An open transaction blocks `read_committed` consumers: they can't read past its first record. Without this command, the
+    /// broker aborts the transaction only when the producer's transaction.timeout.ms expires.
     #[command(visible_long_flag_alias = "abort", after_help = "Example:\n  ottla txn abort import")]
     Abort {
         #[command(flatten)]

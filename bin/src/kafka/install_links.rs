@@ -16,7 +16,7 @@ Example:
 /// The command line of `ottla install-links`.
 #[derive(Debug, clap::Args)]
 pub struct InstallLinks {
-    /// Folder for the links. Shells find them if it is in PATH.
+    /// Folder in which to create the links, such as kafka-topics. Add the folder to your PATH to run these commands by name.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
 }

@@ -19,10 +19,10 @@ pub(super) const VERSION: i16 = 12;
 pub struct Consume {
     #[command(flatten)]
     reach: Reach,
-    /// Name of the topic. The consumer opens one connection per partition.
+    /// The topic to read. The benchmark opens one connection per partition.
     #[arg(long, default_value = "bench")]
     topic: String,
-    /// Maximum bytes of a fetch response.
+    /// Maximum size of a fetch response in bytes, like a consumer's fetch.max.bytes.
     #[arg(long, default_value_t = 1 << 20, value_parser = clap::value_parser!(i32).range(1..))]
     fetch_bytes: i32,
     #[command(flatten)]

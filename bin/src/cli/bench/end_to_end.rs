@@ -36,7 +36,7 @@ pub struct EndToEnd {
     /// Name of the topic. The command uses partition 0, and creates the topic with one partition if it does not exist.
     #[arg(long, default_value = "bench-end-to-end")]
     topic: String,
-    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
+    /// Replication factor, used only if the benchmark creates the topic; -1 means the broker's default.replication.factor.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Which replicas must have a record before the leader acknowledges it.
@@ -45,7 +45,7 @@ pub struct EndToEnd {
     /// Size of a record's value in bytes, at least 8.
     #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u32).range(8..=1_000_000))]
     record_bytes: u32,
-    /// Records per second.
+    /// Number of records that the producer sends per second.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
     rate: u32,
     #[command(flatten)]

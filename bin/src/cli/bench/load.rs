@@ -15,10 +15,11 @@ pub(super) const TIMEOUT_MS: i32 = 30_000;
 /// Which replicas must have a batch before the leader acknowledges it.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub enum Acks {
-    /// The leader, which has the batch in memory. Ottla writes and fsyncs the batch after the acknowledgement.
+    /// The leader acknowledges a batch as soon as it has the batch in memory. An Ottla leader writes and fsyncs it afterwards.
     #[value(name = "1")]
     Leader,
-    /// The in-sync replicas. Ottla fsyncs the batch on a majority of the voting replicas before the acknowledgement.
+    /// The leader waits for replication. An Ottla leader acknowledges a batch after a majority of the partition's voting replicas
+    /// has fsynced it.
     All,
 }
 

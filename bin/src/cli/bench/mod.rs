@@ -39,7 +39,8 @@ const LOOK: Duration = Duration::from_millis(20);
 pub enum BenchCommand {
     /// Measure producer throughput and latency.
     ///
-    /// Creates the topic if it does not exist. With --pid, also measures the CPU time that a request costs the broker.
+    /// The benchmark creates its topic if the topic does not exist. If you give a broker's process id with --pid, it also reports
+    /// the broker's CPU time per request.
     #[command(
         after_help = "Examples:\n  ottla bench produce --acks all --in-flight 16 --seconds 5\n  ottla bench produce --rate 500 --record-bytes 100 --batch-bytes 100 --connections 4 --seconds 5"
     )]
@@ -50,19 +51,23 @@ pub enum BenchCommand {
     /// Measure the time from sending a record until a waiting consumer receives it.
     #[command(after_help = "Example:\n  ottla bench end-to-end --rate 1000 --acks all --seconds 5")]
     EndToEnd(end_to_end::EndToEnd),
-    /// Measure the longest time without an acknowledgement, for example while a broker crashes.
+    /// Measure the longest time that a producer goes without an acknowledgement, for example during a leader failover.
     ///
-    /// Produces one record after the other and retries at once. Kill or restart a broker while this command runs.
+    /// The command sends one record at a time, and retries immediately if a request fails. To measure failover time, kill or
+    /// restart a broker while the command runs.
     #[command(after_help = "Examples:\n  ottla bench outage --seconds 5\n  ottla bench outage --until-acknowledged")]
     Outage(outage::Outage),
     /// Measure transactions per second.
     ///
-    /// Each producer begins the next transaction when the last one is committed.
+    /// Each producer of the benchmark runs one transaction at a time: it writes records, commits, and begins the next
+    /// transaction.
     #[command(after_help = "Example:\n  ottla bench transactions --producers 16 --records 1000 --partitions 10 --seconds 5")]
     Transactions(transactions::Transactions),
-    /// Run a server that acknowledges produce requests without a partition log, to measure the limits of this machine.
+    /// Run a dummy broker that only acknowledges produce requests. Benchmark it to find the highest throughput that this machine
+    /// allows.
     ///
-    /// Point `ottla bench produce --bootstrap-server` at it. Ctrl-C stops it.
+    /// This command starts a dummy broker and prints its address. To measure it, pass that address to
+    /// `ottla bench produce --bootstrap-server`. Press Ctrl-C to stop the dummy broker.
     #[command(after_help = "Example:\n  ottla bench null --port 9999 --mode durable --file null.dat")]
     Null(null::Null),
 }
@@ -87,10 +92,10 @@ pub struct Measure {
     /// Duration of the measurement, in seconds.
     #[arg(long, value_name = "S", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
-    /// Seconds of load before the measurement starts.
+    /// Run the benchmark for this many seconds before the measurement starts.
     #[arg(long, value_name = "S", default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=3_600))]
     warm_up: u64,
-    /// Report the CPU time of these brokers on this machine. Give their process ids, separated by commas.
+    /// Process ids of brokers on this machine, separated by commas. The benchmark reports the CPU time that these processes use.
     #[arg(long, value_name = "PID", value_delimiter = ',')]
     pid: Vec<u32>,
 }

@@ -27,24 +27,26 @@ const READ_BYTES: usize = 1 << 18;
 /// The work that the server does for a produce request before it answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 enum Mode {
-    /// Discard the request.
+    /// The server discards each produce request and acknowledges it.
     Discard,
-    /// Write the request to a file, without fsync.
+    /// The server writes each produce request to the file named by --file, and acknowledges it without an fsync.
     PageCache,
-    /// Write the request to a file and fsync it. Connections share an fsync.
+    /// The server writes each produce request to the file named by --file, and acknowledges it after an fsync. One fsync can
+    /// cover requests from several connections.
     Durable,
 }
 
 /// Runs the server.
 #[derive(Debug, clap::Args)]
 pub struct Null {
-    /// The work that the server does for a request before it answers.
+    /// Choose whether the server discards, writes or fsyncs each produce request before it acknowledges the request.
     #[arg(long, value_enum, default_value = "discard")]
     mode: Mode,
     /// Listen on this port of localhost; 0 picks a free port.
     #[arg(long, default_value_t = 0)]
     port: u16,
-    /// The file for the modes page-cache and durable.
+    /// The server writes the produce requests that it receives to this file, and overwrites any existing content. Required with
+    /// `--mode page-cache` and `--mode durable`.
     #[arg(long, value_name = "FILE", required_if_eq_any([("mode", "page-cache"), ("mode", "durable")]))]
     file: Option<PathBuf>,
     #[command(flatten)]

@@ -28,25 +28,29 @@ pub struct Outage {
     /// Name of the topic. The command writes with acks=all, and creates the topic if it does not exist.
     #[arg(long, default_value = "bench-outage")]
     topic: String,
-    /// Number of partitions to write to. An outage ends when all partitions of the failed leader accept records again.
+    /// Number of partitions to write to. When a broker fails, the benchmark measures the time until all partitions that the
+    /// broker led accept records again.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     partitions: i32,
-    /// Send at most this many records per second (default: no limit). The measured outage includes the pause between records.
+    /// Send at most this many records per second (default: no limit). A low rate inflates the result, because the pause between
+    /// two records counts as outage time.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
-    /// Size of a record's value.
+    /// Size of a record's value in bytes.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(0..=8192))]
     record_bytes: u16,
-    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
+    /// Replication factor, used only if the benchmark creates the topic; -1 means the broker's default.replication.factor.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
-    /// Duration of the measurement after the first acknowledgement, in seconds.
+    /// Measure for this many seconds. The time starts when the first record is acknowledged.
     #[arg(long, value_name = "S", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
-    /// Stop waiting for a broker after this many milliseconds, and look for a new leader. Set it to measure brokers that hang.
+    /// If a broker does not answer within this many milliseconds, look up the partition's leader again and retry. Use this option
+    /// to measure failover when a broker hangs.
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     request_timeout_ms: Option<u64>,
-    /// Stop at the first acknowledgement.
+    /// Exit as soon as each partition has acknowledged one record, and report how long that took. Use this flag to time a
+    /// cluster's startup.
     #[arg(long)]
     until_acknowledged: bool,
     #[command(flatten)]

@@ -17,13 +17,14 @@ use std::time::{Duration, Instant};
 pub struct Produce {
     #[command(flatten)]
     reach: Reach,
-    /// Name of the topic.
+    /// The topic to write to. The benchmark creates it if it does not exist.
     #[arg(long, default_value = "bench")]
     topic: String,
-    /// Number of partitions, if the topic does not exist yet. The connections are spread over the partitions.
+    /// Number of partitions, used only if the benchmark creates the topic. Each connection writes to one partition, assigned
+    /// round-robin.
     #[arg(long, default_value_t = 1)]
     partitions: i32,
-    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
+    /// Replication factor, used only if the benchmark creates the topic; -1 means the broker's default.replication.factor.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Which replicas must have a batch before the leader acknowledges it.
@@ -35,22 +36,24 @@ pub struct Produce {
     /// Size of a batch in bytes. A batch has at least one record.
     #[arg(long, default_value_t = 16_384)]
     batch_bytes: usize,
-    /// Pick each record's key at random from this many keys, to measure a compacted topic. By default, records have no keys.
+    /// Number of distinct record keys; each record gets one at random. Use this option to benchmark a compacted topic. With 0,
+    /// records have no key.
     #[arg(long, value_name = "N", default_value_t = 0)]
     keys: u64,
-    /// Number of connections, each with its own thread.
+    /// Number of producer connections to open. Each connection runs in its own thread.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1024))]
     connections: u32,
     /// Maximum number of unanswered requests per connection.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     in_flight: u32,
-    /// Send this many requests per second over all connections; 0 means no limit.
+    /// Total number of produce requests to send per second, across all connections; 0 means no limit.
     #[arg(long, default_value_t = 0)]
     rate: u32,
-    /// Stop after this many requests over all connections, or after --seconds, whichever comes first.
+    /// Stop after this many produce requests in total. The benchmark stops earlier if the time set by --seconds runs out.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     requests: Option<u64>,
-    /// Print this text in the FSYNC column of the result. Use it to note when a server other than Ottla fsyncs.
+    /// A label for the FSYNC column of the result, such as "never". When you benchmark a broker other than Ottla, use it to
+    /// record that broker's fsync policy. The label does not affect the benchmark.
     #[arg(long, value_name = "TEXT")]
     fsync: Option<String>,
     #[command(flatten)]

@@ -17,13 +17,13 @@ const TIMEOUT_MS: i32 = 60_000;
 pub struct Transactions {
     #[command(flatten)]
     reach: Reach,
-    /// Name of the topic.
+    /// The topic to write to. The benchmark creates it if it does not exist.
     #[arg(long, default_value = "bench-transactions")]
     topic: String,
-    /// Number of partitions, if the topic does not exist yet.
+    /// Number of partitions, used only if the benchmark creates the topic.
     #[arg(long, default_value_t = 1)]
     partitions: i32,
-    /// Replication factor, if the topic does not exist yet; -1 uses the broker's default.
+    /// Replication factor, used only if the benchmark creates the topic; -1 means the broker's default.replication.factor.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// Number of producers, each with its own transactional id and thread.

@@ -21,7 +21,7 @@ pub struct Moving {
     /// Show the planned reassignments, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Move this many partitions at a time
+    /// Reassign at most this many partitions at the same time
     #[arg(long, value_name = "PARTITIONS", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..))]
     at_once: u16,
     #[command(flatten)]

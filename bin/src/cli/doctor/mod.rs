@@ -28,14 +28,14 @@ Examples:
 pub enum DoctorCommand {
     /// Connect to a bootstrap server and then to every broker that it advertises, as a client does.
     ///
-    /// Run this command on the client's machine, or in its container: names may resolve differently elsewhere. For each broker it checks
-    /// that the advertised name resolves, that the port is open, and that the right broker of the right cluster answers. Exit code 1 means
-    /// that it found a problem.
+    /// Run this command on the client's machine or in its container, because host names may resolve differently elsewhere. The
+    /// command checks each broker's advertised address: the host name must resolve, the port must be open, and the expected
+    /// broker must answer. The exit code is 1 if a check fails.
     #[command(after_help = EXAMPLES)]
     Connect {
         #[command(flatten)]
         to: BootstrapServer,
-        /// Stop waiting for an address after this many milliseconds.
+        /// Report a broker as unreachable if it does not answer within this many milliseconds.
         #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..))]
         patience_ms: u64,
         #[command(flatten)]
@@ -47,10 +47,10 @@ pub enum DoctorCommand {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub struct BootstrapServer {
-    /// A bootstrap server of your clients.
+    /// The address to test: one entry of your clients' bootstrap.servers.
     #[arg(value_name = "HOST:PORT", value_parser = place)]
     address: Option<Address>,
-    /// A bootstrap server of your clients, as with Kafka's tools.
+    /// The address to test: one entry of your clients' bootstrap.servers. You can also give the address without this flag.
     #[arg(long = "bootstrap-server", visible_alias = "bootstrap", value_name = "HOST:PORT", value_parser = place)]
     flag: Option<Address>,
 }

@@ -22,13 +22,13 @@ const BATCH_BYTES: usize = 512 * 1024;
 /// Which replicas must have a record before the leader acknowledges it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 pub enum Acks {
-    /// None: do not wait for an acknowledgement.
+    /// The producer does not wait for an acknowledgement.
     #[value(name = "0")]
     None,
-    /// The leader.
+    /// The leader acknowledges a record without waiting for the followers.
     #[value(name = "1")]
     Leader,
-    /// All in-sync replicas.
+    /// The leader acknowledges a record after a majority of the partition's voting replicas has fsynced it.
     #[value(name = "all", alias = "-1")]
     All,
 }
