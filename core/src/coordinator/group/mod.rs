@@ -10,6 +10,7 @@
 //! | `consumer` | the consumer protocol (KIP-848): the coordinator assigns |
 //! | `commit` | commits of offsets, also in transactions |
 //! | `offsets` | committed offsets, their look-ups and deletions |
+//! | `by_topic` | a small map for the topics of a group |
 //! | `pending` | offsets in open transactions |
 //! | `listing` | lists, describes and deletes groups |
 //! | `expiry` | removes unused offsets and groups |
@@ -17,6 +18,7 @@
 //! Source: Kafka `GroupMetadataManager`, `OffsetMetadataManager`; KIP-62, 134, 345, 394, 429, 848; answers of a real Kafka 4.3.1.
 
 mod ask;
+mod by_topic;
 mod classic;
 mod commit;
 mod consumer;

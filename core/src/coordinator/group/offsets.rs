@@ -3,6 +3,7 @@
 //! A commit names its topic by id. A deleted topic has no offsets any more, also if a new topic gets its name. `expiry` removes
 //! the records later.
 
+use super::by_topic::ByTopic;
 use super::classic::{CONSUMER, ClassicGroups};
 use super::groups::{Groups, Members};
 use super::pending::Pending;
@@ -25,7 +26,7 @@ const TOPIC_IDS_FROM: i16 = 10;
 /// Committed offsets of a group, by topic and partition.
 #[derive(Debug, Default, PartialEq)]
 pub struct Offsets {
-    topics: BTreeMap<Text, BTreeMap<i32, OffsetCommitValue>>,
+    topics: ByTopic<BTreeMap<i32, OffsetCommitValue>>,
     /// Offsets in open transactions.
     pub pending: Pending,
 }
@@ -35,7 +36,7 @@ impl Offsets {
     pub fn replay(&mut self, key: OffsetCommitKey, value: Option<OffsetCommitValue>) {
         self.pending.outlast(&key.topic, key.partition);
         if let Some(value) = value {
-            self.topics.entry(key.topic).or_default().insert(key.partition, value);
+            self.topics.or_default(key.topic).insert(key.partition, value);
         } else if let Some(partitions) = self.topics.get_mut(&key.topic) {
             partitions.remove(&key.partition);
             if partitions.is_empty() {
@@ -47,14 +48,14 @@ impl Offsets {
     /// Ends the producer's transaction for this partition. A commit makes its pending offset the committed one.
     pub fn replay_marker(&mut self, marker: &EndMarker, topic: Text, partition: i32) {
         if let Some(value) = self.pending.end(marker.producer_id, &topic, partition, marker.is_commit) {
-            self.topics.entry(topic).or_default().insert(partition, value);
+            self.topics.or_default(topic).insert(partition, value);
         }
     }
 
     /// Whether there are none, nor may a transaction commit any.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.topics.is_empty() && self.pending.iter().next().is_none()
+        self.topics.iter().next().is_none() && self.pending.iter().next().is_none()
     }
 
     /// Partitions with an offset, committed or pending.
@@ -70,7 +71,7 @@ impl Offsets {
     /// How many are committed.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.topics.values().map(BTreeMap::len).sum()
+        self.topics.iter().map(|(_, partitions)| partitions.len()).sum()
     }
 
     /// All commits.
@@ -144,7 +145,7 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
             answer.topics.push(response::GroupsTopics { topic_id: asked.topic_id, name: asked.name, partitions });
         }
     } else {
-        for (name, committed) in offsets.iter().flat_map(|offsets| &offsets.topics) {
+        for (name, committed) in offsets.iter().flat_map(|offsets| offsets.topics.iter()) {
             let Some(topic) = cluster.topic(name) else { continue };
             let committed = committed.iter().filter(|(_, value)| belongs_to(value, topic));
             let partitions = committed.map(|(number, value)| match is_unstable(name, *number) {
