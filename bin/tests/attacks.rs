@@ -267,7 +267,11 @@ fn one_address_gets_its_share_of_connections() {
     while try_greet(&broker).is_none() {
         assert!(start.elapsed() < PATIENCE, "there is room again");
     }
-    assert!(broker.log().contains("too many connections from its address"), "the operator is told");
+    // Another thread writes the log.
+    while !broker.log().contains("too many connections from its address") {
+        assert!(start.elapsed() < PATIENCE, "the operator is told");
+        std::thread::sleep(Duration::from_millis(10));
+    }
 }
 
 /// All records, once there are any or the time is over.
