@@ -52,10 +52,12 @@ impl Syncs for Kernel {
     }
 }
 
-/// What the core says of an append: see [`ottla_core::disk::DiskAction::Append`].
+/// The core gives these hints with each append. [`ottla_core::disk::DiskAction::Append`] explains them.
 #[derive(Debug, Clone, Copy)]
 pub struct Hints {
+    /// A client waits for the fsync.
     pub is_awaited: bool,
+    /// The file may leave the page cache after the fsync.
     pub is_cold: bool,
 }
 
