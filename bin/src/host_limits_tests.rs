@@ -187,6 +187,7 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
     let config = BrokerConfig {
         profile: Default::default(),
         upkeep: Default::default(),
+        security: Default::default(),
         cluster_id: "c".to_string(),
         broker: BrokerId(1),
         voters: vec![BrokerId(1)],

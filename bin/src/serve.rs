@@ -331,6 +331,7 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
         settings: node.for_core(),
         profile: node.profile.clone(),
         upkeep: node.upkeep,
+        security: Default::default(),
         mutant: Mutant::default(),
     }
 }

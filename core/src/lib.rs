@@ -18,6 +18,7 @@
 //! | [`partition`] | a partition of this broker: its producers and the requests that wait for it |
 //! | [`raft`] | replicates logs between brokers and elects leaders |
 //! | [`log`] | segments and indexes on disk, and how startup reads them |
+//! | [`security`] | identities, credentials, ACLs and quotas |
 //! | [`record`], [`config`] | Kafka's record batches; Kafka's settings |
 //! | [`ids`], [`limits`], [`disk`], [`time`], [`random`] | identifiers, bounds, and the world as values |
 //!
@@ -45,6 +46,7 @@ pub mod partition;
 pub mod raft;
 pub mod random;
 pub mod record;
+pub mod security;
 pub mod time;
 
 /// The wire protocol: a package of its own (`core/protocol`), below all modules.

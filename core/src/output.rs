@@ -10,6 +10,7 @@ use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, ConnectionId, RequestNumber};
 use crate::log::{Compaction, TimeSearch};
 use crate::record::TopicCodec;
+use crate::security::SecurityNews;
 use bytes::Bytes;
 
 /// Frames to one peer have two classes. Each class keeps its order, and neither waits for the other.
@@ -84,6 +85,8 @@ pub enum Output {
     ClusterBegun(ClusterBirth),
     /// News about the other brokers. At most one per round.
     Peers(Box<PeerNews>),
+    /// News about credentials and quotas.
+    Security(SecurityNews),
     /// The broker must stop. End the process with this error.
     Halt(Fatal),
     /// A graceful stop is complete.

@@ -152,6 +152,7 @@ impl<H: Host> Node<H> {
                 Output::Folders(order) => self.disk.order(order),
                 Output::Search { token, search } => self.clients.search(&self.host, token, search),
                 Output::Compact(compaction) => self.clients.compute(&self.host, compaction),
+                Output::Security(_) => {}
                 Output::Codecs(news) => self.clients.learn_codecs(news),
                 Output::ClusterBegun(birth) => self.peers.belong(birth),
                 Output::Peers(news) => self.peers.learn(&self.host, &news),

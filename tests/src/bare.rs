@@ -184,7 +184,7 @@ impl Bare {
                     compaction.work();
                     self.inputs[at].push_back(Input::Computed(compaction));
                 }
-                Output::Codecs(_) | Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
+                Output::Codecs(_) | Output::Security(_) | Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                 Output::Close { reason, .. } => panic!("{from} closes a connection: {reason}"),
                 Output::Halt(fatal) => panic!("{from} halts: {fatal}"),
                 Output::Stopped => panic!("{from} stopped"),
@@ -336,6 +336,7 @@ pub fn config(broker: BrokerId, voters: &[BrokerId]) -> BrokerConfig {
         voters: voters.to_vec(),
         profile: Default::default(),
         upkeep: Default::default(),
+        security: Default::default(),
         listeners,
         rack: None,
         seed: 7,

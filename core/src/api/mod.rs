@@ -107,8 +107,10 @@ use crate::limits::FETCH_BYTES_MAX;
 use crate::output::{Output, Outputs};
 use crate::protocol::messages::api_versions::ApiVersionsRequest;
 use crate::protocol::{DecodeError, Message, Reader, RequestHeader, encode_response};
+use crate::security::Identity;
 use bytes::{Bytes, BytesMut};
 use core::net::IpAddr;
+use std::sync::Arc;
 
 /// A decoded and checked request.
 #[derive(Debug)]
@@ -119,6 +121,8 @@ pub struct ClientRequest {
     pub listener: ListenerId,
     /// The client's address, if the shell says it.
     pub address: Option<IpAddr>,
+    /// Who the client is; `None` if it has not authenticated.
+    pub identity: Option<Arc<Identity>>,
     /// The data folders, if the API needs them and the shell describes them.
     pub folders: Box<[Folder]>,
     /// The body.
@@ -130,7 +134,7 @@ const _: () = assert!(size_of::<Ask>() <= size_of::<crate::protocol::messages::f
 
 impl ClientRequest {
     fn new(header: RequestHeader, ask: Ask) -> ClientRequest {
-        ClientRequest { header, listener: ListenerId::default(), address: None, folders: Box::default(), ask }
+        ClientRequest { header, listener: ListenerId::default(), address: None, identity: None, folders: Box::default(), ask }
     }
 
     /// Adds the data folders if the answer depends on them; looks only then.

@@ -5,6 +5,7 @@ use crate::controller::{ListenerEndpoint, Profile};
 use crate::ids::BrokerId;
 use crate::mutant::Mutant;
 use crate::raft::{LogView, RaftSettings};
+use crate::security::SecuritySettings;
 use crate::time::Instant;
 
 /// The settings with which a broker starts.
@@ -31,6 +32,8 @@ pub struct BrokerConfig {
     pub profile: Profile,
     /// How the cluster looks after its replicas.
     pub upkeep: Upkeep,
+    /// Its authorizer and its first users.
+    pub security: SecuritySettings,
     /// The active deliberate bug.
     pub mutant: Mutant,
 }

@@ -35,7 +35,7 @@ impl Broker {
         request: ClientRequest,
         out: &mut Outputs,
     ) {
-        let ClientRequest { header, listener, address, folders, ask } = request;
+        let ClientRequest { header, listener, address, identity: _, folders, ask } = request;
         let (version, correlation_id) = (header.api_version, header.correlation_id);
         let reply = ReplyTo { connection, number, version, correlation_id, listener };
         let is_for_controllers = matches!(ask, Ask::ApiVersions(_) | Ask::AtOnce(_) | Ask::Controller(_) | Ask::ElectLeaders(_));

@@ -374,6 +374,7 @@ impl Rig {
                         compaction.work();
                         computed.push(compaction);
                     }
+                    Output::Security(_) => {}
                     Output::Codecs(news) => self.codecs.learn(news),
                     Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
@@ -474,6 +475,7 @@ fn config(settings: &[(&str, &str)], raft: RaftSettings) -> BrokerConfig {
         rack: None,
         profile: Default::default(),
         upkeep: Default::default(),
+        security: Default::default(),
         seed: 7,
         raft,
         settings: settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),

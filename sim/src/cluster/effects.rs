@@ -88,6 +88,7 @@ impl Cluster {
                 let us = draw(self.seed, Stream::Schedule, &key).log_between(10, 100_000);
                 self.schedule(self.now + us, Event::Computed { node, life, compaction });
             }
+            Output::Security(_) => {}
             Output::Codecs(news) => self.nodes[node].codecs.learn(news),
             Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
             Output::Halt(Fatal::Unregistered) => self.replace(node),

@@ -134,6 +134,7 @@ impl Cluster {
             voters: (0..self.shape.founders).map(broker_id).filter(|_| !self.nodes[node].is_replaced).collect(),
             profile: Profile { level_max: LEVEL_MAX - u16::from(self.is_outdated(node)), ..Profile::default() },
             upkeep: self.shape.upkeep,
+            security: Default::default(),
             listeners: ListenerEndpoint::alone(format!("broker-{node}"), 9092),
             rack: self.shape.racks.get(node).cloned(),
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),

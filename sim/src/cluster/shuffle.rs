@@ -30,6 +30,7 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
         | Output::Search { .. }
         | Output::Compact(_)
         | Output::Codecs(_)
+        | Output::Security(_)
         | Output::ClusterBegun(_)
         | Output::Peers(_)
         | Output::Folders(_)

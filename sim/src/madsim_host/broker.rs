@@ -52,6 +52,7 @@ pub(super) async fn broker(world: SharedWorld, node: usize) {
             profile: ottla_core::controller::Profile { address: address(node, 9093).to_string(), ..Default::default() },
             // The checks see only disks here, and could not follow changing voters.
             upkeep: ottla_core::broker::Upkeep { shrinks: false, ..inner.shape.upkeep },
+            security: Default::default(),
         };
         (config, inventory, life, brokers, verdict)
     };

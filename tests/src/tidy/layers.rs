@@ -12,7 +12,7 @@ use super::{Findings, Tree};
 pub const LAYERS: &[&[&str]] = &[
     &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden"],
     &["record", "config"],
-    &["log"],
+    &["security", "log"],
     &["output"],
     &["raft"],
     &["partition"],

@@ -184,6 +184,7 @@ impl World {
                         compaction.work();
                         searched.push(Input::Computed(compaction));
                     }
+                    Output::Security(_) => {}
                     Output::Codecs(news) => self.codecs.learn(news),
                     Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),

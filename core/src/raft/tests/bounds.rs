@@ -57,6 +57,7 @@ fn take(alone: &mut Alone, mut out: Outputs) {
             | Output::Search { .. }
             | Output::Compact(_)
             | Output::Codecs(_)
+            | Output::Security(_)
             | Output::ClusterBegun(_)
             | Output::Peers(_)
             | Output::Folders(_)

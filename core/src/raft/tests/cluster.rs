@@ -285,6 +285,7 @@ impl Cluster {
                 | Output::Search { .. }
                 | Output::Compact(_)
                 | Output::Codecs(_)
+                | Output::Security(_)
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)
                 | Output::Folders(_)

@@ -109,6 +109,7 @@ impl Alone {
                 | Output::Search { .. }
                 | Output::Compact(_)
                 | Output::Codecs(_)
+                | Output::Security(_)
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)
                 | Output::Folders(_)

@@ -1,0 +1,41 @@
+//! [`SecurityNews`]: what the core tells its host about credentials and quotas. Connections authenticate without the core.
+
+use super::{DelegationToken, ScramCredential, ScramMechanism};
+use crate::ids::ConnectionId;
+use core::net::IpAddr;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// One piece of news.
+#[derive(Clone, Debug)]
+pub enum SecurityNews {
+    /// The present credentials. The first ones come when the broker has registered: until then, a SCRAM login must wait.
+    Logins(Arc<Logins>),
+    /// The present quotas of new connections.
+    ConnectionRates(ConnectionRates),
+    /// A client has exceeded a quota. The host writes its replies, but takes no request from it for so long.
+    Pause {
+        /// Its connection.
+        connection: ConnectionId,
+        /// Milliseconds from now.
+        ms: u64,
+    },
+}
+
+/// The credentials in the controller's log.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Logins {
+    /// SCRAM credentials by user name. Each user has at least one.
+    pub users: BTreeMap<String, BTreeMap<ScramMechanism, ScramCredential>>,
+    /// Delegation tokens by id. Some may have expired.
+    pub tokens: BTreeMap<String, DelegationToken>,
+}
+
+/// `connection_creation_rate`: new connections per second from one address.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct ConnectionRates {
+    /// The quotas of single addresses.
+    pub by_address: BTreeMap<IpAddr, u32>,
+    /// The quota of each other address.
+    pub default: Option<u32>,
+}
