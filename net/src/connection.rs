@@ -20,7 +20,9 @@ use ottla_core::api::{self, ClientRequest, Refusal};
 use ottla_core::ids::{ListenerId, RequestNumber};
 use ottla_core::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX};
 use ottla_core::protocol::SLICE_BYTES_MIN;
+use ottla_core::security::Identity;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// A request that the broker can't answer. The connection closes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -65,6 +67,8 @@ pub struct Connection {
     listener: ListenerId,
     /// The client's address, if known.
     address: Option<IpAddr>,
+    /// The client's identity; `None` if it has proved none.
+    identity: Option<Arc<Identity>>,
     /// Number of `slots[0]`.
     first: u64,
     slots: VecDeque<Slot>,
@@ -104,6 +108,7 @@ impl Connection {
             frames: FrameBuffer::new(SizeOrder::Big, request_bytes_max),
             listener,
             address,
+            identity: None,
             first: 0,
             slots: VecDeque::new(),
             slot_bytes: 0,
@@ -114,6 +119,11 @@ impl Connection {
             taken_bytes: 0,
             end: None,
         }
+    }
+
+    /// Gives all later requests the identity that the client has proved with its certificate.
+    pub fn identify(&mut self, identity: Arc<Identity>) {
+        self.identity = Some(identity);
     }
 
     /// The buffer for the client's next bytes; has spare capacity.
@@ -200,7 +210,8 @@ impl Connection {
             Ok(Some(frame)) => {
                 let bytes = frame.len();
                 let request = api::decode(frame).map_err(ConnectionFault::Refused)?;
-                Ok(Some((bytes, Box::new(ClientRequest { listener: self.listener, address: self.address, ..request }))))
+                let identity = self.identity.clone();
+                Ok(Some((bytes, Box::new(ClientRequest { listener: self.listener, address: self.address, identity, ..request }))))
             }
             Err(BadSize(size)) => Err(ConnectionFault::Size(size)),
         }

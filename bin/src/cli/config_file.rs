@@ -4,7 +4,7 @@
 
 use super::output::{Cell, Format, Report, Section};
 use super::{Failed, Print};
-use crate::configuration::{Finding, Layers, OWN_SETTINGS, Origin, Sources, Thoroughness, own_setting};
+use crate::configuration::{Finding, Layers, OWN_SETTINGS, Origin, Sources, Thoroughness, own_setting, setting_behind_prefix};
 use clap::Args;
 use ottla_core::config::{BROKER_SETTINGS, Setting, broker_setting};
 use std::path::PathBuf;
@@ -136,13 +136,14 @@ fn report(layers: &Layers, with_origin: bool, with_defaults: bool) -> Report {
         Some(value) => Cell::Text(setting.and_then(|setting| setting.check(value).ok()).unwrap_or_else(|| value.to_owned())),
         None => Cell::None,
     };
-    let is_known = |name: &str| broker_setting(name).is_some() || own_setting(name).is_some();
+    let of_kafka = |name: &str| broker_setting(name).or_else(|| setting_behind_prefix(name));
+    let is_known = |name: &str| of_kafka(name).is_some() || own_setting(name).is_some();
     let mut rows: Vec<(&str, Cell, String)> = counting
         .iter()
         .filter(|(name, _)| is_known(name))
         .map(|(name, entry)| {
             let is_hidden = own_setting(name).is_some_and(|own| own.is_sensitive);
-            let value = if is_hidden { "(hidden)".into() } else { shown(broker_setting(name), Some(&entry.value)) };
+            let value = if is_hidden { "(hidden)".into() } else { shown(of_kafka(name), Some(&entry.value)) };
             (*name, value, entry.origin.to_string())
         })
         .collect();

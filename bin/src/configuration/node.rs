@@ -8,7 +8,7 @@ use super::cluster_secret::read_secret;
 use super::layers::Counting;
 use super::log_settings::LogSettings;
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
-use super::{Finding, id_text};
+use super::{Finding, ListenerSettings, Protocol, id_text};
 use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::config::broker_setting;
 use ottla_core::controller::Profile;
@@ -20,9 +20,6 @@ use std::path::PathBuf;
 
 /// Kafka's default name of the controllers' listener.
 const CONTROLLER: &str = "CONTROLLER";
-
-/// The only supported protocol.
-const PLAINTEXT: &str = "PLAINTEXT";
 
 /// Settings that the shell reads itself. The core gets their effective values, or none.
 const OWN: [&str; 20] = [
@@ -68,6 +65,10 @@ pub struct ClientListener {
     pub address: Address,
     /// The advertised address for clients of this listener.
     pub advertised: Address,
+    /// From `listener.security.protocol.map`, or from its name.
+    pub protocol: Protocol,
+    /// The settings, with those of this listener in the place of the general ones.
+    pub settings: ListenerSettings,
 }
 
 /// The configuration of `ottla serve`.
@@ -79,6 +80,10 @@ pub struct NodeConfiguration {
     pub clients: Vec<ClientListener>,
     /// The listener for other brokers, from `listeners`. A cluster of one broker needs none.
     pub peers: Option<Address>,
+    /// The protocol of that listener, and of this broker's connections to other brokers.
+    pub peers_protocol: Protocol,
+    /// The settings as that listener sees them.
+    pub peers_settings: ListenerSettings,
     /// `controller.quorum.voters`, ascending; this broker alone if it starts a cluster by itself; empty if it has `bootstrap`.
     pub voters: Vec<(BrokerId, Option<Address>)>,
     /// `controller.quorum.bootstrap.servers`, if this broker joins a cluster by them.
@@ -137,6 +142,7 @@ impl NodeConfiguration {
         }
         let others = counting.values().filter(|entry| broker_setting(&entry.name).is_some() && !Self::reads(&entry.name));
         let (_, peers) = listeners?;
+        let peers_name = reader.peers_name();
         let as_voter = voters.iter().flatten().find(|(id, _)| Some(*id) == broker);
         let address = as_voter.and_then(|(_, address)| address.clone()).or(own?).filter(|_| peers.is_some());
         let profile = Profile {
@@ -149,6 +155,8 @@ impl NodeConfiguration {
             broker: broker?,
             clients: advertised?,
             peers,
+            peers_protocol: reader.protocol(&peers_name).unwrap_or_default(),
+            peers_settings: reader.settings_of(&peers_name),
             voters: voters?,
             bootstrap,
             profile,
@@ -278,7 +286,9 @@ impl<'a> Reader<'a> {
             self.note(AUTHORIZER, sentence);
         }
         const BETWEEN_BROKERS: &str = "security.inter.broker.protocol";
-        if let Some(protocol) = self.filled(BETWEEN_BROKERS).filter(|protocol| !protocol.eq_ignore_ascii_case(PLAINTEXT)) {
+        if let Some(protocol) =
+            self.filled(BETWEEN_BROKERS).filter(|protocol| Protocol::parse(protocol) != Some(Protocol::Plaintext))
+        {
             let sentence = format!(
                 "{BETWEEN_BROKERS}={protocol} is not available in this version, whose brokers speak PLAINTEXT to each other."
             );
@@ -291,14 +301,25 @@ impl<'a> Reader<'a> {
         names.split(',').any(|known| known.trim().eq_ignore_ascii_case(name))
     }
 
-    /// The protocol of a listener: from the map, or from its name if that is a protocol.
-    fn protocol(&self, listener: &str) -> String {
+    /// The name of the listener for other brokers.
+    fn peers_name(&self) -> String {
+        let all = Listener::parse_all(self.text("listeners").unwrap_or_default()).unwrap_or_default();
+        all.into_iter().map(|listener| listener.name).find(|name| self.is_controller(name)).unwrap_or_default()
+    }
+
+    fn settings_of(&self, listener: &str) -> ListenerSettings {
+        ListenerSettings::of(listener, self.counting.values().map(|entry| (entry.name.as_str(), entry.value.as_str())))
+    }
+
+    /// The protocol of a listener: from the map, or from its name if that is a protocol. The error is an unknown word of the map.
+    fn protocol(&self, listener: &str) -> Result<Protocol, &'a str> {
         let map = self.text("listener.security.protocol.map").unwrap_or_default();
         let mut pairs =
             map.split(',').filter_map(|pair| pair.split_once(':')).map(|(name, protocol)| (name.trim(), protocol.trim()));
-        let by_name = if ["SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&listener) { listener } else { PLAINTEXT };
-        let mapped = pairs.find(|(name, _)| name.eq_ignore_ascii_case(listener)).map_or(by_name, |(_, protocol)| protocol);
-        mapped.to_ascii_uppercase()
+        match pairs.find(|(name, _)| name.eq_ignore_ascii_case(listener)) {
+            Some((_, word)) => Protocol::parse(word).ok_or(word),
+            None => Ok(Protocol::parse(listener).unwrap_or_default()),
+        }
     }
 
     /// The listeners for clients, and the address for brokers.
@@ -311,11 +332,19 @@ impl<'a> Reader<'a> {
         let (mut clients, mut peers): (Vec<Listener>, Option<Listener>) = (Vec::new(), None);
         for listener in all {
             let name = listener.name.clone();
-            let protocol = self.protocol(&name);
-            if protocol != PLAINTEXT {
-                let which = if protocol == name { name } else { format!("{protocol} of the listener {name}") };
-                return self
-                    .fault(NAME, format!("{NAME}: {which} is not available in this version, which serves PLAINTEXT only."));
+            let protocol = match self.protocol(&name) {
+                Ok(protocol) => protocol,
+                Err(word) => {
+                    let known = "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
+                    return self.fault(NAME, format!("{NAME}: {word} of the listener {name} is no security protocol; {known}."));
+                }
+            };
+            if protocol.has_sasl() {
+                return self.fault(NAME, format!("{NAME}: {protocol} of the listener {name} is not available in this version."));
+            }
+            // Encryption.
+            if protocol.has_tls() {
+                return self.fault(NAME, format!("{NAME}: SSL is not available in this version, which serves PLAINTEXT only."));
             }
             let known = || clients.iter().chain(&peers);
             if known().any(|other| other.name == name) {
@@ -367,7 +396,13 @@ impl<'a> Reader<'a> {
                 None if told.is_empty() => address.clone(),
                 None => return self.fault(NAME, format!("{NAME} names no address for the listener {name}.")),
             };
-            listeners.push(ClientListener { name: name.clone(), address: address.clone(), advertised: advertised.with_host() });
+            listeners.push(ClientListener {
+                name: name.clone(),
+                address: address.clone(),
+                advertised: advertised.with_host(),
+                protocol: self.protocol(name).unwrap_or_default(),
+                settings: self.settings_of(name),
+            });
         }
         Some(listeners)
     }

@@ -1,0 +1,96 @@
+//! [`ListenerSettings`]: the settings as one listener sees them: `listener.name.NAME.KEY` if that is set, and `KEY` otherwise.
+//!
+//! Source: Kafka `AbstractConfig.valuesWithPrefixOverride`. A setting of one SASL mechanism has the mechanism in its key:
+//! `plain.sasl.jaas.config`.
+
+use ottla_core::config::{Setting, broker_setting};
+use std::collections::BTreeMap;
+use std::fmt;
+
+const PREFIX: &str = "listener.name.";
+
+/// Values by key, each with the name under which it is set. `Debug` shows no values, because some are passwords.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct ListenerSettings(BTreeMap<String, (String, String)>);
+
+impl ListenerSettings {
+    /// The view of the listener with this name on the settings of a broker.
+    pub fn of<'a>(listener: &str, all: impl IntoIterator<Item = (&'a str, &'a str)>) -> ListenerSettings {
+        let prefix = format!("{PREFIX}{listener}.");
+        let mut values = BTreeMap::new();
+        for (name, value) in all {
+            let entry = (name.to_string(), value.to_string());
+            match name.split_at_checked(prefix.len()).filter(|(start, _)| start.eq_ignore_ascii_case(&prefix)) {
+                Some((_, key)) => _ = values.insert(key.to_string(), entry),
+                None if name.starts_with(PREFIX) => {}
+                None => _ = values.entry(name.to_string()).or_insert(entry),
+            }
+        }
+        ListenerSettings(values)
+    }
+
+    /// Settings without prefixes, such as those of a client.
+    pub fn flat<'a>(all: impl IntoIterator<Item = (&'a str, &'a str)>) -> ListenerSettings {
+        ListenerSettings::of("", all)
+    }
+
+    /// The value without surrounding blanks; `None` if it is not set or empty.
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.given(key).filter(|value| !value.is_empty())
+    }
+
+    /// The same, but an empty value counts as set.
+    #[must_use]
+    pub fn given(&self, key: &str) -> Option<&str> {
+        self.0.get(key).map(|(_, value)| value.trim())
+    }
+
+    /// The name under which the value is set, for messages; the key itself if it is not set.
+    #[must_use]
+    pub fn name_of<'a>(&'a self, key: &'a str) -> &'a str {
+        self.0.get(key).map_or(key, |(name, _)| name)
+    }
+}
+
+impl fmt::Debug for ListenerSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+/// The setting of Kafka's table that a name with a listener's prefix stands for, with or without a mechanism.
+#[must_use]
+pub fn setting_behind_prefix(name: &str) -> Option<&'static Setting> {
+    let rest = name.strip_prefix(PREFIX)?;
+    rest.match_indices('.').find_map(|(dot, _)| broker_setting(&rest[dot + 1..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listeners_own_value_wins_and_those_of_others_do_not_count() {
+        let all = [
+            ("listener.name.in.ssl.client.auth", "required"),
+            ("listener.name.out.ssl.key.password", "other"),
+            ("ssl.client.auth", "none"),
+            ("ssl.key.password", " hunter2 "),
+            ("ssl.provider", ""),
+        ];
+        let settings = ListenerSettings::of("IN", all);
+        assert_eq!((settings.get("ssl.client.auth"), settings.get("ssl.key.password")), (Some("required"), Some("hunter2")));
+        assert_eq!((settings.get("ssl.provider"), settings.given("ssl.provider")), (None, Some("")));
+        assert_eq!(settings.name_of("ssl.client.auth"), "listener.name.in.ssl.client.auth");
+        assert!(!format!("{settings:?}").contains("hunter2"));
+    }
+
+    #[test]
+    fn a_name_with_a_prefix_stands_for_a_setting_of_the_table() {
+        let behind = |name| setting_behind_prefix(name).map(|setting| setting.name);
+        assert_eq!(behind("listener.name.in.ssl.key.password"), Some("ssl.key.password"));
+        assert_eq!(behind("listener.name.in.plain.sasl.jaas.config"), Some("sasl.jaas.config"));
+        assert_eq!((behind("listener.name.in.ssl.nonsense"), behind("ssl.key.password")), (None, None));
+    }
+}
