@@ -207,7 +207,14 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
     let book = book("c", 1, 1, &[]);
     let (clients, port) = listener(&host).await;
     let log = Logger::root(Discard, o!());
-    let settings = NodeSettings { clients: vec![clients], peers: None, book, limits: ClientLimits::default(), log };
+    let settings = NodeSettings {
+        clients: vec![Some(clients)],
+        threads: Vec::new(),
+        peers: None,
+        book,
+        limits: ClientLimits::default(),
+        log,
+    };
     (Node::start(host, (broker, first), disk, (inbox.clone(), receiver), settings), inbox, port)
 }
 

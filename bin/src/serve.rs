@@ -187,7 +187,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     // Ports before recovery: if a port is taken, the broker fails at once.
     let mut clients = Vec::new();
     for listener in &node.clients {
-        clients.push(bind(&host, "listeners", &listener.address.to_bind()).await?);
+        clients.push(Some(bind(&host, "listeners", &listener.address.to_bind()).await?));
     }
     let peers = match &node.peers {
         Some(address) => Some(bind(&host, "listeners", &address.to_bind()).await?),
@@ -228,7 +228,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     stop_on_signals(&inbox, shell.stop_with_parent, log)?;
     let limits = BrokerSettings::parse(&node.for_core()).map_err(|reason| format!("{reason}."))?;
     let limits = ClientLimits::new(&limits, handles / HANDLES_FOR_CLIENTS);
-    let settings = NodeSettings { clients, peers, book, limits, log: shell.log.clone() };
+    let settings = NodeSettings { clients, threads: Vec::new(), peers, book, limits, log: shell.log.clone() };
     let running = Node::start(host, broker, disk, (inbox, receiver), settings);
     if let Some(metrics) = metrics {
         metrics.running(lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone() });

@@ -38,6 +38,10 @@ impl ConnectionFault {
     #[must_use]
     pub fn reason(self) -> &'static str {
         match self {
+            // The first bytes of a TLS handshake.
+            ConnectionFault::Size(0x1603_0000..=0x1603_04ff) => {
+                "it speaks TLS, but this listener has none; check its security.protocol and port"
+            }
             ConnectionFault::Size(_) => "impossible request size",
             ConnectionFault::Refused(refusal) => refusal.reason(),
         }

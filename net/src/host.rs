@@ -1,17 +1,21 @@
 //! [`Host`]: the trait through which a broker uses the network, tasks, clocks and disks.
 //!
-//! The trait is small, because tokio and the simulator each implement it. Futures need not be `Send`: a broker runs on one thread.
+//! The trait is small, because tokio and the simulator each implement it. Futures need not be `Send`: each stays on the thread that made it.
 //!
 //! A host guarantees: the monotonic part of [`Host::now`] never goes back; a task given to [`Host::spawn`] runs until it ends or the host is
 //! gone; a dropped [`Writer`] closes its direction of the stream.
 
 use bytes::{Bytes, BytesMut};
 use core::future::Future;
+use core::pin::pin;
 use core::task::{Context, Poll};
+use futures_util::future::{Either, select};
 use ottla_core::disk::{DiskOp, Folder, FolderOrder};
+use ottla_core::security::Identity;
 use ottla_core::time::{Instant, Now};
 use std::io;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 /// The surroundings of one broker.
 pub trait Host: Clone + 'static {
@@ -55,6 +59,17 @@ pub trait Reader: 'static {
     /// Appends the next bytes to the spare capacity of `buffer`, which is not 0. Ready with 0 at the end of the stream. A poll and not a
     /// future, so that it borrows nothing from the caller while it waits.
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>>;
+
+    /// Whether the stream has TLS. Then the owner of an accepted stream awaits [`Reader::handshake`] before it reads or writes.
+    fn is_encrypted(&self) -> bool {
+        false
+    }
+
+    /// Completes the TLS handshake, unless that is done, and returns the identity in the other side's certificate. Has no timeout: callers
+    /// set one. The error is `NotConnected` if the other side left before its first byte.
+    fn handshake(&mut self) -> impl Future<Output = io::Result<Option<Arc<Identity>>>> {
+        async { Ok(None) }
+    }
 }
 
 /// The writing half of a stream.
@@ -83,5 +98,13 @@ pub trait Disk: 'static {
     /// Whether operations wait for free space. Then the node calls [`Disk::submit`] in each round, so that the disk retries them.
     fn is_waiting(&self) -> bool {
         false
+    }
+}
+
+/// Runs a task for at most `ms`; `None` after that.
+pub(crate) async fn within<H: Host, T>(host: &H, ms: u64, task: impl Future<Output = T>) -> Option<T> {
+    match select(pin!(task), pin!(host.sleep_until(host.now().monotonic.plus_ms(ms)))).await {
+        Either::Left((value, _)) => Some(value),
+        Either::Right(_) => None,
     }
 }

@@ -2,8 +2,8 @@
 //! (the core).
 //!
 //! The shell decides nothing about records, leadership or offsets. It knows neither an async runtime nor the simulator: the [`Host`] trait is
-//! its only access to network, clock and disk. So the same [`Node`] runs in the binary (tokio) and in the simulator. Everything runs on one
-//! thread, and nothing here is `Send`. Other threads (disk completions, signals) send through [`Inbox`].
+//! its only access to network, clock and disk. So the same [`Node`] runs in the binary (tokio) and in the simulator. One thread decides.
+//! Client connections run on it, or on network threads that each serve a [`Shard`]. Other threads (disk completions, signals) send through [`Inbox`].
 //!
 //! Reading order: [`host`], [`frame`], [`connection`], `client`, [`peer`], [`node`].
 
@@ -32,6 +32,7 @@ mod strangers;
 mod timing;
 mod voter_addresses;
 
+pub use client::{Shard, ShardStarter};
 pub use client_limits::ClientLimits;
 pub use connection::{Connection, ConnectionFault};
 pub use hello::{decode_frame, encode_frame};

@@ -7,6 +7,15 @@ pub const CONNECTIONS_MAX: usize = 10_000;
 /// Milliseconds for the arrival of a frame, and for the first frame of a connection; `connections.max.idle.ms` if that is shorter. Then the
 /// broker closes the connection, so that a dripping or half-open one does not hold its memory.
 pub const FRAME_MS_MAX: u64 = 60_000;
+/// Milliseconds for the TLS handshake of a client. Then the broker closes the connection.
+pub const TLS_HANDSHAKE_MS_MAX: u64 = 10_000;
+/// TLS handshakes of clients that are under way on one network thread. Each holds at most 64 KiB of the client's bytes. More: the oldest is
+/// closed.
+pub const TLS_HANDSHAKES_MAX: usize = 1024;
+/// Bytes that a TLS connection reads from its socket at once, and encrypts for one write. A silent connection keeps no such buffer.
+pub const TLS_CHUNK_BYTES: usize = 256 * 1024;
+/// Network threads of a broker, whatever `num.network.threads` says and however many cores there are.
+pub const NETWORK_THREADS_MAX: usize = 64;
 /// Milliseconds for one write to a client. Then the broker closes the connection: the client does not read its replies.
 pub const WRITE_MS_MAX: u64 = 60_000;
 /// Bytes of requests of one connection that may be in the core before the shell stops reading from it; one frame may exceed it.

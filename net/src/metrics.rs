@@ -39,6 +39,8 @@ pub struct ClientMetrics {
     pub refused_for_address: u64,
     /// Connections that were closed because of what their client did, or did not do.
     pub sent_away: u64,
+    /// TLS handshakes that failed.
+    pub handshakes_failed: u64,
     /// Bytes received from clients.
     pub bytes_in: u64,
     /// Bytes sent to clients.
@@ -51,6 +53,38 @@ pub struct ClientMetrics {
     pub requests: BTreeMap<(ApiKey, i16), u64>,
     /// From the arrival of a request's last byte to the core's answer; requests that have none included.
     pub times: BTreeMap<ApiKey, Timing>,
+}
+
+impl ClientMetrics {
+    /// Adds the clients of another thread.
+    pub(crate) fn add(&mut self, other: &ClientMetrics) {
+        let ClientMetrics {
+            connections,
+            connections_accepted,
+            refused_for_all,
+            refused_for_address,
+            sent_away,
+            handshakes_failed,
+            bytes_in,
+            bytes_out,
+            queued_bytes,
+            requests_open,
+            requests,
+            times,
+        } = other;
+        self.connections += connections;
+        self.connections_accepted += connections_accepted;
+        self.refused_for_all += refused_for_all;
+        self.refused_for_address += refused_for_address;
+        self.sent_away += sent_away;
+        self.handshakes_failed += handshakes_failed;
+        self.bytes_in += bytes_in;
+        self.bytes_out += bytes_out;
+        self.queued_bytes += queued_bytes;
+        self.requests_open += requests_open;
+        requests.iter().for_each(|(kind, count)| *self.requests.entry(*kind).or_default() += count);
+        times.iter().for_each(|(key, times)| self.times.entry(*key).or_default().add(times));
+    }
 }
 
 /// Connections between brokers.
@@ -66,6 +100,8 @@ pub struct PeerMetrics {
     pub bytes_in: u64,
     /// Frames that were dropped because a peer was not there or too slow.
     pub frames_dropped: u64,
+    /// TLS handshakes on the brokers' port that failed.
+    pub handshakes_failed: u64,
 }
 
 /// The disk as the node's loop sees it.

@@ -6,7 +6,7 @@
 
 use crate::bell::yield_once;
 use crate::chronicle::Chronicle;
-use crate::client::Clients;
+use crate::client::{Order, Setup, ShardStarter, Shards};
 use crate::client_limits::ClientLimits;
 use crate::host::{Disk, Host};
 use crate::inbox::{Fact, Inbox, InboxReceiver};
@@ -16,6 +16,7 @@ use crate::peer::{PeerBook, Peers};
 use core::pin::pin;
 use futures_util::StreamExt;
 use futures_util::future::{Either, select};
+use ottla_core::ids::ListenerId;
 use ottla_core::output::{Output, Outputs};
 use ottla_core::{Broker, disk::DiskOp, error::Fatal, input::Input};
 use slog::{Logger, o};
@@ -25,8 +26,10 @@ const GOODBYE_MS_MAX: u64 = 500;
 
 /// The parts of a node besides its host and its broker.
 pub struct NodeSettings<H: Host> {
-    /// Clients connect here: one for each of [`ottla_core::BrokerConfig::listeners`], in its order.
-    pub clients: Vec<H::Listener>,
+    /// Clients connect here: one for each of [`ottla_core::BrokerConfig::listeners`], in its order. `None` if network threads serve it.
+    pub clients: Vec<Option<H::Listener>>,
+    /// One starter for each network thread.
+    pub threads: Vec<ShardStarter>,
     /// Other brokers connect here. A cluster of one broker needs no listener.
     pub peers: Option<H::Listener>,
     /// The other brokers.
@@ -52,7 +55,7 @@ pub struct Node<H: Host> {
     broker: Broker,
     disk: H::Disk,
     inbox: InboxReceiver,
-    clients: Clients,
+    clients: Shards,
     peers: Peers,
     outputs: Outputs,
     disk_ops: Vec<DiskOp>,
@@ -70,11 +73,13 @@ impl<H: Host> Node<H> {
         settings: NodeSettings<H>,
     ) -> Node<H> {
         let component = |name: &'static str| settings.log.new(o!("component" => name));
-        let clients = Clients::new(sender.clone(), settings.limits, component("clients"));
+        let setup = Setup { inbox: sender.clone(), limits: settings.limits, log: component("clients") };
+        let clients = Shards::start(&host, setup, settings.threads);
         let peers = Peers::new(settings.book, sender, component("peers"));
         let chronicle = Chronicle::new(&settings.log);
-        peers.serve_admins(clients.clone(), settings.clients.len());
-        clients.serve(&host, settings.clients);
+        peers.serve_admins(clients.home.clone(), settings.clients.len());
+        let own = (0..).map(ListenerId).zip(settings.clients).filter_map(|(id, listener)| Some((id, listener?)));
+        clients.home.serve(&host, own.collect());
         peers.serve(&host, settings.peers);
         let watch = Watch::default();
         Node { host, broker, disk, inbox, clients, peers, outputs: first, disk_ops: Vec::new(), watch, chronicle }
@@ -123,8 +128,7 @@ impl<H: Host> Node<H> {
         self.chronicle.round(&mut self.broker, now.monotonic);
         let ended = self.hand_out();
         for look in self.watch.end_round() {
-            // The reader may have gone away.
-            let _ = look.send(self.metrics());
+            self.clients.report(&self.host, self.metrics(), look);
         }
         ended
     }
@@ -134,7 +138,7 @@ impl<H: Host> Node<H> {
         let folders_offline = self.disk.folders().iter().filter(|folder| folder.is_offline).count();
         NodeMetrics {
             broker: self.broker.metrics(now),
-            clients: self.clients.metrics(now.monotonic),
+            clients: self.clients.home.metrics(now.monotonic),
             peers: self.peers.metrics(),
             disk: DiskMetrics { folders_offline, ..self.watch.disk(now.monotonic) },
             rounds: self.watch.rounds,
@@ -145,21 +149,26 @@ impl<H: Host> Node<H> {
         let (mut ended, now) = (None, self.host.now().monotonic);
         for output in self.outputs.drain() {
             match output {
-                Output::Reply { connection, number, frame } => self.clients.reply(connection, number, frame, now),
-                Output::Close { connection, number, reason } => self.clients.close(connection, number, reason),
+                Output::Reply { connection, number, frame } => {
+                    self.clients.address(&self.host, connection, Order::Reply { connection, number, frame }, now)
+                }
+                Output::Close { connection, number, reason } => {
+                    self.clients.address(&self.host, connection, Order::Close { connection, number, reason }, now)
+                }
                 Output::Peer { to, class, frame } => self.peers.send(to, class, frame),
                 Output::Disk(operation) => self.disk_ops.push(operation),
                 Output::Folders(order) => self.disk.order(order),
-                Output::Search { token, search } => self.clients.search(&self.host, token, search),
-                Output::Compact(compaction) => self.clients.compute(&self.host, compaction),
+                Output::Search { token, search } => self.clients.home.search(&self.host, token, search),
+                Output::Compact(compaction) => self.clients.home.compute(&self.host, compaction),
                 Output::Security(_) => {}
-                Output::Codecs(news) => self.clients.learn_codecs(news),
+                Output::Codecs(news) => self.clients.broadcast(&self.host, || Order::Codecs(news.clone()), now),
                 Output::ClusterBegun(birth) => self.peers.belong(birth),
                 Output::Peers(news) => self.peers.learn(&self.host, &news),
                 Output::Halt(fatal) => ended = Some(Ended::Halted(fatal)),
                 Output::Stopped => ended = ended.or(Some(Ended::Stopped)),
             }
         }
+        self.clients.flush();
         self.disk.attend();
         if !self.disk_ops.is_empty() || self.disk.is_waiting() {
             self.watch.issued(self.disk_ops.len(), now);

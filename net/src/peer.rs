@@ -23,7 +23,7 @@ use crate::client::Clients;
 use crate::complaints::Complaints;
 use crate::handshake::{Stream, next_frame};
 use crate::hello::{Hello, Versions, encode_frame, is_same_cluster};
-use crate::host::{Host, Writer};
+use crate::host::{Host, Writer, within};
 use crate::inbox::Inbox;
 use crate::limits::{
     HANDSHAKES_PER_PEER_MAX, HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MAX, PEER_RETRY_MS_MIN, PEER_SILENCE_MS_MAX,
@@ -40,7 +40,7 @@ use core::cell::{Cell, RefCell};
 use core::future::{Future, poll_fn};
 use core::pin::pin;
 use core::task::Poll;
-use futures_util::future::{Either, select, try_join};
+use futures_util::future::{select, try_join};
 use ottla_core::ids::{BrokerId, ClusterBirth, ListenerId};
 use ottla_core::input::Input;
 use ottla_core::output::PeerClass;
@@ -101,6 +101,7 @@ struct Links {
     bytes_in: Cell<u64>,
     bytes_out: Cell<u64>,
     frames_dropped: Cell<u64>,
+    handshakes_failed: Cell<u64>,
 }
 
 struct Link {
@@ -170,6 +171,7 @@ impl Peers {
             bytes_in: Cell::new(0),
             bytes_out: Cell::new(0),
             frames_dropped: Cell::new(0),
+            handshakes_failed: Cell::new(0),
         }))
     }
 
@@ -210,6 +212,7 @@ impl Peers {
             bytes_out: self.0.bytes_out.get(),
             bytes_in: self.0.bytes_in.get(),
             frames_dropped: self.0.frames_dropped.get(),
+            handshakes_failed: self.0.handshakes_failed.get(),
         }
     }
 
@@ -347,14 +350,6 @@ impl Incoming {
             self.replace(None);
         }
         ends
-    }
-}
-
-/// Runs a task for at most `ms`; `None` after that.
-async fn within<H: Host, T>(host: &H, ms: u64, task: impl Future<Output = T>) -> Option<T> {
-    match select(pin!(task), pin!(host.sleep_until(host.now().monotonic.plus_ms(ms)))).await {
-        Either::Left((value, _)) => Some(value),
-        Either::Right(_) => None,
     }
 }
 

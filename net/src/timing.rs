@@ -57,6 +57,18 @@ impl Timing {
         self.window = window;
     }
 
+    /// Adds the times of another thread, which has the same clock.
+    pub(crate) fn add(&mut self, other: &Timing) {
+        let mut other = other.clone();
+        other.turn(self.window * WINDOW_S);
+        self.turn(other.window * WINDOW_S);
+        self.count += other.count;
+        self.sum_us = self.sum_us.saturating_add(other.sum_us);
+        self.total.iter_mut().zip(&other.total).for_each(|(own, more)| *own += more);
+        let recent = self.recent.iter_mut().flatten().zip(other.recent.iter().flatten());
+        recent.for_each(|(own, more)| *own = own.saturating_add(*more));
+    }
+
     /// How many were recorded.
     #[must_use]
     pub fn count(&self) -> u64 {

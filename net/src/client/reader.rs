@@ -1,9 +1,12 @@
 //! Reads requests from a client connection, and passes them to the broker's main loop in the order of arrival.
 
 use super::{Client, Clients};
-use crate::host::{Host, Reader};
+use crate::host::{Host, Reader, within};
+use crate::limits::TLS_HANDSHAKE_MS_MAX;
 use core::future::poll_fn;
+use core::pin::pin;
 use core::task::Poll;
+use futures_util::future::{Either, select};
 use ottla_core::api::{ClientRequest, RecodePlan};
 use ottla_core::ids::RequestNumber;
 use ottla_core::input::Input;
@@ -29,6 +32,9 @@ pub(super) struct Heavy {
 }
 
 pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Reader, client: Rc<Client>) {
+    if reader.is_encrypted() && !shake_hands(&clients, &host, &mut reader, &client).await {
+        return clients.leave(&client, "no TLS session");
+    }
     let reason = loop {
         let next = poll_fn(|cx| {
             client.reader.listen(cx);
@@ -60,6 +66,31 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
     clients.leave(&client, &reason);
 }
 
+/// Runs the TLS handshake within its bounds, and takes the client's identity from it. Returns whether the session stands.
+async fn shake_hands<H: Host>(clients: &Clients, host: &H, reader: &mut H::Reader, client: &Client) -> bool {
+    let place = clients.0.handshakes.enter();
+    let handshake = pin!(within(host, TLS_HANDSHAKE_MS_MAX, place.hold(async { Ok(reader.handshake().await) })));
+    let gone = poll_fn(|cx| {
+        client.reader.listen(cx);
+        if client.gone.get() { Poll::Ready(()) } else { Poll::Pending }
+    });
+    let Either::Left((outcome, _)) = select(handshake, gone).await else { return false };
+    let reason = match outcome {
+        Some(Ok(Ok(identity))) => {
+            identity.into_iter().for_each(|identity| client.connection.borrow_mut().identify(identity));
+            return true;
+        }
+        // A health check connects and leaves without a word.
+        Some(Ok(Err(error))) if error.kind() == io::ErrorKind::NotConnected => return false,
+        Some(Ok(Err(error))) => error.to_string(),
+        Some(Err(reason)) => reason,
+        None => "its TLS handshake takes too long".to_string(),
+    };
+    clients.0.counters.note(|counters| counters.handshakes_failed += 1);
+    clients.complain(&client.from, &reason);
+    false
+}
+
 /// Recompresses the batches of a request and sends it to the node. Later requests of the connection wait.
 async fn lighten<H: Host>(clients: &Clients, host: &H, client: &Client, heavy: Heavy) {
     let Heavy { number, mut request, plan } = heavy;
@@ -86,7 +117,7 @@ pub(super) fn hand_over(clients: &Clients, client: &Client) -> Result<Option<Hea
     loop {
         match connection.next_request() {
             Ok(Some((number, request))) => {
-                client.known.set(true);
+                clients.recognise(client);
                 client.frame.set(None);
                 clients.0.counters.asks(&mut client.asked.borrow_mut(), &request, client.heard.get());
                 if let Some(plan) = request.recode_plan(&clients.0.codecs.borrow()) {

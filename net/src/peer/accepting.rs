@@ -7,7 +7,7 @@ use crate::bell::yield_once;
 use crate::frame::FrameBuffer;
 use crate::handshake::{ANY_BROKER, Refusal, Stream, next_frame};
 use crate::hello::{Hello, encode_frame};
-use crate::host::{Host, Writer};
+use crate::host::{Host, Reader, Writer};
 use crate::limits::{HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MIN, PEER_UNREAD_BYTES_MAX};
 use core::cell::Cell;
 use core::future::{Future, poll_fn};
@@ -19,6 +19,7 @@ use ottla_core::limits::PEER_FRAME_BYTES_MAX;
 use ottla_core::output::PeerClass;
 use ottla_core::time::Instant;
 use slog::{info, warn};
+use std::io::ErrorKind;
 use std::rc::Rc;
 
 /// Who has connected.
@@ -95,9 +96,16 @@ pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream
                     .to_string(),
             );
         }
+        if let Err(error) = stream.reader.handshake().await {
+            peers.0.handshakes_failed.set(peers.0.handshakes_failed.get() + u64::from(error.kind() != ErrorKind::NotConnected));
+            return Err(error.to_string());
+        }
         if stream.is_kafka_client().await {
             let reason = "a Kafka client may use this port only from a broker's machine; others use advertised.listeners";
             return if addresses.has(host, from).await { Ok(None) } else { Err(reason.to_string()) };
+        }
+        if matches!(stream.frames.space()[..], [0x16, 3, 1..=4, ..]) {
+            return Err("it speaks TLS, but this listener has none; give it the same protocol on all brokers".to_string());
         }
         stream.opening(secret, || peers.hello(PeerClass::Control, peers.0.book.broker)).await.map(Some)
     });

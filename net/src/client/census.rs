@@ -1,0 +1,116 @@
+//! [`Census`]: counts the client connections of all threads against the broker's bounds.
+//!
+//! A thread takes the lock when a connection opens, sends its first request, or closes. Requests touch the census only if
+//! `queued.max.request.bytes` is set.
+
+use crate::client_limits::ClientLimits;
+use core::sync::atomic::{AtomicUsize, Ordering};
+use ottla_core::ids::ConnectionId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The connections of all shards.
+pub(crate) struct Census {
+    shards: u64,
+    seats: Mutex<Seats>,
+    queued_bytes: AtomicUsize,
+}
+
+#[derive(Default)]
+struct Seats {
+    entered: u64,
+    /// The address of each open connection.
+    taken: BTreeMap<ConnectionId, String>,
+    /// Open connections by address.
+    addresses: BTreeMap<String, usize>,
+    /// Connections that have not sent a request, oldest first.
+    strangers: BTreeSet<ConnectionId>,
+}
+
+/// The bound that keeps a connection out.
+pub(super) enum Full {
+    Address,
+    Broker,
+}
+
+impl Census {
+    pub(super) fn new(shards: usize) -> Census {
+        Census { shards: shards as u64, seats: Mutex::default(), queued_bytes: AtomicUsize::new(0) }
+    }
+
+    /// The shard that serves a connection. Its id says so.
+    pub(super) fn shard_of(&self, connection: ConnectionId) -> usize {
+        if self.shards == 1 { 0 } else { usize::try_from(connection.0 % self.shards).unwrap_or_default() }
+    }
+
+    /// Seats a new connection of a shard. Returns its id, and the stranger that lost its seat to it.
+    pub(super) fn enter(
+        &self,
+        shard: usize,
+        address: &str,
+        limits: &ClientLimits,
+    ) -> Result<(ConnectionId, Option<ConnectionId>), Full> {
+        let mut seats = self.seats();
+        if seats.addresses.get(address).is_some_and(|count| *count >= limits.connections_per_address_max) {
+            return Err(Full::Address);
+        }
+        let evicted = if seats.taken.len() >= limits.connections_max { Some(seats.evict().ok_or(Full::Broker)?) } else { None };
+        let id = ConnectionId(seats.entered * self.shards + shard as u64);
+        seats.entered += 1;
+        *seats.addresses.entry(address.to_string()).or_default() += 1;
+        seats.taken.insert(id, address.to_string());
+        seats.strangers.insert(id);
+        Ok((id, evicted))
+    }
+
+    /// Takes the seat of the oldest stranger. The caller has its connection closed.
+    pub(super) fn evict(&self) -> Option<ConnectionId> {
+        self.seats().evict()
+    }
+
+    /// From now on, the connection keeps its seat.
+    pub(super) fn recognise(&self, connection: ConnectionId) {
+        self.seats().strangers.remove(&connection);
+    }
+
+    /// Frees the seat of a connection, if it still has one.
+    pub(super) fn leave(&self, connection: ConnectionId) {
+        self.seats().free(connection);
+    }
+
+    /// The bytes of the requests of all connections.
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.queued_bytes.load(Ordering::SeqCst)
+    }
+
+    /// Replaces one connection's part of the queued bytes. Returns whether the sum fell below `max` by that.
+    pub(super) fn requeue(&self, before: usize, after: usize, max: usize) -> bool {
+        if after >= before {
+            self.queued_bytes.fetch_add(after - before, Ordering::SeqCst);
+            return false;
+        }
+        let sum = self.queued_bytes.fetch_sub(before - after, Ordering::SeqCst);
+        sum >= max && sum - (before - after) < max
+    }
+
+    fn seats(&self) -> MutexGuard<'_, Seats> {
+        self.seats.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Seats {
+    fn evict(&mut self) -> Option<ConnectionId> {
+        let oldest = *self.strangers.first()?;
+        self.free(oldest);
+        Some(oldest)
+    }
+
+    fn free(&mut self, connection: ConnectionId) {
+        let Some(address) = self.taken.remove(&connection) else { return };
+        self.strangers.remove(&connection);
+        match self.addresses.get_mut(&address) {
+            Some(count) if *count > 1 => *count -= 1,
+            Some(_) | None => _ = self.addresses.remove(&address),
+        }
+    }
+}

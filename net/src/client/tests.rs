@@ -1,0 +1,187 @@
+//! The registry of clients keeps its bounds, alone and beside those of other threads.
+
+use super::reader::{hand_over, note_bytes};
+use super::*;
+use crate::handshake::tests::Streams;
+use crate::limits::{CONNECTIONS_MAX, READ_BYTES};
+use bytes::BufMut;
+use slog::{Discard, o};
+
+const NOW: Instant = Instant(1_000_000);
+
+const IDLE_MS_MAX: u64 = 600_000;
+
+fn clients(connections_max: usize) -> Clients {
+    limited(ClientLimits { connections_max, ..ClientLimits::default() })
+}
+
+fn limited(limits: ClientLimits) -> Clients {
+    shard(limits, Neighbours::of(1).remove(0).0)
+}
+
+fn shard(limits: ClientLimits, neighbours: Neighbours) -> Clients {
+    Clients::new(Setup { inbox: Inbox::new().0, limits, log: Logger::root(Discard, o!()) }, neighbours)
+}
+
+fn enter(clients: &Clients) -> Option<Rc<Client>> {
+    enter_from(clients, "10.0.0.1:5000")
+}
+
+fn enter_from(clients: &Clients, from: &str) -> Option<Rc<Client>> {
+    clients.enter(from.to_string(), ListenerId::default(), NOW)
+}
+
+/// Sends a whole ApiVersions request.
+fn ask(clients: &Clients, client: &Client) {
+    client.connection.borrow_mut().space().put_slice(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff");
+    assert!(matches!(hand_over(clients, client), Ok(None)));
+}
+
+#[test]
+fn at_the_bound_the_oldest_stranger_makes_room_and_known_clients_stay() {
+    let clients = clients(2);
+    let known = enter(&clients).expect("room");
+    ask(&clients, &known);
+    let stranger = enter(&clients).expect("room");
+    let other = enter(&clients).expect("the stranger goes");
+    assert!(stranger.gone.get() && !known.gone.get());
+    ask(&clients, &other);
+    assert!(enter(&clients).is_none(), "nobody is a stranger");
+    clients.leave(&known, "test");
+    assert!(enter(&clients).is_some());
+}
+
+/// Two shards of one broker, and a function that lets the first one take its orders and counts them.
+fn two_shards(limits: &ClientLimits) -> (Clients, Clients, impl FnMut() -> usize + use<>) {
+    let mut places = Neighbours::of(2);
+    let (neighbours, mut mailbox) = places.remove(0);
+    let first = shard(limits.clone(), neighbours);
+    let obedient = first.clone();
+    let deliver = move || {
+        let orders = mailbox.try_recv().unwrap_or_default();
+        orders.into_iter().map(|order| obedient.obey(&Streams, order, NOW)).count()
+    };
+    (first, shard(limits.clone(), places.remove(0).0), deliver)
+}
+
+#[test]
+fn the_bounds_of_connections_hold_across_threads() {
+    let limits = ClientLimits { connections_max: 2, connections_per_address_max: 1, ..ClientLimits::default() };
+    let (first, second, mut deliver) = two_shards(&limits);
+    let stranger = enter_from(&first, "10.0.0.1:1").expect("room");
+    assert!(enter_from(&second, "10.0.0.1:2").is_none(), "the address has its share");
+    for from in ["10.0.0.2:1", "10.0.0.3:1"] {
+        ask(&second, &enter_from(&second, from).expect("room, or a stranger's seat"));
+    }
+    assert_eq!((deliver(), stranger.gone.get()), (1, true));
+    assert!(enter_from(&first, "10.0.0.4:1").is_none(), "the stranger's seat is not free a second time");
+}
+
+#[test]
+fn a_thread_that_frees_the_queue_wakes_the_others() {
+    let (first, second, mut deliver) = two_shards(&ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
+    let (waiting, asking) = (enter(&first).expect("room"), enter(&second).expect("room"));
+    ask(&second, &asking);
+    second.count(&asking);
+    assert_eq!((first.reads(&waiting.connection.borrow()), deliver()), (false, 0));
+    second.reply(asking.id, RequestNumber(0), None, NOW);
+    assert_eq!((first.reads(&waiting.connection.borrow()), deliver()), (true, 1));
+}
+
+#[test]
+fn an_address_has_its_share_and_leaves_others_theirs() {
+    let clients = limited(ClientLimits { connections_per_address_max: 2, ..ClientLimits::default() });
+    let first = enter_from(&clients, "10.0.0.1:1").expect("room");
+    assert!(enter_from(&clients, "10.0.0.1:2").is_some());
+    assert!(enter_from(&clients, "10.0.0.1:3").is_none());
+    assert!(enter_from(&clients, "10.0.0.2:1").is_some() && enter_from(&clients, "::1:1").is_some());
+    clients.leave(&first, "test");
+    assert!(enter_from(&clients, "10.0.0.1:3").is_some());
+    assert!(enter_from(&clients, "10.0.0.1:4").is_none());
+}
+
+#[test]
+fn when_the_queue_is_full_no_frame_begins_and_begun_ones_end() {
+    let clients = limited(ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
+    let (one, other) = (enter(&clients).expect("room"), enter(&clients).expect("room"));
+    let reads = |client: &Client| clients.reads(&client.connection.borrow());
+    let feed = |client: &Client, bytes: &[u8]| {
+        client.connection.borrow_mut().space().put_slice(bytes);
+        assert!(matches!(hand_over(&clients, client), Ok(None)));
+        clients.count(client);
+    };
+    assert!(reads(&one) && reads(&other));
+    feed(&one, b"\0\0\0\x0a\0\x12");
+    assert!(reads(&one) && !reads(&other), "the claim of one fills it");
+    feed(&one, b"\0\0\0\0\0\x01\xff\xff");
+    assert!(!reads(&one) && !reads(&other), "its request is in the core");
+    assert_eq!(
+        clients.wasted(&other, NOW.plus_ms(FRAME_MS_MAX + 1)),
+        None,
+        "a client from which the broker does not read is not late"
+    );
+    clients.reply(one.id, RequestNumber(0), None, NOW);
+    assert!(reads(&one) && reads(&other));
+    feed(&other, b"\0\0\0\x0a");
+    clients.leave(&other, "test");
+    assert_eq!(clients.0.queued_bytes.get(), 0);
+    assert!(reads(&one));
+}
+
+#[test]
+fn ten_thousand_silent_connections_keep_no_buffers() {
+    let clients = clients(CONNECTIONS_MAX);
+    let all: Vec<_> = (0..CONNECTIONS_MAX).map(|_| enter(&clients).expect("room")).collect();
+    let held = || all.iter().map(|client| client.connection.borrow().buffer_bytes()).sum::<usize>();
+    for client in &all {
+        ask(&clients, client);
+        client.connection.borrow_mut().space();
+    }
+    let all_wait = CONNECTIONS_MAX * READ_BYTES / 2;
+    assert!(held() >= all_wait, "each waits for bytes with a buffer");
+    clients.rest_silent(NOW.plus_ms(SWEEP_MS - 1));
+    assert!(held() >= all_wait, "a client that just sent a request keeps its buffer");
+    all[0].connection.borrow_mut().space().put_slice(b"\0\0");
+    clients.rest_silent(NOW.plus_ms(SWEEP_MS));
+    assert!((READ_BYTES / 2..2 * READ_BYTES).contains(&held()), "one is in the middle of a frame: {}", held());
+    assert!(enter(&clients).is_none(), "at the bound the next one is closed: all others have sent a request");
+}
+
+#[test]
+fn without_an_idle_limit_a_silent_client_stays_and_a_dripping_one_does_not() {
+    let clients = limited(ClientLimits { idle_ms_max: None, ..ClientLimits::default() });
+    let client = enter(&clients).expect("room");
+    assert!(clients.wasted(&client, NOW.plus_ms(FRAME_MS_MAX + 1)).is_some());
+    ask(&clients, &client);
+    client.connection.borrow_mut().reply(RequestNumber(0), None);
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(1 << 40)), None);
+}
+
+#[test]
+fn a_frame_may_be_slow_but_not_drip() {
+    let clients = clients(2);
+    let client = enter(&clients).expect("room");
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(FRAME_MS_MAX)), None);
+    assert!(clients.wasted(&client, NOW.plus_ms(FRAME_MS_MAX + 1)).is_some(), "a first frame that never comes");
+    ask(&clients, &client);
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(FRAME_MS_MAX + 1)), None);
+    client.connection.borrow_mut().reply(RequestNumber(0), None);
+    client.connection.borrow_mut().space().put_slice(b"\0\0\x10\0abc");
+    assert!(matches!(hand_over(&clients, &client), Ok(None)));
+    note_bytes(&client, 6400, NOW);
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(FRAME_MS_MAX + 100)), None);
+    assert!(clients.wasted(&client, NOW.plus_ms(FRAME_MS_MAX + 101)).is_some());
+}
+
+#[test]
+fn a_client_is_idle_only_without_open_requests() {
+    let clients = clients(2);
+    let client = enter(&clients).expect("room");
+    ask(&clients, &client);
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(IDLE_MS_MAX + 1)), None, "a fetch may wait as long as it likes");
+    client.connection.borrow_mut().reply(RequestNumber(0), None);
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(IDLE_MS_MAX)), None);
+    assert!(clients.wasted(&client, NOW.plus_ms(IDLE_MS_MAX + 1)).is_some());
+    client.write.set(Some(NOW));
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(WRITE_MS_MAX + 1)), Some("it does not read its replies"));
+}
