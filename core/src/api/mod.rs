@@ -83,6 +83,8 @@ pub(crate) mod questions;
 mod read_committed_tests;
 mod recode;
 pub(crate) mod remove_raft_voter;
+pub(crate) mod sasl_authenticate;
+pub(crate) mod sasl_handshake;
 mod served;
 pub(crate) mod sync_group;
 #[cfg(test)]

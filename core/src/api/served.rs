@@ -33,6 +33,8 @@ serve! {
         describe_producers::DescribeProducers: versions(0, 0).large_answer();
         list_config_resources::ListConfigResources: versions(0, 1).large_answer();
         describe_topic_partitions::DescribeTopicPartitions: versions(0, 0).large_answer();
+        sasl_handshake::SaslHandshake: versions(0, 1);
+        sasl_authenticate::SaslAuthenticate: versions(0, 2);
         // Clients push their metrics to a broker that advertises these. Kafka does so only if it has a receiver for metrics.
         get_telemetry_subscriptions::GetTelemetrySubscriptions: versions(0, 0).advertised_as(None);
         push_telemetry::PushTelemetry: versions(0, 0).advertised_as(None);

@@ -5,6 +5,7 @@
 
 mod identity;
 mod news;
+pub mod sasl;
 mod scram;
 mod settings;
 mod token;
