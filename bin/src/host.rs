@@ -1,4 +1,5 @@
-//! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime.
+//! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime. Each network thread
+//! has a clone, with the same clock.
 //!
 //! Work in the background has a thread of its own with low priority ([`Background`]).
 //!
@@ -6,53 +7,45 @@
 
 use crate::background::Background;
 use crate::disk::Folders;
-use bytes::{Buf, Bytes, BytesMut};
-use core::task::{Context, Poll};
+use crate::sockets::{self, Listener, PeerTls, SocketReader, SocketWriter};
 use ottla_core::time::{Instant, Now, WallTime};
+use ottla_net::Host;
 use ottla_net::limits::WORK_AT_ONCE_MAX;
-use ottla_net::{Host, Reader, Writer};
-use std::collections::VecDeque;
 use std::future::Future;
-use std::io::{self, IoSlice};
+use std::io;
 use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
-/// Slices of one system call, Linux's `IOV_MAX`.
-const SLICES_MAX: usize = 1024;
-
 /// The real network, clocks and disk.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct TokioHost {
     start: tokio::time::Instant,
     workers: Arc<Semaphore>,
     background: Background,
+    /// Encrypts the connections to other brokers.
+    tls: Option<PeerTls>,
 }
-
-/// The reading half of a socket.
-#[derive(Debug)]
-pub struct SocketReader(OwnedReadHalf);
-
-/// The writing half of a socket.
-#[derive(Debug)]
-pub struct SocketWriter(OwnedWriteHalf);
 
 impl TokioHost {
     /// A host whose monotonic clock starts here.
     #[must_use]
     pub fn new() -> TokioHost {
         let workers = Arc::new(Semaphore::new(WORK_AT_ONCE_MAX));
-        TokioHost { start: tokio::time::Instant::now(), workers, background: Background::default() }
+        TokioHost { start: tokio::time::Instant::now(), workers, background: Background::default(), tls: None }
+    }
+
+    /// The same host, which connects to other brokers with this TLS.
+    #[must_use]
+    pub fn with_tls(self, tls: Option<PeerTls>) -> TokioHost {
+        TokioHost { tls, ..self }
     }
 }
 
 impl Host for TokioHost {
-    type Listener = TcpListener;
+    type Listener = Listener;
     type Reader = SocketReader;
     type Writer = SocketWriter;
     type Disk = Folders;
@@ -92,59 +85,21 @@ impl Host for TokioHost {
         self.background.run(work)
     }
 
-    async fn listen(&self, address: &str) -> io::Result<TcpListener> {
-        TcpListener::bind(address).await
+    async fn listen(&self, address: &str) -> io::Result<Listener> {
+        TcpListener::bind(address).await.map(Listener::Plain)
     }
 
-    async fn accept(&self, listener: &mut TcpListener) -> io::Result<(SocketReader, SocketWriter, String)> {
-        let (stream, from) = listener.accept().await?;
-        let (reader, writer) = halves(stream)?;
+    async fn accept(&self, listener: &mut Listener) -> io::Result<(SocketReader, SocketWriter, String)> {
+        let ((reader, writer), from) = listener.accept().await?;
         Ok((reader, writer, from.to_string()))
     }
 
     async fn connect(&self, address: &str) -> io::Result<(SocketReader, SocketWriter)> {
-        halves(TcpStream::connect(address).await?)
+        sockets::connect(address, self.tls.as_ref()).await
     }
 
     async fn resolve(&self, address: &str) -> io::Result<Vec<IpAddr>> {
         Ok(tokio::net::lookup_host(address).await?.map(|found| found.ip()).collect())
-    }
-}
-
-fn halves(stream: TcpStream) -> io::Result<(SocketReader, SocketWriter)> {
-    // Frames are written whole: waiting for more would only delay them.
-    stream.set_nodelay(true)?;
-    let (reader, writer) = stream.into_split();
-    Ok((SocketReader(reader), SocketWriter(writer)))
-}
-
-impl Reader for SocketReader {
-    fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
-        // The future of one poll: the socket, not the future, remembers who waits.
-        pin!(self.0.read_buf(buffer)).poll(cx)
-    }
-}
-
-impl Writer for SocketWriter {
-    async fn write_all(&mut self, slices: Vec<Bytes>) -> io::Result<()> {
-        let mut slices = VecDeque::from(slices);
-        while !slices.is_empty() {
-            let views: Vec<IoSlice<'_>> = slices.iter().take(SLICES_MAX).map(|slice| IoSlice::new(slice)).collect();
-            let mut written = self.0.write_vectored(&views).await?;
-            if written == 0 {
-                return Err(io::ErrorKind::WriteZero.into());
-            }
-            while let Some(first) = slices.front_mut() {
-                let step = written.min(first.len());
-                first.advance(step);
-                written -= step;
-                if !first.is_empty() {
-                    break;
-                }
-                slices.pop_front();
-            }
-        }
-        Ok(())
     }
 }
 

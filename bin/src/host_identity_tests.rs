@@ -2,20 +2,21 @@
 
 use crate::host::TokioHost;
 use crate::host_tests::{book, frames, is_closed, listener, process, run, up};
+use crate::sockets::Listener;
 use bytes::Bytes;
 use ottla_core::ids::{BrokerId, ClusterBirth};
 use ottla_core::output::PeerClass;
 use ottla_net::limits::STRANGERS_MAX;
 use ottla_net::{InboxReceiver, PeerBook, Peers, Secret};
 use std::time::{Duration, Instant};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::{LocalSet, spawn_local};
 
 /// Milliseconds in which brokers that accept each other have long been connected.
 const SOON: Duration = Duration::from_millis(700);
 
 /// Listens on a port that this test had before. A connection of another test may have it for a moment.
-async fn listen_again(host: &TokioHost, port: u16) -> TcpListener {
+async fn listen_again(host: &TokioHost, port: u16) -> Listener {
     for _ in 0..100 {
         if let Ok(listener) = ottla_net::Host::listen(host, &format!("127.0.0.1:{port}")).await {
             return listener;
@@ -33,7 +34,7 @@ async fn is_up(inbox: &mut InboxReceiver) -> bool {
 async fn two(change: impl Fn(&mut PeerBook, i32)) -> [(Peers, InboxReceiver); 2] {
     let host = TokioHost::new();
     let ((one, one_port), (two, two_port)) = (listener(&host).await, listener(&host).await);
-    let start = |id, listener: TcpListener, other| {
+    let start = |id, listener: Listener, other| {
         let mut book = book("c", id, u64::from(id.unsigned_abs()), &[other]);
         change(&mut book, id);
         process(&host, book, listener)

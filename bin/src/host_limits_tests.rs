@@ -6,6 +6,7 @@ use crate::disk::{Folders, Layout};
 use crate::host::TokioHost;
 use crate::host_tests::{book, broker, frames, is_closed, listener, run, up};
 use crate::scratch::Scratch;
+use crate::sockets::Listener;
 use bytes::Bytes;
 use ottla_core::controller::ListenerEndpoint;
 use ottla_core::ids::BrokerId;
@@ -23,7 +24,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::spawn_local;
 
 const MS: Duration = Duration::from_millis(1);
@@ -54,7 +55,7 @@ fn a_connection_without_a_hello_is_closed_after_the_limit() {
 fn a_peer_that_answers_no_hello_is_down_and_dialled_again() {
     run(async {
         let host = TokioHost::new();
-        let ((one, _), (mute, mute_port)) = (listener(&host).await, listener(&host).await);
+        let ((one, _), (mut mute, mute_port)) = (listener(&host).await, listener(&host).await);
         let began = Instant::now();
         let (_links, mut inbox) = broker(&host, "c", 1, one, &[(2, mute_port)]);
         let mut held = Vec::new();
@@ -71,7 +72,7 @@ fn a_peer_that_answers_no_hello_is_down_and_dialled_again() {
 fn tries_to_reach_a_lost_peer_become_rarer_up_to_a_bound() {
     run(async {
         let host = TokioHost::new();
-        let ((one, _), (deaf, deaf_port)) = (listener(&host).await, listener(&host).await);
+        let ((one, _), (mut deaf, deaf_port)) = (listener(&host).await, listener(&host).await);
         let began = Instant::now();
         let (_links, _inbox) = broker(&host, "c", 1, one, &[(2, deaf_port)]);
         let (mut pause_ms, mut earliest_ms) = (PEER_RETRY_MS_MIN, 0);
@@ -98,7 +99,8 @@ struct Relay {
 }
 
 impl Relay {
-    fn start(listener: TcpListener, to: u16) -> Relay {
+    fn start(listener: Listener, to: u16) -> Relay {
+        let Listener::Plain(listener) = listener else { panic!("tests listen without TLS") };
         let relay = Relay { is_silent: Rc::default(), bytes: Rc::default() };
         let (is_silent, bytes) = (relay.is_silent.clone(), relay.bytes.clone());
         spawn_local(async move {

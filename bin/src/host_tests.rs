@@ -1,6 +1,7 @@
 //! Links between brokers over real sockets of loopback.
 
 use crate::host::TokioHost;
+use crate::sockets::Listener;
 use bytes::Bytes;
 use ottla_core::ids::{BrokerId, ClusterBirth};
 use ottla_core::input::Input;
@@ -11,7 +12,7 @@ use slog::{Discard, Logger, o};
 use std::future::Future;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::LocalSet;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -26,14 +27,14 @@ pub(crate) fn broker(
     host: &TokioHost,
     cluster: &str,
     id: i32,
-    listener: TcpListener,
+    listener: Listener,
     others: &[(i32, u16)],
 ) -> (Peers, InboxReceiver) {
     process(host, book(cluster, id, 1, others), listener)
 }
 
 /// Links of the process with this book.
-pub(crate) fn process(host: &TokioHost, book: PeerBook, listener: TcpListener) -> (Peers, InboxReceiver) {
+pub(crate) fn process(host: &TokioHost, book: PeerBook, listener: Listener) -> (Peers, InboxReceiver) {
     let (inbox, receiver) = Inbox::new();
     let links = Peers::new(book, inbox, Logger::root(Discard, o!()));
     links.serve(host, Some(listener));
@@ -57,7 +58,7 @@ pub(crate) fn book(cluster: &str, id: i32, boot: u64, others: &[(i32, u16)]) -> 
     }
 }
 
-pub(crate) async fn listener(host: &TokioHost) -> (TcpListener, u16) {
+pub(crate) async fn listener(host: &TokioHost) -> (Listener, u16) {
     let listener = host.listen("127.0.0.1:0").await.expect("loopback works");
     let port = listener.local_addr().expect("bound").port();
     (listener, port)

@@ -23,11 +23,16 @@ mod host_work_tests;
 mod kafka;
 mod logs;
 mod metrics;
+mod ports;
 mod probe;
 #[cfg(test)]
 mod scratch;
 mod serve;
 mod signals;
+mod slices;
+mod sockets;
+mod threads;
+mod tls;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;

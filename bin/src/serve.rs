@@ -14,6 +14,10 @@ use crate::entropy::entropy;
 use crate::host::TokioHost;
 use crate::logs::{self, Dropped, Logs};
 use crate::metrics::{Counted, Metrics};
+use crate::ports::Ports;
+use crate::sockets::PeerTls;
+use crate::threads::{self, NetworkThreads, Plan};
+use crate::tls::ListenerCredentials;
 use clap::Args;
 use ottla_core::config::BrokerSettings;
 use ottla_core::controller::ListenerEndpoint;
@@ -116,8 +120,7 @@ impl Serve {
     fn serve(&self, layers: &Layers, log: &Logger, logs: &Logs) -> Result<(), String> {
         let node = configuration(layers, &as_serve(log))?;
         let log = log.new(o!("broker" => node.broker.0));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| format!("The runtime can't start: {error}."))?;
+        let runtime = threads::runtime().map_err(|error| format!("The runtime can't start: {error}."))?;
         let is_quiet = LogSettings::read(&layers.counting()).0.format == LogFormat::Json;
         let shell = Shell { log, lines_dropped: logs.dropped(), is_quiet, stop_with_parent: self.stop_with_parent };
         LocalSet::new().block_on(&runtime, run(node, shell))
@@ -173,7 +176,10 @@ fn stop_on_panic() {
 async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     let log = &as_serve(&shell.log);
     let boot: [u64; 6] = entropy().map_err(|error| format!("The system gives no randomness: {error}."))?;
-    let host = TokioHost::new();
+    let credentials = ListenerCredentials::load(&node)?;
+    let (plan, threads) = start_threads(&node, credentials.has_tls())?;
+    let host = TokioHost::new().with_tls(credentials.peers.clone().map(|tls| PeerTls(tls, threads.clone())));
+    credentials.watch(log).map_err(|error| format!("The thread that watches certificates can't start: {error}."))?;
     let is_stranger = !node.voters.iter().any(|(id, _)| *id == node.broker) && cluster_id_of(&node.data[0]).is_none();
     let fresh_id = if is_stranger && node.cluster_id.is_none() {
         ask_cluster_id(&host, &node, log).await
@@ -182,17 +188,10 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     };
     let mut folders = DataFolders::open(&node.data, node.broker, node.cluster_id.as_deref(), &fresh_id)?;
     let cluster_id = folders.cluster_id.clone();
-    tell_start(&node, &cluster_id, log);
+    tell_start(&node, &cluster_id, plan, log);
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
-    let mut clients = Vec::new();
-    for listener in &node.clients {
-        clients.push(Some(bind(&host, "listeners", &listener.address.to_bind()).await?));
-    }
-    let peers = match &node.peers {
-        Some(address) => Some(bind(&host, "listeners", &address.to_bind()).await?),
-        None => None,
-    };
+    let Ports { clients, peers, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads)).await?;
     let (metrics, metrics_place) = serve_metrics(&node.metrics, log)?.unzip();
     let config = broker_config(&node, &cluster_id, boot[1]);
     let (layout, broker) = recover(&host, &config, &mut folders, log)?;
@@ -228,10 +227,10 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     stop_on_signals(&inbox, shell.stop_with_parent, log)?;
     let limits = BrokerSettings::parse(&node.for_core()).map_err(|reason| format!("{reason}."))?;
     let limits = ClientLimits::new(&limits, handles / HANDLES_FOR_CLIENTS);
-    let settings = NodeSettings { clients, threads: Vec::new(), peers, book, limits, log: shell.log.clone() };
+    let settings = NodeSettings { clients, threads: starters, peers, book, limits, log: shell.log.clone() };
     let running = Node::start(host, broker, disk, (inbox, receiver), settings);
     if let Some(metrics) = metrics {
-        metrics.running(lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone() });
+        metrics.running(lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials });
     }
     info!(log, "ready: the broker accepts connections"; "metrics" => metrics_place.as_deref());
     if !shell.is_quiet {
@@ -269,9 +268,10 @@ async fn ask_cluster_id(host: &TokioHost, node: &NodeConfiguration, log: &Logger
 }
 
 /// Logs version, addresses and data folder.
-fn tell_start(node: &NodeConfiguration, cluster_id: &str, log: &Logger) {
+fn tell_start(node: &NodeConfiguration, cluster_id: &str, plan: Plan, log: &Logger) {
     let clients = node.clients.iter().map(|at| format!("{}://{} advertised as {}", at.name, at.address.to_bind(), at.advertised));
     info!(log, "Ottla starts";
+        "network_threads" => plan.threads,
         "fsync" => "before every acknowledgement of acks=all",
         "data" => node.data.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(","),
         "voters" => node.voters.iter().map(|(id, _)| id.0.to_string()).collect::<Vec<_>>().join(","),
@@ -283,8 +283,12 @@ fn tell_start(node: &NodeConfiguration, cluster_id: &str, log: &Logger) {
     );
 }
 
-async fn bind(host: &TokioHost, setting: &str, address: &str) -> Result<tokio::net::TcpListener, String> {
-    host.listen(address).await.map_err(|error| format!("{setting}: the broker can't listen on {address}: {error}."))
+/// Starts as many network threads as the cores and `num.network.threads` call for.
+fn start_threads(node: &NodeConfiguration, has_tls: bool) -> Result<(Plan, NetworkThreads), String> {
+    let given =
+        node.settings.iter().find(|(name, _)| name == "num.network.threads").and_then(|(_, value)| value.trim().parse().ok());
+    let plan = Plan::of(std::thread::available_parallelism().map_or(1, usize::from), given, has_tls);
+    Ok((plan, NetworkThreads::start(plan.threads).map_err(|error| format!("A network thread can't start: {error}."))?))
 }
 
 /// Serves metrics at the configured address, and returns that address.

@@ -5,6 +5,7 @@
 use super::output::{Cell, Format, Report, Section};
 use super::{Failed, Print};
 use crate::configuration::{Finding, Layers, OWN_SETTINGS, Origin, Sources, Thoroughness, own_setting, setting_behind_prefix};
+use crate::tls::ListenerCredentials;
 use clap::Args;
 use ottla_core::config::{BROKER_SETTINGS, Setting, broker_setting};
 use std::path::PathBuf;
@@ -72,7 +73,9 @@ impl Check {
             Ok(layers) => layers,
             Err(reason) => return Ok(unreadable(&reason)),
         };
-        let judgement = layers.judge(Thoroughness::Everything);
+        let mut judgement = layers.judge(Thoroughness::Everything);
+        let stores = judgement.node.as_ref().and_then(|node| ListenerCredentials::load(node).err());
+        judgement.faults.extend(stores.map(|sentence| Finding { origin: None, sentence }));
         let notes: Vec<Finding> = judgement.remarks.iter().cloned().chain(judgement.idle_findings()).collect();
         match self.print.output {
             Format::Table => tell(&notes, &judgement.faults),

@@ -4,7 +4,7 @@
 //! names. On the command line, and for `ottla config check`, they are errors. Settings of Kafka without effect in Ottla are legal everywhere;
 //! the log names them, so that nobody relies on them.
 
-use super::{Entry, Finding, NodeConfiguration, OWN_SETTINGS, Origin, own_setting};
+use super::{Entry, Finding, NodeConfiguration, OWN_SETTINGS, Origin, own_setting, setting_behind_prefix};
 use ottla_core::config::{BrokerSettings, broker_setting, nearest_broker_setting, nearest_setting, topic_setting};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -53,7 +53,7 @@ impl Judgement {
     /// A sentence about each setting without effect.
     pub fn idle_findings(&self) -> impl Iterator<Item = Finding> {
         self.idle.iter().filter_map(|entry| {
-            let explanation = broker_setting(&entry.name)?.explanation();
+            let explanation = broker_setting(&entry.name).or_else(|| setting_behind_prefix(&entry.name))?.explanation();
             let (first, rest) = explanation.split_at_checked(1)?;
             Some(Finding::at(&entry.origin, format!("{} is {}{rest}", entry.name, first.to_lowercase())))
         })
@@ -61,12 +61,10 @@ impl Judgement {
 }
 
 /// Prefixes of settings for Kafka's plugins and single listeners, and why Ottla does not have them.
-const NOT_AVAILABLE: [(&str, &str); 5] = [
+const NOT_AVAILABLE: &[(&str, &str)] = &[
     ("super.users", "Ottla has no authorization yet"),
     ("allow.everyone.if.no.acl.found", "Ottla has no authorization yet"),
-    ("listener.name.", "listeners are PLAINTEXT and have no settings of their own"),
     ("sasl.", "Ottla has no authentication yet"),
-    ("ssl.", "Ottla has no encryption yet"),
 ];
 
 fn why_not_available(name: &str) -> Option<&'static str> {
@@ -95,10 +93,11 @@ impl Layers {
                 continue;
             }
             let say = |sentence: String| Finding::at(&entry.origin, sentence);
-            if counts && broker_setting(&entry.name).is_some_and(|setting| !setting.is_used) {
+            let setting = broker_setting(&entry.name).or_else(|| setting_behind_prefix(&entry.name));
+            if counts && setting.is_some_and(|setting| !setting.is_used) {
                 idle.push(entry.clone());
             }
-            match broker_setting(&entry.name) {
+            match setting {
                 // The shell gives better messages for the settings that it reads itself. Overridden values are checked here.
                 Some(setting) if !counts || !NodeConfiguration::reads(&entry.name) => {
                     faults.extend(setting.check(&entry.value).err().map(|reason| say(format!("{reason}."))));
@@ -232,8 +231,6 @@ mod tests {
             assert_eq!(faults, Vec::<String>::new());
             let expect = [
                 "f:3: super.users is known to Kafka, not available here: Ottla has no authorization yet.",
-                "f:4: listener.name.x.ssl.client.auth is known to Kafka, not available here: listeners are PLAINTEXT and have no settings of \
-                 their own.",
                 "f:5: sasl.mechanism is known to Kafka, not available here: Ottla has no authentication yet.",
                 "f:6: num.io.threads is known to Kafka, without effect here.",
                 "f:7: log.cleaner.threads is known to Kafka, without effect here. The broker compacts one partition at a time.",
@@ -250,11 +247,11 @@ mod tests {
 
     #[test]
     fn all_errors_are_listed_at_once_and_overridden_ones_only_by_a_check() {
-        let text = "num.partitions=x\nlisteners=SSL://h:1\nmessage.max.bytes=-1\nbroker.id=7\nbroker.id=x";
+        let text = "num.partitions=x\nlisteners=A://h:1,A://h:2\nmessage.max.bytes=-1\nbroker.id=7\nbroker.id=x";
         let environment = [("KAFKA_NUM_PARTITIONS", "3"), ("KAFKA_BROKER_ID", "1")];
         let wrong = |name: &str, value: &str, why: &str| format!("Invalid value {value} for configuration {name}: {why}.");
         let counting = [
-            "f:2: listeners: SSL is not available in this version, which serves PLAINTEXT only.".to_string(),
+            "f:2: listeners names A twice; each listener needs its own name.".to_string(),
             format!("f:3: {}", wrong("message.max.bytes", "-1", "Value must be at least 0")),
             "log.dirs is missing: set it to the folder for this broker's data.".to_string(),
         ];

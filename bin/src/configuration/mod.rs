@@ -19,6 +19,7 @@ mod listener_settings;
 mod log_settings;
 mod node;
 mod own;
+mod protection;
 mod protocol;
 mod sources;
 mod toml_file;

@@ -1,13 +1,14 @@
 //! [`NodeConfiguration`]: the settings of the network and storage layer: ids, listeners, controller quorum and data folders. All
 //! other settings go to the broker's state machine in `core/`.
 //!
-//! Source: Kafka's `KafkaConfig` for names and defaults. Differences: PLAINTEXT only, and `cluster.id` may be set (otherwise it follows from the voters).
+//! Source: Kafka's `KafkaConfig` for names and defaults. Difference: `cluster.id` may be set (otherwise it follows from the voters).
 
 use super::address::{Address, Listener};
 use super::cluster_secret::read_secret;
 use super::layers::Counting;
 use super::log_settings::LogSettings;
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
+use super::protection::contradictions;
 use super::{Finding, ListenerSettings, Protocol, id_text};
 use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::config::broker_setting;
@@ -151,7 +152,7 @@ impl NodeConfiguration {
             is_controller: reader.has_role("controller") || as_voter.is_some(),
             ..Profile::default()
         };
-        Some(NodeConfiguration {
+        let node = NodeConfiguration {
             broker: broker?,
             clients: advertised?,
             peers,
@@ -168,7 +169,9 @@ impl NodeConfiguration {
             metrics: metrics?,
             disk_reserve: disk_reserve?,
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
-        })
+        };
+        contradictions(&node).into_iter().for_each(|(name, sentence)| reader.note(name, sentence));
+        Some(node)
     }
 
     /// The settings for the core, which also describes them to clients: all others, and the effective values of the shell's settings.
@@ -285,15 +288,6 @@ impl<'a> Reader<'a> {
             );
             self.note(AUTHORIZER, sentence);
         }
-        const BETWEEN_BROKERS: &str = "security.inter.broker.protocol";
-        if let Some(protocol) =
-            self.filled(BETWEEN_BROKERS).filter(|protocol| Protocol::parse(protocol) != Some(Protocol::Plaintext))
-        {
-            let sentence = format!(
-                "{BETWEEN_BROKERS}={protocol} is not available in this version, whose brokers speak PLAINTEXT to each other."
-            );
-            self.note(BETWEEN_BROKERS, sentence);
-        }
     }
 
     fn is_controller(&self, name: &str) -> bool {
@@ -341,10 +335,6 @@ impl<'a> Reader<'a> {
             };
             if protocol.has_sasl() {
                 return self.fault(NAME, format!("{NAME}: {protocol} of the listener {name} is not available in this version."));
-            }
-            // Encryption.
-            if protocol.has_tls() {
-                return self.fault(NAME, format!("{NAME}: SSL is not available in this version, which serves PLAINTEXT only."));
             }
             let known = || clients.iter().chain(&peers);
             if known().any(|other| other.name == name) {

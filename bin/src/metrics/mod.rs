@@ -58,6 +58,8 @@ pub struct Counted {
     pub flushes: Flushes,
     /// Dropped lines of the log.
     pub lines_dropped: Dropped,
+    /// The certificates of the listeners.
+    pub credentials: crate::tls::ListenerCredentials,
 }
 
 struct Shared {
@@ -146,7 +148,8 @@ impl Metrics {
         };
         let flushes = counted.flushes.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let lines_dropped = counted.lines_dropped.load(Ordering::Acquire);
-        let mut response = text(StatusCode::OK, page::page(&node, &flushes, lines_dropped, self.0.started));
+        let page = page::page(&node, &flushes, lines_dropped, &counted.credentials.expiries(), self.0.started);
+        let mut response = text(StatusCode::OK, page);
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(exposition::CONTENT_TYPE));
         response
     }

@@ -20,13 +20,14 @@ const BOUNDS: core::ops::RangeInclusive<u32> = 6..=26;
 
 /// The whole page.
 #[must_use]
-pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, started: SystemTime) -> String {
+pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: &[(String, u64)], started: SystemTime) -> String {
     let mut page = Exposition::default();
     traffic(&node.broker, &mut page);
     replicas(&node.broker, &mut page);
     controller(&node.broker, &mut page);
     requests(&node.clients, &mut page);
     connections(&node.clients, &mut page);
+    tls(node, expiries, &mut page);
     sessions(&node.broker, &mut page);
     partitions(&node.broker.partitions, &mut page);
     groups(&node.broker.groups, &mut page);
@@ -161,6 +162,16 @@ fn connections(clients: &ClientMetrics, page: &mut Exposition) {
     page.single("ottla_sent_bytes_total", Kind::Counter, "Bytes sent to clients.", clients.bytes_out);
     page.single("ottla_requests_open", Kind::Gauge, "Requests without a response.", clients.requests_open);
     page.single("ottla_request_bytes", Kind::Gauge, "Bytes of requests in memory.", clients.queued_bytes);
+}
+
+fn tls(node: &NodeMetrics, expiries: &[(String, u64)], page: &mut Exposition) {
+    const FAILED: &str = "ottla_tls_handshakes_failed_total";
+    page.family(FAILED, Kind::Counter, "TLS handshakes that failed, on the ports for clients and on the port for brokers.");
+    page.sample(FAILED, &[("port", "clients")], node.clients.handshakes_failed);
+    page.sample(FAILED, &[("port", "brokers")], node.peers.handshakes_failed);
+    const EXPIRY: &str = "ottla_tls_certificate_expiry_timestamp_seconds";
+    page.family(EXPIRY, Kind::Gauge, "When the certificate of a listener expires, in seconds since 1970.");
+    expiries.iter().for_each(|(listener, expiry)| page.sample(EXPIRY, &[("listener", listener)], expiry));
 }
 
 fn sessions(broker: &BrokerMetrics, page: &mut Exposition) {
@@ -368,7 +379,7 @@ mod tests {
 
     #[test]
     fn the_page_is_well_formed_and_names_things_as_kafka_does() {
-        let text = page(&node(), &Timing::default(), 0, SystemTime::now());
+        let text = page(&node(), &Timing::default(), 0, &[("SSL".to_string(), 1)], SystemTime::now());
         let mut announced = BTreeSet::new();
         let mut samples = BTreeSet::new();
         for line in text.lines() {

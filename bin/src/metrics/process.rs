@@ -2,6 +2,7 @@
 
 use super::exposition::{Exposition, Kind};
 use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};
+use std::collections::BTreeMap;
 use std::fs;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -9,6 +10,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProcessMetrics {
     cpu_ticks: Option<u64>,
+    thread_ticks: BTreeMap<String, u64>,
     resident_bytes: Option<u64>,
     virtual_bytes: Option<u64>,
     threads: Option<u64>,
@@ -28,6 +30,7 @@ impl ProcessMetrics {
         };
         ProcessMetrics {
             cpu_ticks: ticks_of(&text("stat")),
+            thread_ticks: thread_ticks(),
             resident_bytes: of_status("VmRSS").map(|kib| kib * 1024),
             virtual_bytes: of_status("VmSize").map(|kib| kib * 1024),
             threads: of_status("Threads"),
@@ -43,10 +46,11 @@ impl ProcessMetrics {
         let start = started.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         page.single("process_start_time_seconds", Kind::Gauge, "When the process started, in seconds since 1970.", start);
         if let Some(ticks) = self.cpu_ticks {
-            let in_a_second = u64::from(TICKS_PER_SECOND);
-            let seconds = format!("{}.{:02}", ticks / in_a_second, ticks % in_a_second);
-            page.single("process_cpu_seconds_total", Kind::Counter, "CPU time of all threads, user and system.", seconds);
+            page.single("process_cpu_seconds_total", Kind::Counter, "CPU time of all threads, user and system.", seconds(ticks));
         }
+        const BY_THREAD: &str = "ottla_thread_cpu_seconds_total";
+        page.family(BY_THREAD, Kind::Counter, "CPU time of the thread that decides (core) and of each network thread.");
+        self.thread_ticks.iter().for_each(|(name, ticks)| page.sample(BY_THREAD, &[("thread", name)], seconds(*ticks)));
         let gauges = [
             ("process_resident_memory_bytes", "Memory in RAM.", self.resident_bytes),
             ("process_virtual_memory_bytes", "Memory that is mapped.", self.virtual_bytes),
@@ -60,6 +64,23 @@ impl ProcessMetrics {
             }
         }
     }
+}
+
+fn seconds(ticks: u64) -> String {
+    let in_a_second = u64::from(TICKS_PER_SECOND);
+    format!("{}.{:02}", ticks / in_a_second, ticks % in_a_second)
+}
+
+/// The ticks of the main thread, which decides, and of the network threads. Other threads come and go, so their sums would fall.
+fn thread_ticks() -> BTreeMap<String, u64> {
+    let of_thread = |task: fs::DirEntry| {
+        let stat = fs::read_to_string(task.path().join("stat")).ok()?;
+        let name = stat.split_once('(')?.1.rsplit_once(')')?.0;
+        let is_main = task.file_name().to_str() == Some(&std::process::id().to_string());
+        let name = if is_main { Some("core") } else { name.starts_with("network-").then_some(name) };
+        Some((name?.to_string(), ticks_of(&stat)?))
+    };
+    fs::read_dir("/proc/self/task").into_iter().flatten().flatten().filter_map(of_thread).collect()
 }
 
 #[cfg(test)]
@@ -76,6 +97,6 @@ mod tests {
         );
         let mut page = Exposition::default();
         seen.write(SystemTime::now(), &mut page);
-        assert_eq!(page.into_text().lines().filter(|line| !line.starts_with('#')).count(), 7);
+        assert_eq!(page.into_text().lines().filter(|line| !line.starts_with('#')).count(), 8);
     }
 }

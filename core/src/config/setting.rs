@@ -69,7 +69,7 @@ const FAMILIES: [(&str, &str); 8] = [
     ("log.cleaner.", "The broker compacts one partition at a time."),
     ("remote.", "There is no tiered storage."),
     ("sasl.", "There is no authentication yet."),
-    ("ssl.", "There is no encryption yet."),
+    ("ssl.", "It tunes Java's TLS, which Ottla does not use."),
 ];
 const NO_SHARE_GROUPS: &str = "There are no share groups yet.";
 const NO_STREAMS_GROUPS: &str = "There are no groups of the streams protocol yet.";

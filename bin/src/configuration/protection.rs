@@ -1,0 +1,42 @@
+//! Refuses a configuration that asks for protection which the brokers' own port would undo.
+//!
+//! Kafka replicates through the inter-broker listener. Ottla replicates through the CONTROLLER listener, and a broker that connects there
+//! needs no ACL.
+
+use super::own::SECRET_FILE;
+use super::{NodeConfiguration, Protocol};
+
+/// The setting at fault and a sentence, for each contradiction.
+pub fn contradictions(node: &NodeConfiguration) -> Vec<(&'static str, String)> {
+    const PROTOCOL: &str = "security.inter.broker.protocol";
+    const LISTENER: &str = "inter.broker.listener.name";
+    const AUTHORIZER: &str = "authorizer.class.name";
+    let (settings, mut faults) = (&node.peers_settings, Vec::new());
+    let by_protocol = settings.get(PROTOCOL).map(|word| (PROTOCOL, word, Protocol::parse(word)));
+    if let Some((_, word, None)) = by_protocol {
+        faults.push((PROTOCOL, format!("{PROTOCOL}={word} is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.")));
+    }
+    if node.peers.is_none() {
+        return faults;
+    }
+    let protocol_of = |name: &str| node.clients.iter().find(|at| at.name.eq_ignore_ascii_case(name)).map(|at| at.protocol);
+    let by_listener = settings.get(LISTENER).map(|name| (LISTENER, name, protocol_of(name)));
+    for (setting, value, protocol) in by_protocol.into_iter().chain(by_listener) {
+        if protocol.is_some_and(Protocol::has_tls) && !node.peers_protocol.has_tls() {
+            let sentence = format!(
+                "{setting}={value} asks for TLS between brokers, but Ottla replicates through the controllers' listener, which is {}; \
+                 map that listener to SSL in listener.security.protocol.map.",
+                node.peers_protocol
+            );
+            faults.push((setting, sentence));
+        }
+    }
+    if settings.get(AUTHORIZER).is_some() && node.secret.is_none() {
+        let sentence = format!(
+            "{AUTHORIZER} is set, but without a cluster secret a program could pose as a broker and pass by all ACLs; set \
+             {SECRET_FILE} to a file with the same secret on all brokers."
+        );
+        faults.push((AUTHORIZER, sentence));
+    }
+    faults
+}

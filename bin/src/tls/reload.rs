@@ -1,0 +1,167 @@
+//! [`Credentials`]: the present TLS configuration of a listener. A thread replaces it when a store's file changes.
+//!
+//! Only new connections see a new configuration. A replacement that can't be used leaves the old one in place. The broker warns once,
+//! and only if the file is the same at its next look, because a file that is being written is no mistake.
+
+use super::context::Context;
+use super::stores::{KEY_STORE, TRUST_STORE};
+use crate::cli::datetime;
+use crate::configuration::{ListenerSettings, NodeConfiguration, Protocol};
+use slog::{Logger, info, warn};
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// Time between two looks at the files.
+const LOOK_PAUSE: Duration = Duration::from_millis(250);
+
+/// The credentials of one listener; cheap to clone.
+#[derive(Clone)]
+pub struct Credentials(Arc<Source>);
+
+struct Source {
+    listener: String,
+    settings: ListenerSettings,
+    protocol: Protocol,
+    dials: bool,
+    /// The files just before the first load.
+    first: Stamps,
+    present: Mutex<Arc<Context>>,
+}
+
+/// The credentials of all listeners of a broker; `None` for a listener without TLS.
+#[derive(Clone, Debug, Default)]
+pub struct ListenerCredentials {
+    /// In the order of the listeners for clients.
+    pub clients: Vec<Option<Credentials>>,
+    /// Of the listener for other brokers.
+    pub peers: Option<Credentials>,
+}
+
+/// Inode, size and time of the last change of both stores, after following links.
+type Stamps = [Option<(u64, u64, i64, i64)>; 2];
+
+fn stamps(settings: &ListenerSettings) -> Stamps {
+    [KEY_STORE, TRUST_STORE].map(|key| {
+        let file = std::fs::metadata(settings.get(key)?).ok()?;
+        Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
+    })
+}
+
+impl std::fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Credentials").field(&self.0.listener).finish()
+    }
+}
+
+impl Credentials {
+    fn load(listener: &str, protocol: Protocol, settings: &ListenerSettings, dials: bool) -> Result<Option<Credentials>, String> {
+        if !protocol.has_tls() {
+            return Ok(None);
+        }
+        let first = stamps(settings);
+        let context = Context::load(settings, protocol, dials).map_err(|why| format!("Listener {listener}: {why}."))?;
+        let (listener, settings, present) = (listener.to_string(), settings.clone(), Mutex::new(Arc::new(context)));
+        Ok(Some(Credentials(Arc::new(Source { listener, settings, protocol, dials, first, present }))))
+    }
+
+    /// The configuration for a new connection.
+    pub(super) fn present(&self) -> Arc<Context> {
+        self.0.present.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn reload(&self) -> Result<(), String> {
+        let context = Context::load(&self.0.settings, self.0.protocol, self.0.dials)?;
+        if has_expired(&context) && !has_expired(&self.present()) {
+            return Err(format!("the new certificate expired on {}", day(&context)));
+        }
+        *self.0.present.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(context);
+        Ok(())
+    }
+
+    fn tell(&self, what: &str, log: &Logger) {
+        let (context, listener) = (self.present(), &self.0.listener);
+        info!(log, "listener {listener} {what}"; "valid_until" => day(&context), "name" => &context.name);
+        if has_expired(&context) {
+            warn!(log, "the certificate of listener {listener} has expired, and clients will refuse it; replace its key store");
+        }
+    }
+}
+
+fn has_expired(context: &Context) -> bool {
+    UNIX_EPOCH + Duration::from_secs(context.expiry) < SystemTime::now()
+}
+
+fn day(context: &Context) -> String {
+    datetime::format(UNIX_EPOCH + Duration::from_secs(context.expiry), "yyyy-MM-dd")
+}
+
+impl ListenerCredentials {
+    /// Reads the stores of all listeners with TLS. The error is a sentence.
+    pub fn load(node: &NodeConfiguration) -> Result<ListenerCredentials, String> {
+        let clients = node.clients.iter().map(|at| Credentials::load(&at.name, at.protocol, &at.settings, false));
+        let clients = clients.collect::<Result<_, _>>()?;
+        Ok(ListenerCredentials {
+            clients,
+            peers: Credentials::load("CONTROLLER", node.peers_protocol, &node.peers_settings, true)?,
+        })
+    }
+
+    /// Whether any listener has TLS.
+    pub fn has_tls(&self) -> bool {
+        self.all().next().is_some()
+    }
+
+    /// Each listener with TLS, and the last second in which its certificate is valid.
+    pub fn expiries(&self) -> Vec<(String, u64)> {
+        self.all().map(|credentials| (credentials.0.listener.clone(), credentials.present().expiry)).collect()
+    }
+
+    /// Logs the certificates, and starts the thread that watches their files.
+    pub fn watch(&self, log: &Logger) -> std::io::Result<()> {
+        self.all().for_each(|credentials| credentials.tell("has TLS", log));
+        let mut watched: Vec<Watched> =
+            self.all().map(|it| Watched { credentials: it.clone(), settled: it.0.first, failed: None }).collect();
+        if watched.is_empty() {
+            return Ok(());
+        }
+        let log = log.clone();
+        let run = move || {
+            loop {
+                std::thread::sleep(LOOK_PAUSE);
+                watched.iter_mut().for_each(|one| one.look(&log));
+            }
+        };
+        std::thread::Builder::new().name("certificates".to_string()).spawn(run).map(drop)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Credentials> {
+        self.clients.iter().chain([&self.peers]).flatten()
+    }
+}
+
+struct Watched {
+    credentials: Credentials,
+    /// The files that the broker has loaded last.
+    settled: Stamps,
+    /// Later files that it could not load, and whether it has warned of them.
+    failed: Option<(Stamps, bool)>,
+}
+
+impl Watched {
+    /// Tries again at each look, because the cause of a failure may pass: a lack of file handles does.
+    fn look(&mut self, log: &Logger) {
+        let seen = stamps(&self.credentials.0.settings);
+        if seen == self.settled {
+            return;
+        }
+        let Err(why) = self.credentials.reload() else {
+            (self.settled, self.failed) = (seen, None);
+            return self.credentials.tell("has reloaded its certificates", log);
+        };
+        if self.failed == Some((seen, false)) {
+            warn!(log, "listener {} keeps its previous certificates: {why}", self.credentials.0.listener);
+        }
+        self.failed = Some((seen, self.failed.is_some_and(|(before, _)| before == seen)));
+    }
+}

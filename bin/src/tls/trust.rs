@@ -1,0 +1,142 @@
+//! [`Trust`]: decides whether the certificate of a client or of a broker is trusted.
+//!
+//! `rustls` verifies chains. This file adds two of Java's rules, on which existing trust stores rely: a certificate that is in the trust
+//! store itself is trusted, and a certificate without a DNS name is for the host in its common name.
+
+use super::certificate::Certificate;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A trust store, ready for use.
+#[derive(Clone, Debug)]
+pub struct Trust {
+    known: Vec<CertificateDer<'static>>,
+    /// Only authorities are here: the owner of a trusted plain certificate can't make further ones.
+    authorities: Arc<RootCertStore>,
+    /// `None` if there is no authority.
+    chains: Option<Arc<dyn ClientCertVerifier>>,
+    /// Tells a client which of its certificates to present.
+    hints: Vec<DistinguishedName>,
+    provider: Arc<CryptoProvider>,
+    /// Whether a server's certificate must name the host.
+    pub checks_host: bool,
+    /// Whether a client must present a certificate.
+    pub is_mandatory: bool,
+}
+
+impl Trust {
+    /// Trusts these certificates, and demands everything.
+    pub fn new(known: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Trust {
+        let mut authorities = RootCertStore::empty();
+        let is_authority = |der: &&CertificateDer<'_>| Certificate::parse(der).is_some_and(|parsed| parsed.is_authority);
+        authorities.add_parsable_certificates(known.iter().filter(is_authority).cloned());
+        let authorities = Arc::new(authorities);
+        let chains = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider.clone()).build().ok();
+        let signers =
+            known.iter().filter_map(|der| Certificate::parse(der)).map(|it| if it.is_authority { it.subject } else { it.issuer });
+        let hints: Vec<_> = signers.map(DistinguishedName::in_sequence).collect();
+        // The names must fit into one handshake message. Without names, a client presents any certificate.
+        let fits = hints.iter().map(|hint| hint.as_ref().len() + 2).sum::<usize>() <= usize::from(u16::MAX / 4);
+        let hints = if fits { hints } else { Vec::new() };
+        Trust { known, authorities, chains, hints, provider: provider.clone(), checks_host: true, is_mandatory: true }
+    }
+
+    /// Whether the certificate itself is in the store. If so, it must be valid now.
+    fn knows(&self, der: &CertificateDer<'_>, time: UnixTime) -> Result<bool, Error> {
+        let Some(known) = self.known.iter().find(|known| *known == der).and_then(|der| Certificate::parse(der)) else {
+            return Ok(false);
+        };
+        let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+        match (at(known.valid.0), at(known.valid.1)) {
+            (not_before, _) if time < not_before => Err(CertificateError::NotValidYetContext { time, not_before }.into()),
+            (_, not_after) if time > not_after => Err(CertificateError::ExpiredContext { time, not_after }.into()),
+            _ => Ok(true),
+        }
+    }
+}
+
+fn has_as_common_name(der: &CertificateDer<'_>, host: &ServerName<'_>) -> bool {
+    let name = Certificate::parse(der).filter(|parsed| !parsed.has_dns_name).and_then(|parsed| parsed.common_name());
+    matches!(host, ServerName::DnsName(host) if name.is_some_and(|name| name.eq_ignore_ascii_case(host.as_ref())))
+}
+
+/// Both traits check the signature of a handshake in the same way.
+macro_rules! signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls12_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls13_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            self.provider.signature_verification_algorithms.supported_schemes()
+        }
+    };
+}
+
+impl ServerCertVerifier for Trust {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        signers: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let parsed = ParsedCertificate::try_from(own)?;
+        if !self.knows(own, now)? {
+            let algorithms = self.provider.signature_verification_algorithms.all;
+            verify_server_cert_signed_by_trust_anchor(&parsed, &self.authorities, signers, now, algorithms)?;
+        }
+        if self.checks_host && !has_as_common_name(own, host) {
+            verify_server_name(&parsed, host)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    signatures!();
+}
+
+impl ClientCertVerifier for Trust {
+    fn client_auth_mandatory(&self) -> bool {
+        self.is_mandatory
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.hints
+    }
+
+    fn verify_client_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        signers: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        if self.knows(own, now)? {
+            return Ok(ClientCertVerified::assertion());
+        }
+        self.chains.as_ref().ok_or(CertificateError::UnknownIssuer)?.verify_client_cert(own, signers, now)
+    }
+
+    signatures!();
+}
