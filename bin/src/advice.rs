@@ -11,9 +11,10 @@ const ADVICE: &[(&[&str], &str)] = &[
         "use --key-separator TEXT to write or print keys, and `ottla consume --output json` to print offsets and timestamps",
     ),
     (
-        &["--producer-property", "--consumer-property", "--command-property", "--command-config"],
-        "`ottla` has no client properties; --help lists its options",
+        &["--producer-property", "--consumer-property", "--command-property"],
+        "put TLS and SASL settings into a file for --command-config; --help lists the other options",
     ),
+    (&["--producer.config", "--consumer.config"], "use --command-config FILE"),
     (&["--broker-list", "--zookeeper"], "use --bootstrap-server HOST:PORT"),
     (&["--under-replicated-partitions", "--unavailable-partitions"], "use `ottla cluster status`"),
     (

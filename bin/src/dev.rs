@@ -3,16 +3,19 @@
 //! It writes one `.properties` file per broker and runs `ottla serve` with each. When you kill a broker, it prints the command that restarts
 //! the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
 
+use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAULT, for_clients};
+use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security, property};
 use crate::configuration::{LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs};
 use crate::disk::sync_folder;
 use crate::entropy::entropy;
-use crate::probe::controller_of;
+use crate::probe::brokers_alive;
+use crate::shell_word::quote;
 use crate::signals::{self, Signal};
 use clap::Args;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpListener;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, ChildStdin, Command, ExitCode, ExitStatus, Stdio};
@@ -33,6 +36,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const EXAMPLES: &str = "\
 Examples:
   ottla dev
+  ottla dev --secure --port 19092 --data secure-cluster
   ottla dev --nodes 1 --port 19092 --data one-broker --log-level debug";
 
 /// The command line of `ottla dev`.
@@ -49,6 +53,10 @@ pub struct Dev {
     /// Port of the first broker. The other brokers use the next ports.
     #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
+    /// Turn on TLS, SCRAM logins and ACLs. `ottla dev` creates the certificates and a super user, as `ottla security init` does,
+    /// and prints how to connect.
+    #[arg(long)]
+    secure: bool,
     /// Format of the brokers' log messages. `ottla dev` saves the format in the brokers' configuration files, so later runs use
     /// it too.
     #[arg(long, value_name = "FORMAT", value_parser = ["human", "json"])]
@@ -86,14 +94,16 @@ impl Dev {
         let data = absolute(&self.data).map_err(|error| format!("{} is no usable path: {error}.", self.data.display()))?;
         self.check_ports()?;
         let stops = signals::watch()?;
-        let configs = self.write_configs(&data)?;
+        let folder = SecurityFolder::at(&data.join("security"))?;
+        let configs = self.write_configs(&data, &folder)?;
+        let admin = if self.secure { ClientFile::read(&folder.admin())? } else { ClientFile::default() };
         let mut brokers = Vec::new();
         for (id, config) in (1..).zip(configs) {
             brokers.push(Running::start(id, self.port + id - 1, config)?);
         }
-        let began = self.wait_until_ready(&mut brokers, &stops).map(|is_ready| {
+        let began = self.wait_until_ready(&mut brokers, &admin.security, &stops).map(|is_ready| {
             if is_ready {
-                self.explain(&data, &brokers);
+                self.explain(&data, &folder, &brokers);
                 watch(&mut brokers, &stops);
             }
         });
@@ -114,7 +124,7 @@ impl Dev {
     }
 
     /// Writes one configuration file per broker. The number of brokers of an existing cluster can't change.
-    fn write_configs(&self, data: &Path) -> Result<Vec<PathBuf>, String> {
+    fn write_configs(&self, data: &Path, security: &SecurityFolder) -> Result<Vec<PathBuf>, String> {
         let failed = |error: io::Error| format!("{} can't be prepared: {error}.", data.display());
         fs::create_dir_all(data).map_err(failed)?;
         let config = |id: u16| data.join(format!("broker-{id}.properties"));
@@ -126,20 +136,45 @@ impl Dev {
             ));
         }
         let secret = data.join("cluster.secret");
-        make_secret(&secret).map_err(failed)?;
+        let shared = self.prepare_security(data, security)?;
+        if !self.secure {
+            make_secret(&secret).map_err(failed)?;
+        }
         let voters: Vec<String> =
             (1..=self.nodes).map(|id| format!("{id}@127.0.0.1:{}", self.port + PEER_PORTS + id - 1)).collect();
         let mut configs = Vec::new();
         for id in 1..=self.nodes {
-            let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","), &secret);
-            let text = keep_own_settings(&config(id), text);
-            fs::write(config(id), text).map_err(failed)?;
+            let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","));
+            let keys =
+                if self.secure { security.key_settings(id.into()) } else { format!("{SECRET_FILE}={}\n", secret.display()) };
+            let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared));
+            write_privately(&config(id), &text).map_err(failed)?;
             configs.push(config(id));
         }
         Ok(configs)
     }
 
-    fn config_text(&self, id: u16, folder: &Path, voters: &str, secret: &Path) -> String {
+    /// With `--secure`, creates the certificates and the first user unless they exist, and returns the settings of all brokers.
+    fn prepare_security(&self, data: &Path, folder: &SecurityFolder) -> Result<String, String> {
+        match (self.secure, folder.admin().exists()) {
+            (false, false) => return Ok(String::new()),
+            (false, true) => {
+                return Err(format!(
+                    "{} contains a cluster with TLS. Use --secure, or another folder with --data.",
+                    data.display()
+                ));
+            }
+            (true, false) => {
+                let brokers = vec![Hosts::local(); self.nodes.into()];
+                folder.create(&Plan { brokers: &brokers, port: self.port, user: USER_DEFAULT, data, days: DAYS_DEFAULT })?;
+            }
+            (true, true) => {}
+        }
+        folder.shared_settings()
+    }
+
+    fn config_text(&self, id: u16, folder: &Path, voters: &str) -> String {
+        let protocol = if self.secure { "SASL_SSL" } else { "PLAINTEXT" };
         let (clients, peers) = (self.port + id - 1, self.port + PEER_PORTS + id - 1);
         let replicas = self.nodes.min(3);
         let line = |name: &str, value: &Option<String>| value.iter().map(|value| format!("{name}={value}\n")).collect::<String>();
@@ -147,16 +182,14 @@ impl Dev {
         format!(
             "# `ottla dev` overwrites these settings at each run, and keeps all others that you add.\n\
              node.id={id}\n\
-             listeners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{peers}\n\
-             advertised.listeners=PLAINTEXT://127.0.0.1:{clients}\n\
+             listeners={protocol}://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{peers}\n\
+             advertised.listeners={protocol}://127.0.0.1:{clients}\n\
              controller.quorum.voters={voters}\n\
-             {SECRET_FILE}={}\n\
              {METRICS_LISTENER}=127.0.0.1:{}\n\
              log.dirs={}\n\
              default.replication.factor={replicas}\n\
              group.initial.rebalance.delay.ms=0\n\
              min.insync.replicas={}\n{logs}",
-            secret.display(),
             clients + METRICS_PORTS,
             folder.display(),
             replicas / 2 + 1
@@ -164,7 +197,7 @@ impl Dev {
     }
 
     /// Waits until all brokers see a controller and each other. False if Ctrl-C came first.
-    fn wait_until_ready(&self, brokers: &mut [Running], stops: &Receiver<Signal>) -> Result<bool, String> {
+    fn wait_until_ready(&self, brokers: &mut [Running], security: &Security, stops: &Receiver<Signal>) -> Result<bool, String> {
         let end = Instant::now() + READY_MAX;
         loop {
             for broker in brokers.iter_mut() {
@@ -173,11 +206,14 @@ impl Dev {
                 }
             }
             // Otherwise the first topic could get too few replicas.
-            let seen: Option<Vec<_>> = brokers.iter().map(|broker| controller_of(broker.port)).collect();
-            if seen.is_some_and(|seen| seen.iter().all(|(_, alive)| *alive == usize::from(self.nodes))) {
+            let seen: Result<Vec<_>, _> = brokers.iter().map(|broker| brokers_alive(broker.port, security)).collect();
+            if seen.as_ref().is_ok_and(|seen| seen.iter().all(|alive| *alive == Some(usize::from(self.nodes)))) {
                 return Ok(true);
             }
             if Instant::now() > end {
+                if let Err(Failure::Mistaken(mistake)) = seen {
+                    return Err(mistake.to_string());
+                }
                 return Err(format!(
                     "The brokers elected no controller within {} s. See {}.",
                     READY_MAX.as_secs(),
@@ -191,9 +227,17 @@ impl Dev {
         }
     }
 
-    fn explain(&self, data: &Path, brokers: &[Running]) {
+    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running]) {
         let program = program();
-        let at = if self.port == DEFAULT_PORT { String::new() } else { format!(" --bootstrap-server 127.0.0.1:{}", self.port) };
+        // The first user's properties name the ports of the first run.
+        let first_run = ClientFile::read(&security.admin()).unwrap_or_default();
+        let known =
+            first_run.get("bootstrap.servers").and_then(|servers| servers.split(',').next()?.rsplit_once(':')?.1.parse().ok());
+        let at = if self.port == known.unwrap_or(DEFAULT_PORT) {
+            String::new()
+        } else {
+            format!(" --bootstrap-server 127.0.0.1:{}", self.port)
+        };
         let bootstrap: Vec<String> = brokers.iter().map(|broker| format!("127.0.0.1:{}", broker.port)).collect();
         say(&format!("The cluster is ready. Its data is in {}.\n", data.display()));
         say(&format!("bootstrap servers:  {}\n", bootstrap.join(",")));
@@ -204,8 +248,13 @@ impl Dev {
             say(&format!("   kill it:     kill -9 {pid}"));
             say(&format!("   restart it:  {}", broker.restart_command()));
         }
+        let mut login = String::new();
+        if self.secure {
+            say(&format!("\n{}", for_clients(security, &bootstrap, USER_DEFAULT).trim_end()));
+            login = format!("   export {CONFIG_VARIABLE}={}\n", quote(&security.admin()));
+        }
         say(&format!(
-            "\nIn another terminal:\n   {program} topic create greetings --partitions 3{at}\n   echo hello | {program} produce greetings{at}\n   \
+            "\nIn another terminal:\n{login}   {program} topic create greetings --partitions 3{at}\n   echo hello | {program} produce greetings{at}\n   \
              {program} consume greetings --from-beginning{at}\n\nCtrl-C stops all brokers, except those that you restarted yourself.",
         ));
     }
@@ -269,25 +318,31 @@ fn make_secret(path: &Path) -> io::Result<()> {
 }
 
 /// Adds the settings of the existing file that the new text does not set.
-fn keep_own_settings(config: &Path, mut text: String) -> String {
+fn keep_own_settings(config: &Path, text: String) -> String {
+    add_missing(text, &fs::read_to_string(config).unwrap_or_default())
+}
+
+/// Adds the settings of `other` that the text does not set.
+fn add_missing(mut text: String, other: &str) -> String {
     let written = parse_pairs(&text);
-    for (name, value) in parse_pairs(&fs::read_to_string(config).unwrap_or_default()) {
+    for (name, value) in parse_pairs(other) {
         if !written.iter().any(|(known, _)| *known == name) {
-            text.push_str(&format!("{name}={value}\n"));
+            text.push_str(&property(&name, &value));
         }
     }
     text
 }
 
+/// Writes a file that only its owner may read: a broker's properties may have secrets.
+fn write_privately(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    file.set_permissions(fs::Permissions::from_mode(0o600))?;
+    file.write_all(text.as_bytes())
+}
+
 /// This program, as a shell starts it from any folder.
 fn program() -> String {
     std::env::current_exe().map_or_else(|_| "ottla".to_string(), |path| quote(&path))
-}
-
-fn quote(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
 }
 
 fn describe(status: ExitStatus) -> String {

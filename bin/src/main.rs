@@ -28,6 +28,7 @@ mod probe;
 #[cfg(test)]
 mod scratch;
 mod serve;
+mod shell_word;
 mod signals;
 mod slices;
 mod sockets;

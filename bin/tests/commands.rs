@@ -62,6 +62,7 @@ const FOR_PEOPLE: &[&str] = &[
     "serve",
     "dev",
     "install-links",
+    "security init",
     "completions",
     "log give-up",
     "log repair",

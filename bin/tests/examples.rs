@@ -43,7 +43,8 @@ const REFUSED: &str = "ottla kafka-cluster unregister";
 const SILENT: &str = "ottla kafka-console-producer";
 
 /// Examples that others need come first, and examples that delete something come last.
-const FIRST: [&str; 9] = [
+const FIRST: [&str; 10] = [
+    "ottla security init",
     "ottla topic create ",
     "ottla kafka-topics --create",
     "ottla kafka-storage format",

@@ -126,10 +126,9 @@ fn options_are_read_as_by_kafkas_parser() {
             "error: --broker-list is unknown: Kafka 4 removed it; use --bootstrap-server",
         ),
         (&["--describe", "--list", &address], "error: the argument '--describe' cannot be used with '--list'"),
-        (&["--list", "--command-config", "secure.properties", &address], "security.protocol=SASL_SSL is not supported"),
+        (&["--list", "--command-config", "secure.properties", &address], "security.protocol=SASL is none of PLAINTEXT, SSL"),
     ];
-    std::fs::write(broker.folder.join("secure.properties"), "security.protocol=SASL_SSL")
-        .expect("the temporary folder is writable");
+    std::fs::write(broker.folder.join("secure.properties"), "security.protocol=SASL").expect("the temporary folder is writable");
     for (words, sentence) in cases {
         let output = ottla().arg("kafka-topics").args(words).current_dir(&broker.folder).output();
         let output = output.expect("the program was built for this test");

@@ -18,17 +18,18 @@ mod names;
 pub mod output;
 mod partitioner;
 pub mod produce;
+mod reach;
+pub mod security;
 mod topic;
 mod txn;
 
+pub use reach::{Reach, host_and_port};
 pub use topic::setting as key_and_value;
 
-use crate::client::{Client, Failure};
-use crate::configuration::Address;
+use crate::client::Failure;
 use clap::{Args, Subcommand};
 use std::io::Write;
 use std::process::ExitCode;
-use std::time::Duration;
 
 /// A tool.
 #[derive(Debug, Subcommand)]
@@ -62,6 +63,9 @@ pub enum Command {
     /// Show the cluster's health, move replicas, add or remove nodes, and finalize upgrades.
     #[command(subcommand, after_help = cluster::EXAMPLES)]
     Cluster(cluster::ClusterCommand),
+    /// Create the certificates, the first user and the configuration files of a cluster with TLS and ACLs.
+    #[command(subcommand, after_help = security::EXAMPLES)]
+    Security(security::SecurityCommand),
     /// Find out why clients can't connect.
     #[command(subcommand, after_help = doctor::EXAMPLES)]
     Doctor(doctor::DoctorCommand),
@@ -84,6 +88,7 @@ impl Command {
             Command::Txn(command) => command.run(),
             Command::Config(command) => command.run(),
             Command::Cluster(command) => command.run(),
+            Command::Security(command) => command.run(),
             Command::Doctor(command) => command.run(),
             Command::Bench(command) => command.run(),
             Command::Log(command) => return log::run(&command),
@@ -95,42 +100,6 @@ impl Command {
                 ExitCode::FAILURE
             }
         }
-    }
-}
-
-/// How to reach the cluster. Every tool that asks a cluster has these options.
-#[derive(Debug, Args)]
-pub struct Reach {
-    /// Addresses of one or more brokers, separated by commas. The tool discovers the other brokers from them.
-    #[arg(
-        long,
-        visible_alias = "bootstrap",
-        value_name = "HOST:PORT",
-        default_value = "127.0.0.1:9092",
-        value_delimiter = ',',
-        value_parser = host_and_port
-    )]
-    bootstrap_server: Vec<String>,
-    /// Stop retrying a failed request to the cluster after this many milliseconds.
-    #[arg(long, value_name = "MS", default_value_t = 30_000, value_parser = clap::value_parser!(u64).range(1..))]
-    patience_ms: u64,
-}
-
-/// An address as it was typed, if it has a port: without one, the client would retry in vain.
-///
-/// Drops the name of a listener, as in `PLAINTEXT://localhost:9092`. Kafka's clients ignore it, too.
-pub fn host_and_port(text: &str) -> Result<String, String> {
-    let address = text.split_once("://").map_or(text, |(_, address)| address);
-    Address::parse(address).map(|_| address.to_owned())
-}
-
-impl Reach {
-    fn client(&self) -> Client {
-        Client::new(self.bootstrap_server.clone(), self.patience())
-    }
-
-    fn patience(&self) -> Duration {
-        Duration::from_millis(self.patience_ms)
     }
 }
 

@@ -162,7 +162,7 @@ impl ClassicMember {
             Failure::check(answer.error_code, None, || format!("group {}", request.group_id))?;
             Ok(interval)
         };
-        self.heartbeats = Some(Heartbeats::start(client.id(), client.address(coordinator)?, beat));
+        self.heartbeats = Some(Heartbeats::start(client, client.address(coordinator)?, beat));
         Ok(())
     }
 

@@ -117,7 +117,7 @@ impl ConsumerMember {
             Failure::check(answer.error_code, answer.error_message.as_ref(), || format!("group {}", request.group_id))?;
             Ok(heard.lock().expect("no thread panics with it").learn(answer))
         };
-        self.heartbeats = Some(Heartbeats::start(client.id(), client.address(coordinator)?, beat));
+        self.heartbeats = Some(Heartbeats::start(client, client.address(coordinator)?, beat));
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! [`Failure`]: the reason why a request to the cluster failed, as one sentence.
 
+use super::Mistake;
 use ottla_core::protocol::{ApiKey, DecodeError, ErrorCode, Text};
 use std::fmt;
 
@@ -18,6 +19,14 @@ const REASONS: &[(ErrorCode, &str)] = &[
         ErrorCode::InconsistentGroupProtocol,
         "the group's members don't support the assignor range, which this tool uses; stop them or choose another group",
     ),
+];
+/// Errors of authorization, and the resource as `ottla acl why` names it.
+const DENIALS: &[(ErrorCode, &str)] = &[
+    (ErrorCode::TopicAuthorizationFailed, "topic:NAME"),
+    (ErrorCode::GroupAuthorizationFailed, "group:NAME"),
+    (ErrorCode::ClusterAuthorizationFailed, "cluster"),
+    (ErrorCode::TransactionalIdAuthorizationFailed, "transactional-id:NAME"),
+    (ErrorCode::DelegationTokenAuthorizationFailed, "delegation-token:ID"),
 ];
 const ABORTED: &str = "the transaction was aborted, because another producer with this transactional id started, \
     an operator aborted it, or it was open for too long";
@@ -48,6 +57,8 @@ pub enum Failure {
         /// The broker's address.
         address: String,
     },
+    /// TLS or the login has failed.
+    Mistaken(Mistake),
     /// The answer is invalid.
     Nonsense(String),
     /// The user stopped the program while it waited.
@@ -73,7 +84,7 @@ impl Failure {
             // A wrong address does not get better, but a starting broker looks the same.
             Failure::Unreachable { .. } => true,
             Failure::Told { code, .. } => code.is_retriable() || *code == ErrorCode::BrokerNotAvailable,
-            Failure::Unspoken { .. } | Failure::Nonsense(_) | Failure::Stopped => false,
+            Failure::Unspoken { .. } | Failure::Mistaken(_) | Failure::Nonsense(_) | Failure::Stopped => false,
         }
     }
 
@@ -93,12 +104,24 @@ impl Failure {
     }
 }
 
+impl From<Mistake> for Failure {
+    fn from(mistake: Mistake) -> Failure {
+        Failure::Mistaken(mistake)
+    }
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Failure::Unreachable { address, why } => write!(f, "no answer from {address}: {why}"),
             Failure::Told { code: ErrorCode::UnknownTopicOrPartition, about, .. } => {
                 write!(f, "{about} does not exist")
+            }
+            Failure::Told { code, about, .. } if let Some((_, resource)) = DENIALS.iter().find(|(denial, _)| denial == code) => {
+                write!(
+                    f,
+                    "{about}: {code}: no ACL allows this; an administrator sees why with `ottla acl why USER OPERATION {resource}`"
+                )
             }
             Failure::Told { code, message: None, about } => match REASONS.iter().find(|(known, _)| known == code) {
                 Some((_, reason)) => write!(f, "{about}: {code}: {reason}"),
@@ -108,6 +131,7 @@ impl fmt::Display for Failure {
             Failure::Unspoken { key, address } => {
                 write!(f, "the broker at {address} and this program have no common version of {key}")
             }
+            Failure::Mistaken(mistake) => mistake.fmt(f),
             Failure::Nonsense(what) => f.write_str(what),
             Failure::Stopped => f.write_str("stopped"),
         }
@@ -117,6 +141,15 @@ impl fmt::Display for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_denied_request_is_not_retried_and_names_the_command_that_explains_it() {
+        for (code, _) in DENIALS {
+            let denied =
+                Failure::check(code.code(), Some(&Text::from("Denied.")), || "it".to_owned()).expect_err("an error code");
+            assert!(!denied.may_pass() && denied.to_string().contains("`ottla acl why "), "{denied}");
+        }
+    }
 
     #[test]
     fn a_refused_member_names_its_assignor() {

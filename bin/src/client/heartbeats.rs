@@ -3,7 +3,7 @@
 //! A thread with its own connection sends them, because the tool may wait for a long time until the reader of its output takes more. The
 //! thread ends with the value, or with the first failure.
 
-use super::{Failure, Link};
+use super::{Client, Failure, Link};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
@@ -21,15 +21,16 @@ pub struct Heartbeats {
 impl Heartbeats {
     /// Starts them. `beat` sends one to the coordinator, and returns the time until the next one.
     pub fn start(
-        client_id: &str,
+        client: &Client,
         coordinator: String,
         beat: impl FnMut(&mut Link) -> Result<Duration, Failure> + Send + 'static,
     ) -> Heartbeats {
         let (sender, failure) = channel();
         let (end, ended) = channel();
-        let client_id = client_id.to_owned();
+        let (client_id, security) = (client.id().to_owned(), client.security().clone());
         std::thread::spawn(move || {
-            let reason = Link::connect_as(&client_id, &coordinator, PATIENCE).and_then(|link| repeat(link, beat, &ended));
+            let reason =
+                Link::connect_as(&client_id, &coordinator, &security, PATIENCE).and_then(|link| repeat(link, beat, &ended));
             // The member may have ended in the meantime.
             let _ = reason.err().map(|failure| sender.send(failure));
         });

@@ -2,9 +2,10 @@
 //!
 //! A frame is a size as int32, then header and body. The link uses the newest version that both sides support, within [`versions`].
 
-use super::Failure;
+use super::{Failure, Mistake, Security, Stream};
 use crate::signals::Stop;
 use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_core::protocol::{ApiKey, Bytes, ErrorCode, Message, Request, Text, decode_response, encode_request};
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, Read, Write};
@@ -17,6 +18,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// How often a wait for an answer looks whether the user stopped the program.
 const STOP_CHECK: Duration = Duration::from_millis(100);
+/// Patience of a second connection that finds out why the first one was closed.
+const PROBE_PATIENCE: Duration = Duration::from_secs(2);
+/// Patience of a login on a connection that is in use.
+const LOGIN_PATIENCE: Duration = Duration::from_secs(30);
 /// The id of clients that have no other.
 pub(super) const CLIENT_ID: &str = "ottla";
 
@@ -25,39 +30,49 @@ pub(super) const CLIENT_ID: &str = "ottla";
 pub struct Link {
     address: String,
     client_id: String,
-    stream: TcpStream,
+    security: Security,
+    stream: Stream,
     correlation_id: i32,
     versions: BTreeMap<i16, (i16, i16)>,
+    /// When the link logs in again, because the broker ends its session soon after (KIP-368).
+    login_due: Option<Instant>,
 }
 
 impl Link {
-    /// Connects and asks what the broker speaks.
-    pub fn connect(address: &str, patience: Duration) -> Result<Link, Failure> {
-        Link::connect_as(CLIENT_ID, address, patience)
+    /// Connects, asks what the broker speaks, and logs in.
+    pub fn connect(address: &str, security: &Security, patience: Duration) -> Result<Link, Failure> {
+        Link::connect_as(CLIENT_ID, address, security, patience)
     }
 
     /// Connects as a client with this id. Brokers show it beside the members of groups.
-    pub fn connect_as(client_id: &str, address: &str, patience: Duration) -> Result<Link, Failure> {
-        let fail = |why| Failure::Unreachable { address: address.to_owned(), why };
-        let mut last = Error::new(ErrorKind::NotFound, "the name has no address");
-        for resolved in address.to_socket_addrs().map_err(fail)? {
-            match TcpStream::connect_timeout(&resolved, patience.min(CONNECT_TIMEOUT)) {
-                Ok(stream) => {
-                    stream.set_nodelay(true).map_err(fail)?;
-                    let mut link = Link {
-                        address: address.to_owned(),
-                        client_id: client_id.to_owned(),
-                        stream,
-                        correlation_id: 0,
-                        versions: BTreeMap::new(),
-                    };
-                    link.learn_versions(patience)?;
-                    return Ok(link);
-                }
-                Err(why) => last = why,
-            }
-        }
-        Err(fail(last))
+    pub fn connect_as(client_id: &str, address: &str, security: &Security, patience: Duration) -> Result<Link, Failure> {
+        let mut link = Link::greet(client_id, address, security, patience)?;
+        link.log_in(patience)?;
+        Ok(link)
+    }
+
+    /// Connects and asks what the broker speaks.
+    fn greet(client_id: &str, address: &str, security: &Security, patience: Duration) -> Result<Link, Failure> {
+        let socket = dial(address, patience).map_err(|why| Failure::Unreachable { address: address.to_owned(), why })?;
+        let stream = match &security.encryption {
+            None => Stream::Plain(socket),
+            Some(encryption) => encryption.start(address, socket).map_err(|why| {
+                // A listener without TLS takes the handshake for a huge request and closes the connection. So does a broker that stops.
+                let is_plain = is_closed(&why) && Link::greet(client_id, address, &Security::default(), PROBE_PATIENCE).is_ok();
+                if is_plain { Mistake::tls_unexpected(address).into() } else { broken(address, security, why) }
+            })?,
+        };
+        let mut link = Link {
+            address: address.to_owned(),
+            client_id: client_id.to_owned(),
+            security: security.clone(),
+            stream,
+            correlation_id: 0,
+            versions: BTreeMap::new(),
+            login_due: None,
+        };
+        link.learn_versions(patience)?;
+        Ok(link)
     }
 
     fn learn_versions(&mut self, patience: Duration) -> Result<(), Failure> {
@@ -72,6 +87,41 @@ impl Link {
         Failure::check(answer.error_code, None, || format!("{} does not say what it speaks", self.address))?;
         self.versions = answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect();
         Ok(())
+    }
+
+    fn log_in(&mut self, patience: Duration) -> Result<(), Failure> {
+        let Some(login) = self.security.login.clone() else { return Ok(()) };
+        self.login_due = None;
+        let start = Instant::now();
+        let session = login.perform(self, patience)?;
+        // As early as Kafka's client, so that no request meets the end of the session.
+        self.login_due = session.and_then(|session| start.checked_add(session / 100 * 85));
+        Ok(())
+    }
+
+    /// Whether the session ends soon.
+    pub fn is_login_due(&self) -> bool {
+        self.login_due.is_some_and(|due| Instant::now() >= due)
+    }
+
+    /// Logs in again if the session ends soon. The stream must block, and all requests must have their answers.
+    pub fn renew_login(&mut self) -> Result<(), Failure> {
+        if self.is_login_due() { self.log_in(LOGIN_PATIENCE) } else { Ok(()) }
+    }
+
+    /// The broker's address.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// Whether the connection uses TLS.
+    pub fn has_tls(&self) -> bool {
+        self.security.has_tls()
+    }
+
+    /// The stream, for a benchmark that frames its own requests.
+    pub fn stream(&mut self) -> &mut Stream {
+        &mut self.stream
     }
 
     /// All APIs of the broker with their first and last version.
@@ -91,12 +141,14 @@ impl Link {
 
     /// Sends a request and waits for its answer.
     pub fn ask<R: Request>(&mut self, request: &R, patience: Duration) -> Result<R::Response, Failure> {
+        self.renew_login()?;
         let version = self.version::<R>()?;
         self.exchange(request, version, patience)
     }
 
     /// The same. Stops waiting when the user stops the program; the connection is useless then.
     pub fn ask_until<R: Request>(&mut self, stop: &Stop, request: &R, patience: Duration) -> Result<R::Response, Failure> {
+        self.renew_login()?;
         let version = self.version::<R>()?;
         self.send(request, version)?;
         self.wait(stop, patience)?;
@@ -105,6 +157,7 @@ impl Link {
 
     /// Sends a request that has no answer.
     pub fn tell<R: Request>(&mut self, request: &R) -> Result<(), Failure> {
+        self.renew_login()?;
         let version = self.version::<R>()?;
         self.send(request, version)
     }
@@ -117,14 +170,13 @@ impl Link {
 
     /// Waits for the first byte of the answer.
     fn wait(&mut self, stop: &Stop, patience: Duration) -> Result<(), Failure> {
-        self.stream.set_read_timeout(Some(patience.min(STOP_CHECK))).map_err(|why| self.broken(why))?;
         let start = Instant::now();
         loop {
             if stop.signal().is_some() {
                 return Err(Failure::Stopped);
             }
-            match self.stream.peek(&mut [0]) {
-                Ok(_) => return Ok(()),
+            match self.stream.wait(patience.min(STOP_CHECK)) {
+                Ok(()) => return Ok(()),
                 Err(why) if is_late(&why) && start.elapsed() < patience => {}
                 Err(why) => return Err(self.broken(why)),
             }
@@ -132,8 +184,8 @@ impl Link {
     }
 
     fn take<M: Message>(&mut self, version: i16, patience: Duration) -> Result<M, Failure> {
-        self.stream.set_read_timeout(Some(patience)).map_err(|why| self.broken(why))?;
-        let frame = self.receive().map_err(|why| self.broken(why))?;
+        self.stream.socket().set_read_timeout(Some(patience)).map_err(|why| self.broken(why))?;
+        let frame = self.receive()?;
         let decoded = decode_response::<M>(frame.clone(), version)
             .or_else(|error| if M::KEY == ApiKey::ApiVersions { decode_response(frame, 0) } else { Err(error) });
         let (correlation_id, response) = decoded.map_err(|error| Failure::unreadable(&self.address, error))?;
@@ -150,30 +202,81 @@ impl Link {
         let mut bytes = Vec::with_capacity(frame.len() + 4);
         bytes.extend_from_slice(&size.to_be_bytes());
         bytes.extend_from_slice(&frame);
-        self.stream.write_all(&bytes).map_err(|why| self.broken(why))
+        self.stream.write_all(&bytes).map_err(|why| {
+            // A broker that rejects the client's certificate has sent its reason before it closed the connection.
+            let reason = self.stream.wait(STOP_CHECK).err().filter(|reason| reason.kind() == ErrorKind::InvalidData);
+            self.broken(reason.unwrap_or(why))
+        })
     }
 
-    fn receive(&mut self) -> Result<Bytes, Error> {
+    fn receive(&mut self) -> Result<Bytes, Failure> {
         let mut size = [0; 4];
-        self.stream.read_exact(&mut size)?;
+        self.stream.read_exact(&mut size).map_err(|why| self.broken(why))?;
+        // The first bytes of a TLS alert.
+        if matches!(size, [0x15, 3, ..]) && !self.security.has_tls() {
+            return Err(Mistake::tls_missing(&self.address).into());
+        }
         let size = usize::try_from(i32::from_be_bytes(size)).ok().filter(|size| *size <= RESPONSE_BYTES_MAX);
-        let size =
-            size.ok_or_else(|| Error::new(ErrorKind::InvalidData, "its answer is not in Kafka's protocol; check the port"))?;
-        let mut frame = vec![0; size];
-        self.stream.read_exact(&mut frame)?;
+        let foreign = || Error::new(ErrorKind::InvalidData, "its answer is not in Kafka's protocol; check the port");
+        let mut frame = vec![0; size.ok_or_else(|| self.broken(foreign()))?];
+        self.stream.read_exact(&mut frame).map_err(|why| self.broken(why))?;
         Ok(frame.into())
     }
 
     fn broken(&self, why: Error) -> Failure {
-        let why = if is_late(&why) {
-            Error::new(ErrorKind::TimedOut, "it took too long")
-        } else if why.kind() == ErrorKind::UnexpectedEof {
-            Error::new(ErrorKind::UnexpectedEof, "it closed the connection")
-        } else {
-            why
-        };
-        Failure::Unreachable { address: self.address.clone(), why }
+        // A listener with SASL answers ApiVersions, and closes the connection at the next request.
+        let is_second_request = self.correlation_id == 2 && !self.versions.is_empty();
+        if is_second_request
+            && is_closed(&why)
+            && self.security.login.is_none()
+            && let Some(enabled) = self.required_mechanisms()
+        {
+            return Mistake::sasl_missing(&self.address, &enabled, self.security.has_tls()).into();
+        }
+        broken(&self.address, &self.security, why)
     }
+
+    /// Asks on another connection for the SASL mechanisms of the listener. `None` if it has no SASL.
+    fn required_mechanisms(&self) -> Option<Vec<String>> {
+        let version = self.version::<SaslHandshakeRequest>().ok()?;
+        let mut probe = Link::greet(&self.client_id, &self.address, &self.security, PROBE_PATIENCE).ok()?;
+        // If the probe breaks, too, it must not start another one.
+        probe.versions.clear();
+        let answer = probe.exchange(&SaslHandshakeRequest { mechanism: Text::from("NONE") }, version, PROBE_PATIENCE).ok()?;
+        let has_sasl = answer.error_code == ErrorCode::UnsupportedSaslMechanism.code();
+        has_sasl.then(|| answer.mechanisms.iter().map(ToString::to_string).collect())
+    }
+}
+
+fn dial(address: &str, patience: Duration) -> Result<TcpStream, Error> {
+    let mut last = Error::new(ErrorKind::NotFound, "the name has no address");
+    for resolved in address.to_socket_addrs()? {
+        match TcpStream::connect_timeout(&resolved, patience.min(CONNECT_TIMEOUT)) {
+            Ok(socket) => {
+                socket.set_nodelay(true)?;
+                socket.set_read_timeout(Some(patience))?;
+                return Ok(socket);
+            }
+            Err(why) => last = why,
+        }
+    }
+    Err(last)
+}
+
+fn broken(address: &str, security: &Security, why: Error) -> Failure {
+    if let Some(encryption) = &security.encryption
+        && let Some(error) = why.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>())
+    {
+        return Mistake::of_tls(address, error, encryption.has_certificate).into();
+    }
+    let why = if is_late(&why) {
+        Error::new(ErrorKind::TimedOut, "it took too long")
+    } else if why.kind() == ErrorKind::UnexpectedEof {
+        Error::new(ErrorKind::UnexpectedEof, "it closed the connection")
+    } else {
+        why
+    };
+    Failure::Unreachable { address: address.to_owned(), why }
 }
 
 /// The first and the last version of an API that the tools use. From the next version on, these requests have topic ids instead of names
@@ -187,12 +290,18 @@ fn versions(key: ApiKey) -> (i16, i16) {
         (ApiKey::OffsetFetch, 9),
         (ApiKey::AddPartitionsToTxn, 3),
     ];
-    // Older versions ask about one group only, in other fields. Kafka has newer ones since 3.0.
-    const FIRST: [(ApiKey, i16); 3] = [(ApiKey::FindCoordinator, 4), (ApiKey::OffsetFetch, 8), (ApiKey::LeaveGroup, 3)];
+    // Older versions ask about one group only, in other fields. Kafka has newer ones since 3.0. After version 0 of
+    // SaslHandshake, the login has no Kafka headers.
+    const FIRST: [(ApiKey, i16); 4] =
+        [(ApiKey::FindCoordinator, 4), (ApiKey::OffsetFetch, 8), (ApiKey::LeaveGroup, 3), (ApiKey::SaslHandshake, 1)];
     let of = |table: &[(ApiKey, i16)]| table.iter().find(|(other, _)| *other == key).map(|(_, version)| *version);
     (of(&FIRST).unwrap_or(key.versions().0), of(&LAST).unwrap_or(key.version_last_stable()))
 }
 
 fn is_late(why: &Error) -> bool {
     matches!(why.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
+}
+
+fn is_closed(why: &Error) -> bool {
+    matches!(why.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe)
 }

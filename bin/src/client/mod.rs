@@ -12,14 +12,20 @@ mod cluster;
 mod committed;
 mod consumer_member;
 mod coordinator;
+mod encryption;
 mod failure;
 mod groups;
 mod heartbeats;
 mod link;
 mod log_offsets;
+mod login;
 mod member;
+mod mistake;
+mod properties;
 mod range_assignor;
 mod retries;
+mod security;
+mod stream;
 mod topic_partition;
 mod transactions;
 
@@ -32,7 +38,11 @@ pub use groups::{Group, GroupMember};
 pub use link::Link;
 pub use log_offsets::{ByLeader, EARLIEST, LATEST};
 pub use member::{Assignment, Member, Standing};
+pub use mistake::Mistake;
+pub use properties::{ClientFile, property, scram_login};
 pub use retries::Retries;
+pub use security::{CONFIG_VARIABLE, Security};
+pub use stream::Stream;
 pub use topic_partition::TopicPartition;
 
 use crate::signals::Stop;
@@ -60,6 +70,7 @@ pub enum Target {
 pub struct Client {
     id: String,
     bootstrap: Vec<String>,
+    security: Security,
     patience: Duration,
     stop: Option<Stop>,
     links: BTreeMap<String, Link>,
@@ -69,10 +80,11 @@ pub struct Client {
 
 impl Client {
     /// A client with these bootstrap servers that retries for up to `patience`.
-    pub fn new(bootstrap: Vec<String>, patience: Duration) -> Client {
+    pub fn new(bootstrap: Vec<String>, security: Security, patience: Duration) -> Client {
         Client {
             id: link::CLIENT_ID.to_owned(),
             bootstrap,
+            security,
             patience,
             stop: None,
             links: BTreeMap::new(),
@@ -102,9 +114,14 @@ impl Client {
         &self.id
     }
 
+    /// The client's TLS and login, for further connections.
+    pub fn security(&self) -> &Security {
+        &self.security
+    }
+
     /// A client as the next command starts it: without connections.
     fn anew(&self) -> Client {
-        Client::new(self.bootstrap.clone(), self.patience)
+        Client::new(self.bootstrap.clone(), self.security.clone(), self.patience)
     }
 
     /// How long the client retries.
@@ -231,10 +248,10 @@ impl Client {
                     self.links.remove(&address);
                     failure = broken;
                 }
-                // Its answer may still arrive.
-                Err(Failure::Stopped) => {
+                // After a stop, the answer may still arrive. After a failed login, the broker closes the connection.
+                Err(last @ (Failure::Stopped | Failure::Mistaken(_))) => {
                     self.links.remove(&address);
-                    return Err(Failure::Stopped);
+                    return Err(last);
                 }
                 Ok(value) => return Ok(value),
                 Err(other) => return Err(other),
@@ -270,7 +287,7 @@ impl Client {
 
     fn link(&mut self, address: &str) -> Result<&mut Link, Failure> {
         if !self.links.contains_key(address) {
-            let link = Link::connect_as(&self.id, address, self.patience)?;
+            let link = Link::connect_as(&self.id, address, &self.security, self.patience)?;
             self.links.insert(address.to_owned(), link);
         }
         Ok(self.links.get_mut(address).expect("connected above"))

@@ -11,7 +11,7 @@ pub struct Bootstrap {
     /// Addresses of one or more brokers, separated by commas. The brokers name all others.
     #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = host_and_port)]
     bootstrap_server: Vec<String>,
-    /// File with settings of Kafka's clients, such as default.api.timeout.ms.
+    /// File with settings of Kafka's clients, such as security.protocol and default.api.timeout.ms.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
 }
@@ -19,7 +19,6 @@ pub struct Bootstrap {
 impl Bootstrap {
     /// The client with its settings.
     pub fn client(&self) -> Result<Client, Failed> {
-        let settings = ClientSettings::read(self.command_config.as_deref())?;
-        Ok(Client::new(self.bootstrap_server.clone(), settings.patience()?))
+        ClientSettings::of_client(self.command_config.as_deref())?.client(self.bootstrap_server.clone())
     }
 }

@@ -1,20 +1,20 @@
 //! [`ClientSettings`]: the settings of Kafka's Java clients, as `--command-config` and similar options give them.
 //!
-//! Each tool reads the settings it knows. All others have no effect, and the tool says so, as Kafka's clients do in their log. Settings that
-//! ask for encryption or authentication are an error: without them, the tool would send in the clear.
+//! Each tool reads the settings it knows. All others have no effect, and the tool says so, as Kafka's clients do in their log.
 
 use crate::cli::Failed;
+use crate::client::{CONFIG_VARIABLE, Client, Security};
 use crate::configuration::parse_pairs;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Kafka's default of `default.api.timeout.ms`.
 const PATIENCE_MS: u64 = 60_000;
 
 /// Names with values.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct ClientSettings {
     pairs: Vec<(String, String)>,
     /// Names that the tool asked for.
@@ -26,15 +26,24 @@ impl ClientSettings {
     pub fn read(file: Option<&Path>) -> Result<ClientSettings, Failed> {
         let Some(path) = file else { return Ok(ClientSettings::default()) };
         let text = std::fs::read_to_string(path).map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
-        let settings = ClientSettings { pairs: parse_pairs(&text), ..ClientSettings::default() };
-        settings.check_security()?;
-        Ok(settings)
+        Ok(ClientSettings { pairs: parse_pairs(&text), ..ClientSettings::default() })
+    }
+
+    /// Reads the file of a client: this one, or else the one that the environment names.
+    pub fn of_client(file: Option<&Path>) -> Result<ClientSettings, Failed> {
+        let default = std::env::var_os(CONFIG_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
+        ClientSettings::read(file.or(default.as_deref()))
+    }
+
+    /// A client with the TLS, the login and the patience of these settings.
+    pub fn client(&self, bootstrap: Vec<String>) -> Result<Client, Failed> {
+        let security = Security::read(&|name| self.get(name).map(str::to_owned)).map_err(Failed)?;
+        Ok(Client::new(bootstrap, security, self.patience()?))
     }
 
     /// The same settings, overridden by those of the command line, each written `name=value`.
     pub fn with(mut self, overrides: &[String]) -> Result<ClientSettings, Failed> {
         self.pairs.extend(pairs(overrides)?);
-        self.check_security()?;
         Ok(self)
     }
 
@@ -77,15 +86,6 @@ impl ClientSettings {
         let unread: BTreeSet<&str> = self.pairs.iter().map(|(name, _)| name.as_str()).filter(is_unread).collect();
         unread.into_iter().collect()
     }
-
-    fn check_security(&self) -> Result<(), Failed> {
-        match self.get("security.protocol") {
-            Some(protocol) if !protocol.eq_ignore_ascii_case("PLAINTEXT") => Err(Failed(format!(
-                "security.protocol={protocol} is not supported: Ottla's tools have no TLS and no authentication yet, only PLAINTEXT"
-            ))),
-            Some(_) | None => Ok(()),
-        }
-    }
 }
 
 /// Names and values of options that are written `name=value`.
@@ -110,12 +110,11 @@ mod tests {
     }
 
     #[test]
-    fn security_is_refused_and_other_settings_are_not() {
+    fn settings_without_an_effect_are_known() {
         let plain =
             read("security.protocol=plaintext\nsasl.mechanism=PLAIN\nretries=3\ndefault.api.timeout.ms=3000").expect("plain");
         assert_eq!(plain.patience().ok(), Some(Duration::from_secs(3)));
-        let refused = read("security.protocol=SASL_SSL").expect_err("not supported");
-        assert!(refused.starts_with("security.protocol=SASL_SSL is not supported"), "{refused}");
+        assert!(plain.client(Vec::new()).is_ok());
         assert_eq!(plain.unread(), ["retries", "sasl.mechanism"]);
         assert!(read("default.api.timeout.ms=soon").expect("readable").patience().is_err());
     }

@@ -190,7 +190,7 @@ impl ConsoleConsumer {
 
     fn settings(&self) -> Result<ClientSettings, Failed> {
         let file = self.command_config.as_deref().or(self.consumer_config.as_deref());
-        ClientSettings::read(file)?.with(&self.command_property)?.with(&self.consumer_property)
+        ClientSettings::of_client(file)?.with(&self.command_property)?.with(&self.consumer_property)
     }
 
     fn formatter(&self) -> Result<Formatter, Failed> {
@@ -233,7 +233,7 @@ impl ConsoleConsumer {
         let reader = Reader::new(OutOfRange::ContinueAt(start));
         let mut reader = if isolation == Some("read_committed") { reader.committed_only() } else { reader };
         let group = self.group(settings)?;
-        let client = Client::new(self.bootstrap_server.clone(), settings.patience()?);
+        let client = settings.client(self.bootstrap_server.clone())?;
         let mut client = client.named(settings.get("client.id").unwrap_or("console-consumer"));
         if let Some(topic) = self.topic.as_deref().filter(|_| settings.get("allow.auto.create.topics") != Some("false")) {
             client.persist(|client| client.create_if_missing(topic))?;

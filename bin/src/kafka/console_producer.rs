@@ -6,7 +6,6 @@ use super::KafkaTool;
 use super::client_settings::{ClientSettings, pairs};
 use crate::cli::produce::{Acks, Producer, Settings, produce_lines};
 use crate::cli::{Failed, host_and_port, print};
-use crate::client::Client;
 use crate::signals::Stop;
 use clap::Parser;
 use line_format::LineFormat;
@@ -112,13 +111,13 @@ impl KafkaTool for ConsoleProducer {
         self.warn()?;
         let format = self.format()?;
         let file = self.command_config.as_deref().or(self.producer_config.as_deref());
-        let settings = ClientSettings::read(file)?.with(&self.command_property)?.with(&self.producer_property)?;
+        let settings = ClientSettings::of_client(file)?.with(&self.command_property)?.with(&self.producer_property)?;
         if let Some(id) = settings.get("transactional.id") {
             let why = "this tool writes no transactions, as Kafka's; use `ottla produce --transactional-id";
             return Err(Failed(format!("transactional.id={id} can't be used: {why} {id}`")));
         }
-        let mut client = Client::new(self.bootstrap_server.clone(), settings.patience()?)
-            .named(settings.get("client.id").unwrap_or("console-producer"));
+        let mut client =
+            settings.client(self.bootstrap_server.clone())?.named(settings.get("client.id").unwrap_or("console-producer"));
         client.persist(|client| client.create_if_missing(&self.topic))?;
         let acks = self.request_required_acks.as_deref().or(settings.get("acks")).unwrap_or("all");
         let codec = self.compression_codec.as_deref().or(settings.get("compression.type")).unwrap_or("none");

@@ -144,8 +144,8 @@ impl KafkaTool for ConsumerGroups {
             print(&format!("The regular expression `{regex}` is {verdict}.\n"))?;
             return Ok(ExitCode::SUCCESS);
         }
-        ClientSettings::read(self.command_config.as_deref())?;
-        let mut client = Client::new(self.bootstrap_server.clone(), Duration::from_millis(self.timeout));
+        let mut client = ClientSettings::of_client(self.command_config.as_deref())?.client(self.bootstrap_server.clone())?;
+        client.set_patience(Duration::from_millis(self.timeout));
         match self.act(&mut client) {
             Ok(()) => {}
             Err(Trouble::Usage(failed)) => return Err(failed),

@@ -6,7 +6,7 @@ use super::topic_pattern::topics;
 use crate::cli::consume::{End, Limits, OutOfRange, Reader, Session, Subscription};
 use crate::cli::datetime::format;
 use crate::cli::{Failed, host_and_port, print};
-use crate::client::{Client, EARLIEST, LATEST};
+use crate::client::{EARLIEST, LATEST};
 use crate::entropy::entropy;
 use crate::signals::Stop;
 use clap::{ArgGroup, Parser};
@@ -144,9 +144,9 @@ impl KafkaTool for ConsumerPerfTest {
 impl ConsumerPerfTest {
     fn session(&self) -> Result<Session, Failed> {
         let file = self.command_config.as_deref().or(self.consumer_config.as_deref());
-        let settings = ClientSettings::read(file)?.with(&self.command_property)?;
+        let settings = ClientSettings::of_client(file)?.with(&self.command_property)?;
         let stop = Stop::on_signals().map_err(Failed)?;
-        let client = Client::new(self.bootstrap_server.clone(), settings.patience()?);
+        let client = settings.client(self.bootstrap_server.clone())?;
         let client = client.named(settings.get("client.id").unwrap_or("perf-consumer-client")).until(stop.clone());
         settings.warn_of_unread();
         let topics = topics(self.topic.as_deref(), self.include.as_deref())?;

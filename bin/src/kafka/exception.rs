@@ -59,6 +59,11 @@ impl From<Failure> for Exception {
             Failure::Unspoken { .. } => {
                 Exception { sentence: failure.to_string(), ..Exception::of_broker(ErrorCode::UnsupportedVersion, None) }
             }
+            Failure::Mistaken(mistake) if mistake.code == ErrorCode::NetworkException => Exception {
+                class: "org.apache.kafka.common.errors.SslAuthenticationException".to_owned(),
+                sentence: mistake.to_string(),
+            },
+            Failure::Mistaken(mistake) => Exception::of_broker(mistake.code, Some(&mistake.to_string())),
             Failure::Nonsense(_) | Failure::Stopped => {
                 Exception { class: "java.lang.IllegalStateException".to_owned(), sentence: failure.to_string() }
             }

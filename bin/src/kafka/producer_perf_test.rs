@@ -11,14 +11,13 @@ use super::console_producer::parse_codec;
 use crate::cli::bench::{Acks, Figures, Pipeline, Schedule, frame, judge};
 use crate::cli::datetime::now_ms;
 use crate::cli::{Failed, host_and_port, print};
-use crate::client::{Client, TopicPartition};
+use crate::client::{Client, Link, Security, TopicPartition};
 use bytes::Bytes;
 use clap::{ArgGroup, Parser};
 use ottla_core::protocol::Text;
 use ottla_core::random;
 use ottla_core::record::{BatchBuilder, Codec};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -102,6 +101,8 @@ struct Load {
     /// Records per second.
     rate: Option<u64>,
     leaders: Vec<(i32, String)>,
+    security: Security,
+    patience: Duration,
     transactions: Option<Transactions>,
 }
 
@@ -128,7 +129,7 @@ impl KafkaTool for ProducerPerfTest {
             )?;
         }
         let file = self.command_config.as_deref().or(self.producer_config.as_deref());
-        let settings = ClientSettings::read(file)?.with(&self.producer_props)?.with(&self.command_property)?;
+        let settings = ClientSettings::of_client(file)?.with(&self.producer_props)?.with(&self.command_property)?;
         let mut load = self.load(&settings)?;
         settings.warn_of_unread();
         let warmup = self.warmup_records.min(self.num_records);
@@ -193,7 +194,7 @@ impl ProducerPerfTest {
         let linger_ms = number("linger.ms", LINGER_MS)?;
         let lingering =
             rate.filter(|_| self.payload_file.is_none()).map_or(u64::MAX, |rate| rate.saturating_mul(linger_ms) / 1000);
-        let mut client = Client::new(servers, settings.patience()?);
+        let mut client = settings.client(servers)?;
         client.persist(|client| client.create_if_missing(&self.topic))?;
         let mut load = Load {
             topic: self.topic.clone(),
@@ -204,6 +205,8 @@ impl ProducerPerfTest {
             batch_records_max: full.max(1),
             rate,
             leaders: leaders(&mut client, &self.topic)?,
+            security: client.security().clone(),
+            patience: client.patience(),
             transactions: None,
         };
         let id = self.transactional_id.as_deref().or(settings.get("transactional.id"));
@@ -265,9 +268,8 @@ impl Load {
     fn connect(&self, batch: &Batch, requests: u64) -> Result<Vec<Pipeline>, Failed> {
         let used = self.leaders.iter().take(usize::try_from(requests).unwrap_or(usize::MAX));
         let connect = |(partition, address): &(i32, String)| {
-            let stream = TcpStream::connect(address).map_err(|error| Failed(format!("{address} can't be reached: {error}")))?;
-            stream.set_nodelay(true).map_err(|error| Failed(format!("{address}: {error}")))?;
-            Ok(Pipeline::new(stream, frame(&self.topic, self.acks, *partition, &batch.encoded)))
+            let link = Link::connect(address, &self.security, self.patience)?;
+            Ok(Pipeline::new(link, frame(&self.topic, self.acks, *partition, &batch.encoded)))
         };
         used.map(connect).collect()
     }

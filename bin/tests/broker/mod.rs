@@ -138,6 +138,17 @@ impl Broker {
         1024 * line.trim().trim_end_matches(" kB").parse::<usize>().expect("a number")
     }
 
+    /// The addresses of its listening sockets, as the kernel writes them: 127.0.0.1:80 is `0100007F:0050`.
+    pub fn listening(&self) -> Vec<String> {
+        const LISTENS: &str = "0A";
+        let handles = std::fs::read_dir(format!("/proc/{}/fd", self.process.id())).expect("it runs");
+        let own: Vec<PathBuf> = handles.filter_map(|handle| handle.ok()?.path().read_link().ok()).collect();
+        let table = ["tcp", "tcp6"].map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default()).concat();
+        let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+        let rows = rows.filter(|row| row[3] == LISTENS && own.contains(&format!("socket:[{}]", row[9]).into()));
+        rows.map(|row| row[1].to_owned()).collect()
+    }
+
     /// Its log so far.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.folder.join("broker.log")).expect("it was made at the start")
@@ -196,12 +207,13 @@ pub fn ottla() -> Command {
     command
 }
 
-/// Removes the environment variables that a broker reads as settings.
+/// Removes the environment variables that a broker or a tool reads as settings.
 pub fn without_settings(command: &mut Command) {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("KAFKA_") || name == "CLUSTER_ID")
     {
         command.env_remove(name);
     }
+    command.env_remove("OTTLA_CLIENT_CONFIG");
 }
 
 /// A folder of this name for this run.

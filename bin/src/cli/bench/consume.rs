@@ -3,11 +3,11 @@
 use super::super::{Failed, Print, Reach};
 use super::Measure;
 use super::figures::Figures;
+use crate::client::Link;
 use ottla_core::protocol::messages::fetch::{FetchRequest, FetchResponse, request};
 use ottla_core::protocol::{Bytes, Text, decode_response, encode_request};
 use ottla_core::record::BatchHeader;
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -33,7 +33,7 @@ pub struct Consume {
 
 /// One partition that is read.
 struct Reader {
-    stream: TcpStream,
+    link: Link,
     topic: Text,
     partition: i32,
     fetch_bytes: i32,
@@ -45,17 +45,16 @@ impl Consume {
     pub fn run(self) -> Result<ExitCode, Failed> {
         let mut client = self.reach.client();
         let partitions = client.persist(|client| client.partitions(&self.topic))?;
-        let (from, until) = self.measure.span(Instant::now());
-        let mut threads = Vec::new();
+        let mut readers = Vec::new();
         for partition in &partitions {
             let address = client.address(partition.leader_id)?;
-            let stream = TcpStream::connect(&address).map_err(|error| Failed(format!("{address} can't be reached: {error}")))?;
-            stream.set_nodelay(true).map_err(|error| Failed(format!("{address}: {error}")))?;
+            let link = Link::connect(&address, client.security(), client.patience())?;
             let topic = Text::from(self.topic.as_str());
-            let mut reader =
-                Reader { stream, topic, partition: partition.partition_index, fetch_bytes: self.fetch_bytes, offset: 0 };
-            threads.push(std::thread::spawn(move || reader.run(from, until)));
+            let reader = Reader { link, topic, partition: partition.partition_index, fetch_bytes: self.fetch_bytes, offset: 0 };
+            readers.push(reader);
         }
+        let (from, until) = self.measure.span(Instant::now());
+        let threads = readers.into_iter().map(|mut reader| std::thread::spawn(move || reader.run(from, until))).collect();
         let load = format!("consume, {} conn, {} B at once", partitions.len(), self.fetch_bytes);
         self.measure.report(&load, None, from, threads, &self.print)
     }
@@ -94,6 +93,7 @@ impl Reader {
     }
 
     fn fetch(&mut self) -> Result<Bytes, String> {
+        self.link.renew_login().map_err(|failure| failure.to_string())?;
         let asked = request::Partitions {
             partition: self.partition,
             fetch_offset: self.offset,
@@ -106,12 +106,12 @@ impl Reader {
         let body = encode_request(&request, VERSION, 0, "ottla-bench").concat();
         let size = u32::try_from(body.len()).expect("a small request");
         let broken = |error: std::io::Error| format!("the connection broke: {error}");
-        self.stream.write_all(&[&size.to_be_bytes(), body.as_slice()].concat()).map_err(broken)?;
+        self.link.stream().write_all(&[&size.to_be_bytes(), body.as_slice()].concat()).map_err(broken)?;
         let mut size = [0; 4];
-        self.stream.read_exact(&mut size).map_err(broken)?;
+        self.link.stream().read_exact(&mut size).map_err(broken)?;
         let size = usize::try_from(i32::from_be_bytes(size)).map_err(|_| "an answer of negative size".to_owned())?;
         let mut answer = vec![0; size];
-        self.stream.read_exact(&mut answer).map_err(broken)?;
+        self.link.stream().read_exact(&mut answer).map_err(broken)?;
         let (_, response) = decode_response::<FetchResponse>(answer.into(), VERSION)
             .map_err(|error| format!("an answer can't be read: {error:?}"))?;
         let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();

@@ -9,7 +9,7 @@ use super::figures::Figures;
 use super::load::{Acks, TIMEOUT_MS, VERSION as PRODUCE_VERSION, check};
 use super::topic::NewTopic;
 use super::{Measure, consume};
-use crate::client::{Client, Failure, Target};
+use crate::client::{Client, Failure, Link, Target};
 use bytes::Bytes;
 use ottla_core::protocol::messages::fetch::{FetchRequest, FetchResponse, request as fetch};
 use ottla_core::protocol::messages::list_offsets::{ListOffsetsRequest, request as list};
@@ -17,7 +17,6 @@ use ottla_core::protocol::messages::produce::{ProduceRequest, request as produce
 use ottla_core::protocol::{Text, decode_response, encode_request};
 use ottla_core::record::{BatchBuilder, BatchHeader, Records};
 use std::io::{ErrorKind, Read, Write};
-use std::net::TcpStream;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -61,7 +60,7 @@ impl EndToEnd {
         let topic = NewTopic { name: &self.topic, partitions: 1, replication_factor: self.replication_factor };
         let leaders = topic.leaders(&mut client)?;
         let (_, address) = leaders.first().ok_or_else(|| Failed(format!("topic {} has no partition", self.topic)))?;
-        let connect = || Wire::connect(address).map_err(|error| Failed(format!("{address} can't be reached: {error}")));
+        let connect = || Wire::connect(&client, address);
         let (to, from_broker) = (connect()?, connect()?);
         let offset = client.persist(|client| self.end(client))?;
         let start = Instant::now() + Duration::from_millis(50);
@@ -126,7 +125,7 @@ impl Trip {
         loop {
             let now = Instant::now();
             let due = self.start + self.every * sent;
-            if due < self.until && now >= due {
+            if due < self.until && now >= due && !self.to.is_busy() {
                 sent += 1;
                 let frame = self.record(due);
                 self.to.send(&frame)?;
@@ -215,23 +214,42 @@ fn framed(slices: &[Bytes]) -> Vec<u8> {
 
 /// A connection that never blocks.
 struct Wire {
-    stream: TcpStream,
+    link: Link,
+    /// Requests without an answer.
+    open: usize,
     buffer: Vec<u8>,
     filled: usize,
 }
 
 impl Wire {
-    fn connect(address: &str) -> std::io::Result<Wire> {
-        let stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
-        stream.set_nonblocking(true)?;
-        Ok(Wire { stream, buffer: vec![0; 1 << 16], filled: 0 })
+    fn connect(client: &Client, address: &str) -> Result<Wire, Failed> {
+        let link = Link::connect(address, client.security(), client.patience())?;
+        let mut wire = Wire { link, open: 0, buffer: vec![0; 1 << 16], filled: 0 };
+        wire.renew_login().map_err(Failed)?;
+        Ok(wire)
+    }
+
+    /// Logs in again if that is due. The connection blocks only for the login.
+    fn renew_login(&mut self) -> Result<(), String> {
+        let broken = |error| format!("the connection broke: {error}");
+        self.link.stream().socket().set_nonblocking(false).map_err(broken)?;
+        self.link.renew_login().map_err(|failure| failure.to_string())?;
+        self.link.stream().socket().set_nonblocking(true).map_err(broken)
+    }
+
+    /// Whether a request must wait, because a login is due and earlier requests have no answers yet.
+    fn is_busy(&self) -> bool {
+        self.open > 0 && self.link.is_login_due()
     }
 
     /// Sends all of it; what the socket does not take is waited for.
     fn send(&mut self, mut rest: &[u8]) -> Result<(), String> {
+        if self.open == 0 && self.link.is_login_due() {
+            self.renew_login()?;
+        }
+        self.open += 1;
         while !rest.is_empty() {
-            match self.stream.write(rest) {
+            match self.link.stream().write(rest) {
                 Ok(0) => return Err("the server closed the connection".to_owned()),
                 Ok(written) => rest = &rest[written..],
                 Err(error) if error.kind() == ErrorKind::WouldBlock => std::hint::spin_loop(),
@@ -249,7 +267,7 @@ impl Wire {
         if self.filled == self.buffer.len() {
             self.buffer.resize(self.buffer.len() * 2, 0);
         }
-        match self.stream.read(&mut self.buffer[self.filled..]) {
+        match self.link.stream().read(&mut self.buffer[self.filled..]) {
             Ok(0) => Err("the server closed the connection".to_owned()),
             Ok(read) => {
                 self.filled += read;
@@ -266,6 +284,7 @@ impl Wire {
         let frame = self.buffer[..self.filled].get(4..end)?.to_vec();
         self.buffer.copy_within(end..self.filled, 0);
         self.filled -= end;
+        self.open = self.open.saturating_sub(1);
         Some(frame)
     }
 }

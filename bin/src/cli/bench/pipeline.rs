@@ -4,9 +4,9 @@
 //! Answers come in order, so the oldest request is the one answered.
 
 use super::figures::Figures;
+use crate::client::Link;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
-use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 /// Where the correlation id lies in a frame: after size, API key and version.
@@ -37,7 +37,7 @@ pub struct Schedule {
 
 /// A connection under load.
 pub struct Pipeline {
-    stream: TcpStream,
+    link: Link,
     frame: Vec<u8>,
     /// Encodes the next request, if they differ.
     encode: Option<Box<dyn FnMut() -> Vec<u8> + Send>>,
@@ -50,13 +50,13 @@ pub struct Pipeline {
 
 impl Pipeline {
     /// A pipeline of `frame`s, each with its size in front.
-    pub fn new(stream: TcpStream, frame: Vec<u8>) -> Pipeline {
-        Pipeline { stream, frame, encode: None, next: 0, open: VecDeque::new(), buffer: vec![0; READ_BYTES], filled: 0 }
+    pub fn new(link: Link, frame: Vec<u8>) -> Pipeline {
+        Pipeline { link, frame, encode: None, next: 0, open: VecDeque::new(), buffer: vec![0; READ_BYTES], filled: 0 }
     }
 
     /// A pipeline of different frames.
-    pub fn of_different(stream: TcpStream, encode: impl FnMut() -> Vec<u8> + Send + 'static) -> Pipeline {
-        Pipeline { encode: Some(Box::new(encode)), ..Pipeline::new(stream, Vec::new()) }
+    pub fn of_different(link: Link, encode: impl FnMut() -> Vec<u8> + Send + 'static) -> Pipeline {
+        Pipeline { encode: Some(Box::new(encode)), ..Pipeline::new(link, Vec::new()) }
     }
 
     /// Runs until all answers are in. `judge` looks at each answer (without its size) and says how many records and bytes it stands for.
@@ -67,10 +67,20 @@ impl Pipeline {
     ) -> Result<Figures, String> {
         let broken = |error: io::Error| format!("the connection broke: {error}");
         let mut figures = Figures::default();
-        self.stream.set_nonblocking(schedule.every.is_some()).map_err(broken)?;
+        let blocks = |link: &mut Link, blocks: bool| link.stream().socket().set_nonblocking(!blocks).map_err(broken);
+        self.link.stream().socket().set_read_timeout(None).map_err(broken)?;
+        blocks(&mut self.link, schedule.every.is_none())?;
         let mut sent = 0u32;
         let mut left = schedule.requests.unwrap_or(u64::MAX);
         loop {
+            if self.link.is_login_due() {
+                while !self.open.is_empty() {
+                    self.receive(schedule.from, &mut figures, &mut judge)?;
+                }
+                blocks(&mut self.link, true)?;
+                self.link.renew_login().map_err(|failure| failure.to_string())?;
+                blocks(&mut self.link, schedule.every.is_none())?;
+            }
             let now = Instant::now();
             let is_over = now >= schedule.until || left == 0;
             let due = schedule.every.map(|every| schedule.start + every * sent);
@@ -120,7 +130,7 @@ impl Pipeline {
             }
             let mut rest = &mut slices[..];
             while !rest.is_empty() {
-                let written = self.stream.write_vectored(rest)?;
+                let written = self.link.stream().write_vectored(rest)?;
                 if written == 0 {
                     return Err(ErrorKind::WriteZero.into());
                 }
@@ -140,7 +150,7 @@ impl Pipeline {
         self.open.push_back(meant);
         let mut rest = &self.frame[..];
         while !rest.is_empty() {
-            match self.stream.write(rest) {
+            match self.link.stream().write(rest) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(written) => rest = &rest[written..],
                 Err(error) if error.kind() == ErrorKind::WouldBlock => std::hint::spin_loop(),
@@ -160,7 +170,7 @@ impl Pipeline {
         if self.filled == self.buffer.len() {
             self.buffer.resize(self.buffer.len() * 2, 0);
         }
-        match self.stream.read(&mut self.buffer[self.filled..]) {
+        match self.link.stream().read(&mut self.buffer[self.filled..]) {
             Ok(0) => return Err("the server closed the connection".to_owned()),
             Ok(read) => self.filled += read,
             Err(error) if error.kind() == ErrorKind::WouldBlock => {

@@ -6,9 +6,8 @@ use super::load::{Acks, Batches, frame, judge};
 use super::pipeline::{Pipeline, Schedule};
 use super::topic::NewTopic;
 use super::{Measure, null};
-use crate::client::Client;
+use crate::client::{Client, Link};
 use ottla_core::random::keyed;
-use std::net::TcpStream;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -74,24 +73,24 @@ impl Produce {
         if i32::try_from(batch.len()).is_err() {
             return Err(Failed("a batch of 2 GiB or more".to_owned()));
         }
+        let mut pipelines = Vec::new();
+        for number in 0..self.connections as usize {
+            let (partition, address) = &leaders[number % leaders.len()];
+            let link = Link::connect(address, client.security(), client.patience())?;
+            pipelines.push(if self.keys == 0 {
+                Pipeline::new(link, frame(&self.topic, self.acks, *partition, &batch))
+            } else {
+                let (topic, acks, partition) = (self.topic.clone(), self.acks, *partition);
+                let mut batches = batches(keyed(now_ms().unsigned_abs(), &[number as u64]));
+                Pipeline::of_different(link, move || frame(&topic, acks, partition, &batches.encode()))
+            });
+        }
+        // Handshakes and logins take time, so the schedule starts after them.
         let start = Instant::now() + Duration::from_millis(50);
         let (from, until) = self.measure.span(start);
         let every = (self.rate > 0).then(|| Duration::from_secs(1) * self.connections / self.rate);
         let requests = self.requests.map(|all| all.div_ceil(u64::from(self.connections)));
         let schedule = Schedule { start, from, until, in_flight: self.in_flight as usize, every, requests };
-        let mut pipelines = Vec::new();
-        for number in 0..self.connections as usize {
-            let (partition, address) = &leaders[number % leaders.len()];
-            let stream = TcpStream::connect(address).map_err(|error| Failed(format!("{address} can't be reached: {error}")))?;
-            stream.set_nodelay(true).map_err(|error| Failed(format!("{address}: {error}")))?;
-            pipelines.push(if self.keys == 0 {
-                Pipeline::new(stream, frame(&self.topic, self.acks, *partition, &batch))
-            } else {
-                let (topic, acks, partition) = (self.topic.clone(), self.acks, *partition);
-                let mut batches = batches(keyed(now_ms().unsigned_abs(), &[number as u64]));
-                Pipeline::of_different(stream, move || frame(&topic, acks, partition, &batches.encode()))
-            });
-        }
         let topic_bytes = self.topic.len();
         let mut threads = Vec::new();
         for mut pipeline in pipelines {

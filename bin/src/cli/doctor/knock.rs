@@ -4,6 +4,7 @@
 //! sends a TLS ClientHello on a second connection.
 
 use super::trouble::Trouble;
+use crate::client::Security;
 use crate::configuration::Address;
 use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
 use ottla_core::protocol::{ApiKey, encode_request};
@@ -30,7 +31,7 @@ const TLS_MAX: Duration = Duration::from_secs(1);
 pub struct Answer {
     /// The IP addresses of the name.
     pub resolved: Vec<SocketAddr>,
-    /// `None`: a Kafka broker answered.
+    /// `None`: a Kafka broker answered, or the port is open for a client with TLS.
     pub trouble: Option<Trouble>,
 }
 
@@ -45,8 +46,8 @@ pub enum Heard {
     Nothing,
 }
 
-/// Dials.
-pub fn knock(address: &Address, patience: Duration) -> Answer {
+/// Dials. For a client with TLS, the handshake that follows shows more than this first look.
+pub fn knock(address: &Address, security: &Security, patience: Duration) -> Answer {
     let resolved: Vec<SocketAddr> = match (address.host.as_str(), address.port).to_socket_addrs() {
         Ok(found) => found.collect(),
         Err(error) => return Answer { resolved: Vec::new(), trouble: Some(Trouble::no_such_name(address, &error)) },
@@ -55,7 +56,7 @@ pub fn knock(address: &Address, patience: Duration) -> Answer {
     for place in &resolved {
         match TcpStream::connect_timeout(place, patience) {
             Ok(stream) => {
-                let trouble = speak(stream, place, address, patience);
+                let trouble = if security.has_tls() { None } else { speak(stream, place, address, patience) };
                 return Answer { resolved, trouble };
             }
             Err(error) => last = error,

@@ -8,8 +8,9 @@ mod knock;
 mod trouble;
 
 use super::output::{Cell, Report, Section};
+use super::reach::CommandConfig;
 use super::{Failed, Print};
-use crate::client::Link;
+use crate::client::{Link, Security};
 use crate::configuration::Address;
 use knock::{Answer, knock};
 use ottla_core::protocol::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
@@ -30,11 +31,14 @@ pub enum DoctorCommand {
     ///
     /// Run this command on the client's machine or in its container, because host names may resolve differently elsewhere. The
     /// command checks each broker's advertised address: the host name must resolve, the port must be open, and the expected
-    /// broker must answer. The exit code is 1 if a check fails.
+    /// broker must answer. With the client's properties (--command-config), it also checks the certificates and the login.
+    /// The exit code is 1 if a check fails.
     #[command(after_help = EXAMPLES)]
     Connect {
         #[command(flatten)]
         to: BootstrapServer,
+        #[command(flatten)]
+        config: CommandConfig,
         /// Report a broker as unreachable if it does not answer within this many milliseconds.
         #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..))]
         patience_ms: u64,
@@ -62,9 +66,9 @@ fn place(text: &str) -> Result<Address, String> {
 impl DoctorCommand {
     /// Runs it.
     pub fn run(self) -> Result<ExitCode, Failed> {
-        let DoctorCommand::Connect { to, patience_ms, print } = self;
+        let DoctorCommand::Connect { to, config, patience_ms, print } = self;
         let address = to.address.or(to.flag).expect("clap requires one of the two");
-        let findings = Findings::of(&address, Duration::from_millis(patience_ms));
+        let findings = Findings::of(&address, &config.file().security, Duration::from_millis(patience_ms));
         print.report(&findings.report())?;
         Ok(if findings.is_well() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
@@ -98,16 +102,16 @@ struct Findings {
 }
 
 impl Findings {
-    fn of(address: &Address, patience: Duration) -> Findings {
+    fn of(address: &Address, security: &Security, patience: Duration) -> Findings {
         let mut findings = Findings { address: address.clone(), cluster: None, brokers: Vec::new(), troubles: Vec::new() };
-        let first = match knock(address, patience) {
+        let first = match knock(address, security, patience) {
             Answer { trouble: Some(trouble), .. } => {
                 findings.troubles.push(trouble);
                 return findings;
             }
             answer => answer,
         };
-        let cluster = match ask_cluster(address, patience) {
+        let cluster = match ask_cluster(address, security, patience) {
             Ok(cluster) => cluster,
             Err(trouble) => {
                 findings.troubles.push(trouble);
@@ -121,7 +125,7 @@ impl Findings {
             findings.troubles.push(Trouble::no_controller());
         }
         for (id, at) in &cluster.brokers {
-            findings.brokers.push(advertised::look(*id, at, (address, &first), &cluster, patience));
+            findings.brokers.push(advertised::look(*id, at, (address, &first), &cluster, security, patience));
         }
         findings.cluster = Some(cluster);
         findings
@@ -177,9 +181,9 @@ impl Findings {
 }
 
 /// Asks the broker at this address for its cluster.
-fn ask_cluster(address: &Address, patience: Duration) -> Result<Cluster, Trouble> {
+fn ask_cluster(address: &Address, security: &Security, patience: Duration) -> Result<Cluster, Trouble> {
     let failed = |failure: crate::client::Failure| Trouble::refuses(address, &failure);
-    let mut link = Link::connect(&address.to_string(), patience).map_err(failed)?;
+    let mut link = Link::connect(&address.to_string(), security, patience).map_err(failed)?;
     let request = MetadataRequest { topics: Some(Vec::new()), allow_auto_topic_creation: false, ..MetadataRequest::default() };
     let metadata: MetadataResponse = link.ask(&request, patience).map_err(failed)?;
     let address_of = |host: &str, port: i32| Address { host: host.to_string(), port: u16::try_from(port).unwrap_or(0) };

@@ -1,7 +1,7 @@
 //! [`Trouble`]: a problem that keeps clients from connecting, and its remedy. This file has the messages of `ottla doctor`.
 
 use super::knock::Heard;
-use crate::client::Failure;
+use crate::client::{Failure, Mistake};
 use crate::configuration::Address;
 use std::io::{Error, ErrorKind};
 use std::net::IpAddr;
@@ -62,11 +62,8 @@ impl Trouble {
 
     /// The port speaks TLS.
     pub fn tls(address: &Address) -> Trouble {
-        Trouble::new(
-            format!("{address} speaks TLS; a client with security.protocol=PLAINTEXT, and this program, do not."),
-            "Set security.protocol=SSL (or SASL_SSL) in the client, or advertise a PLAINTEXT listener of the broker: listeners, \
-             advertised.listeners, listener.security.protocol.map.",
-        )
+        let Mistake { wrong, remedy, .. } = Mistake::tls_missing(&address.to_string());
+        Trouble { wrong, remedy }
     }
 
     /// A controller of Kafka, or one of its listeners.
@@ -100,12 +97,15 @@ impl Trouble {
         }
     }
 
-    /// The port answers ApiVersions, but not the next request.
+    /// The port is open, but the handshake, the login or the first request fails.
     pub fn refuses(address: &Address, failure: &Failure) -> Trouble {
+        if let Failure::Mistaken(mistake) = failure {
+            return Trouble::new(&mistake.wrong, &mistake.remedy);
+        }
         Trouble::new(
-            format!("{address} says which versions it speaks and then does not answer: {failure}."),
-            "If its listener wants authentication (listener.security.protocol.map says SASL_...), set sasl.mechanism and sasl.jaas.config in \
-             the client; this program has none.",
+            format!("{address} accepts the connection, but does not serve this client: {failure}."),
+            "Check that this is the port of a listener for clients, and that the client's security.protocol is that of the listener \
+             (listener.security.protocol.map). The broker's log may have the reason.",
         )
     }
 

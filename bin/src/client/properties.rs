@@ -1,0 +1,80 @@
+//! [`ClientFile`]: the properties file of `--command-config`, and the text of such files for other users.
+
+use super::Security;
+use crate::configuration::parse_pairs;
+use std::fmt;
+use std::path::Path;
+
+/// A client's properties file that has been read and checked.
+#[derive(Clone, Default)]
+pub struct ClientFile {
+    pairs: Vec<(String, String)>,
+    /// Its TLS and login.
+    pub security: Security,
+}
+
+impl ClientFile {
+    /// Reads a file. The error is a sentence without a full stop.
+    pub fn read(path: &Path) -> Result<ClientFile, String> {
+        let text = std::fs::read_to_string(path).map_err(|error| format!("the client's properties can't be read: {error}"))?;
+        let mut file = ClientFile { pairs: parse_pairs(&text), security: Security::default() };
+        file.security = Security::read(&|name| file.get(name).map(str::to_owned))?;
+        Ok(file)
+    }
+
+    /// The value of a setting.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+
+    /// The text of a file for a SCRAM user of the same cluster. It has this file's addresses and trust, and none of its keys.
+    pub fn for_user(&self, name: &str, password: &str, mechanism: &str) -> String {
+        const SHARED: [&str; 5] =
+            ["bootstrap.servers", "ssl.truststore.", "ssl.ca.", "ssl.endpoint.identification.algorithm", "ssl.enabled.protocols"];
+        let shared = self.pairs.iter().filter(|(name, _)| SHARED.iter().any(|start| name.starts_with(start)));
+        let protocol = if self.security.has_tls() { "SASL_SSL" } else { "SASL_PLAINTEXT" };
+        let shared: String = shared.map(|(name, value)| property(name, value)).collect();
+        shared + &property("security.protocol", protocol) + &scram_login(name, password, mechanism)
+    }
+}
+
+impl fmt::Debug for ClientFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientFile").finish_non_exhaustive()
+    }
+}
+
+/// The lines with which a Java client, and Ottla's, logs in as a SCRAM user.
+pub fn scram_login(name: &str, password: &str, mechanism: &str) -> String {
+    let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
+    let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
+    let jaas = format!("{module} required username={} password={};", quoted(name), quoted(password));
+    property("sasl.mechanism", mechanism) + &property("sasl.jaas.config", &jaas)
+}
+
+/// A line of a properties file.
+pub fn property(name: &str, value: &str) -> String {
+    format!("{name}={}\n", value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scratch::Scratch;
+
+    #[test]
+    fn the_file_of_another_user_has_none_of_this_users_secrets() {
+        let folder = Scratch::new();
+        let path = folder.path().join("client.properties");
+        let text = "bootstrap.servers=a:1\nsecurity.protocol=sasl_plaintext\nsasl.mechanisms=PLAIN\nsasl.username=admin\n\
+            sasl.password=hunter2\nssl.key.password=hunter2";
+        std::fs::write(&path, text).expect("writable");
+        let admin = ClientFile::read(&path).expect("valid");
+        assert!(!format!("{admin:?} {:?}", admin.security).contains("hunter2"));
+        let text = admin.for_user("alice", "a\"b\\c", "SCRAM-SHA-512");
+        assert!(!text.contains("hunter2") && text.starts_with("bootstrap.servers=a:1\n"), "{text}");
+        std::fs::write(&path, text).expect("writable");
+        let login = ClientFile::read(&path).expect("valid").security.login.expect("a login");
+        assert!(matches!(&*login, crate::client::login::Login::Scram { password, .. } if password == "a\"b\\c"));
+    }
+}

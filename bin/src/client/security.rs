@@ -1,0 +1,51 @@
+//! [`Security`]: a client's TLS and login, from the settings of a Kafka client's properties file.
+//!
+//! The settings have the names of Kafka's Java client or of librdkafka. A file with TLS or SASL settings must say `security.protocol`:
+//! without it, Kafka's clients ignore them and send in the clear.
+
+use super::encryption::Encryption;
+use super::login::Login;
+use crate::configuration::Protocol;
+use std::sync::Arc;
+
+/// The environment variable that names a client's properties file, if the command line names none.
+pub const CONFIG_VARIABLE: &str = "OTTLA_CLIENT_CONFIG";
+
+/// Looks up a setting.
+pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// How a client protects its connections; by default, not at all. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Security {
+    pub(super) encryption: Option<Encryption>,
+    pub(super) login: Option<Arc<Login>>,
+}
+
+impl Security {
+    /// Reads the settings and the files that they name. The error is a sentence without a full stop.
+    pub fn read(setting: Lookup<'_>) -> Result<Security, String> {
+        const PROTOCOL: &str = "security.protocol";
+        let Some(name) = setting(PROTOCOL) else {
+            let hints =
+                ["sasl.jaas.config", "sasl.username", "ssl.truststore.location", "ssl.ca.location", "ssl.keystore.location"];
+            return match hints.into_iter().find(|hint| setting(hint).is_some()) {
+                Some(hint) => {
+                    Err(format!("{hint} is set, but {PROTOCOL} is not: set it to SASL_SSL, SSL, SASL_PLAINTEXT or PLAINTEXT"))
+                }
+                None => Ok(Security::default()),
+            };
+        };
+        let protocol = Protocol::parse(&name);
+        let protocol =
+            protocol.ok_or_else(|| format!("{PROTOCOL}={name} is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL"))?;
+        Ok(Security {
+            encryption: protocol.has_tls().then(|| Encryption::read(setting)).transpose()?,
+            login: protocol.has_sasl().then(|| Login::read(setting)).transpose()?.map(Arc::new),
+        })
+    }
+
+    /// Whether connections use TLS.
+    pub fn has_tls(&self) -> bool {
+        self.encryption.is_some()
+    }
+}
