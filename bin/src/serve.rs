@@ -13,7 +13,7 @@ use crate::disk::{Folders, FoundDisk, Layout};
 use crate::entropy::entropy;
 use crate::host::TokioHost;
 use crate::logs::{self, Dropped, Logs};
-use crate::metrics::{Counted, Metrics};
+use crate::metrics::{Counted, Guard, Metrics};
 use crate::ports::Ports;
 use crate::sockets::PeerTls;
 use crate::threads::{self, NetworkThreads, Plan};
@@ -192,7 +192,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
     let Ports { clients, peers, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads)).await?;
-    let (metrics, metrics_place) = serve_metrics(&node.metrics, log)?.unzip();
+    let (metrics, metrics_place) = serve_metrics(&node.metrics, Guard::load(&node.http, &credentials)?, log)?.unzip();
     let config = broker_config(&node, &cluster_id, boot[1]);
     let (layout, broker) = recover(&host, &config, &mut folders, log)?;
     let handles = handles_max();
@@ -291,8 +291,8 @@ fn start_threads(node: &NodeConfiguration, has_tls: bool) -> Result<(Plan, Netwo
     Ok((plan, NetworkThreads::start(plan.threads).map_err(|error| format!("A network thread can't start: {error}."))?))
 }
 
-/// Serves metrics at the configured address, and returns that address.
-fn serve_metrics(place: &MetricsPlace, log: &Logger) -> Result<Option<(Metrics, String)>, String> {
+/// Serves metrics at the configured address, and returns their URL.
+fn serve_metrics(place: &MetricsPlace, guard: Guard, log: &Logger) -> Result<Option<(Metrics, String)>, String> {
     let address = match place {
         MetricsPlace::Off => return Ok(None),
         MetricsPlace::At(address) | MetricsPlace::ByDefault(address) => address,
@@ -311,8 +311,12 @@ fn serve_metrics(place: &MetricsPlace, log: &Logger) -> Result<Option<(Metrics, 
         (Err(error), _) => return Err(format!("{METRICS_LISTENER}: the broker can't listen on {address}: {error}.")),
     };
     let shown = listener.local_addr().map_or_else(|_| address.to_string(), |address| address.to_string());
-    let metrics = Metrics::serve(listener).map_err(|error| format!("The metrics thread can't start: {error}."))?;
-    Ok(Some((metrics, shown)))
+    if let Some(warning) = listener.local_addr().ok().and_then(|bound| guard.warning(bound)) {
+        warn!(log, "{warning}");
+    }
+    let url = format!("{}://{shown}/metrics", guard.scheme());
+    let metrics = Metrics::serve(listener, guard).map_err(|error| format!("The metrics thread can't start: {error}."))?;
+    Ok(Some((metrics, url)))
 }
 
 fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> BrokerConfig {
@@ -403,7 +407,7 @@ fn stop_on_signals(inbox: &Inbox, with_parent: bool, log: &Logger) -> Result<(),
 /// Prints the line that scripts wait for.
 fn announce(node: &NodeConfiguration, cluster_id: &str, metrics: Option<&str>) {
     let peers = node.peers.as_ref().map_or_else(String::new, |address| format!(", brokers {}", address.to_bind()));
-    let metrics = metrics.map_or_else(String::new, |address| format!(", metrics http://{address}/metrics"));
+    let metrics = metrics.map_or_else(String::new, |url| format!(", metrics {url}"));
     let clients: Vec<String> = match node.clients.as_slice() {
         [] => vec!["none".to_string()],
         [alone] => vec![alone.address.to_bind()],

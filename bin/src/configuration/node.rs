@@ -5,6 +5,7 @@
 
 use super::address::{Address, Listener};
 use super::cluster_secret::read_secret;
+use super::http::HttpSettings;
 use super::layers::Counting;
 use super::log_settings::LogSettings;
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
@@ -103,6 +104,8 @@ pub struct NodeConfiguration {
     pub rack: Option<String>,
     /// `ottla.metrics.listener`.
     pub metrics: MetricsPlace,
+    /// The login and the TLS of that listener.
+    pub http: HttpSettings,
     /// `ottla.disk.reserve.bytes`.
     pub disk_reserve: u64,
     /// All other settings, for the core.
@@ -136,6 +139,7 @@ impl NodeConfiguration {
         let data = reader.data();
         let (cluster_id, rack) = (reader.filled(CLUSTER_ID), reader.filled("broker.rack"));
         let metrics = reader.metrics();
+        let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         for (name, sentence) in LogSettings::read(counting).1 {
@@ -167,6 +171,7 @@ impl NodeConfiguration {
             secret: secret.ok()?,
             rack: rack.map(str::to_string),
             metrics: metrics?,
+            http: http.ok()?,
             disk_reserve: disk_reserve?,
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };

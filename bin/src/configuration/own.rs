@@ -17,6 +17,10 @@ pub struct OwnSetting {
 pub const CLUSTER_ID: &str = "cluster.id";
 /// Address of `/metrics` and `/health`: `host:port`, or `off`.
 pub const METRICS_LISTENER: &str = "ottla.metrics.listener";
+/// A file with the names and passwords of that listener's users.
+pub const HTTP_USERS_FILE: &str = "ottla.http.users.file";
+/// Whether that listener has TLS.
+pub const HTTP_TLS: &str = "ottla.http.tls.enable";
 
 /// Free bytes on the volume of `log.dirs`. With less, the broker refuses new records with KAFKA_STORAGE_ERROR, so that deletions, metadata and
 /// elections still have space.
@@ -40,13 +44,23 @@ pub const BALANCER: &str = "ottla.balancer";
 pub const BALANCER_RATE: &str = "ottla.balancer.bytes.per.second";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 10] = [
+pub const OWN_SETTINGS: [OwnSetting; 12] = [
     setting(
         CLUSTER_ID,
         None,
         "Id of the cluster. Set the same id on all brokers, or none: then it follows from controller.quorum.voters.",
     ),
     setting(METRICS_LISTENER, Some("127.0.0.1:9404"), "Address of /metrics and /health: host:port, or off."),
+    setting(
+        HTTP_USERS_FILE,
+        None,
+        "File with lines NAME=PASSWORD. If it is set, all HTTP pages except /health need one of these logins.",
+    ),
+    setting(
+        HTTP_TLS,
+        Some("false"),
+        "Serves the HTTP pages with TLS. The listener uses the settings listener.name.http.ssl.*, or else ssl.*.",
+    ),
     setting(
         DISK_RESERVE,
         Some("67108864"),

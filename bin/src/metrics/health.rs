@@ -2,6 +2,8 @@
 //!
 //! *Live*: the broker's loop answers and its disk works. If not, restart it. *Ready*: the broker is live, registered, not fenced and knows a
 //! controller. Then clients can use it.
+//!
+//! These pages need no login, so no sentence may name a topic, a host, a path or a user.
 
 use ottla_net::NodeMetrics;
 

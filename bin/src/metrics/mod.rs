@@ -6,19 +6,23 @@
 //! - The head of a request ≤ [`HEAD_BYTES_MAX`] and arrives within [`HEAD_MAX`]. The server reads no body.
 //! - The server asks the loop one question at a time, and waits at most [`LOOK_MAX`].
 //!
-//! There is no authentication. The default address is on loopback.
+//! The default address is on loopback. A [`Guard`] may add TLS, and a login for all pages but those of health.
 
 mod exposition;
+mod guard;
 mod health;
 mod page;
 mod process;
+mod users;
+
+pub use guard::Guard;
 
 use crate::disk::Flushes;
 use crate::logs::Dropped;
 use health::Verdict;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue};
+use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
@@ -30,6 +34,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, SystemTime};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
@@ -67,6 +72,7 @@ struct Shared {
     /// Held while a request asks the broker's loop.
     turn: tokio::sync::Mutex<()>,
     started: SystemTime,
+    guard: Guard,
 }
 
 #[derive(Clone)]
@@ -90,15 +96,15 @@ impl Metrics {
     ///
     /// # Errors
     /// No thread or no runtime.
-    pub fn serve(listener: std::net::TcpListener) -> io::Result<Metrics> {
+    pub fn serve(listener: std::net::TcpListener, guard: Guard) -> io::Result<Metrics> {
         listener.set_nonblocking(true)?;
         let turn = tokio::sync::Mutex::new(());
-        let shared = Shared { stage: Mutex::new(Stage::Starting), turn, started: SystemTime::now() };
+        let shared = Shared { stage: Mutex::new(Stage::Starting), turn, started: SystemTime::now(), guard };
         let metrics = Metrics(Arc::new(shared));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let served = metrics.clone();
         thread::Builder::new().name("metrics".to_string()).spawn(move || {
-            runtime.block_on(async move {
+            tokio::task::LocalSet::new().block_on(&runtime, async move {
                 match TcpListener::from_std(listener) {
                     Ok(listener) => accept(listener, served).await,
                     Err(error) => panic!("a bound listener can be registered with a runtime: {error}"),
@@ -134,9 +140,16 @@ impl Metrics {
             return refused;
         }
         match request.uri().path() {
-            "/metrics" => self.metrics().await,
             "/health" | "/health/ready" => tell(self.verdict(health::ready).await),
             "/health/live" => tell(self.verdict(health::live).await),
+            _ if !self.0.guard.admits(request.headers()) => {
+                let mut refused = text(StatusCode::UNAUTHORIZED, "Log in with a name and a password.\n");
+                refused
+                    .headers_mut()
+                    .insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Ottla\", charset=\"UTF-8\""));
+                refused
+            }
+            "/metrics" => self.metrics().await,
             "/" => text(StatusCode::OK, "An Ottla broker: /metrics, /health, /health/live and /health/ready.\n"),
             _ => text(StatusCode::NOT_FOUND, "Not found. Use /metrics, /health, /health/live or /health/ready.\n"),
         }
@@ -185,15 +198,21 @@ async fn accept(listener: TcpListener, metrics: Metrics) {
         };
         let Ok(place) = places.clone().try_acquire_owned() else { continue };
         let metrics = metrics.clone();
-        tokio::spawn(async move {
+        tokio::task::spawn_local(async move {
             // A reader that breaks its connection, or takes too long, has itself to blame.
-            let _ = timeout(CONNECTION_MAX, converse(stream, metrics)).await;
+            let _ = timeout(CONNECTION_MAX, attend(stream, metrics)).await;
             drop(place);
         });
     }
 }
 
-async fn converse(stream: TcpStream, metrics: Metrics) -> Result<(), hyper::Error> {
+async fn attend(stream: TcpStream, metrics: Metrics) {
+    let Some(credentials) = metrics.0.guard.tls.clone() else { return drop(converse(stream, metrics).await) };
+    let (near, far) = tokio::io::duplex(guard::BUFFER_BYTES);
+    drop(tokio::join!(guard::decrypt(stream, &credentials, near, HEAD_MAX), converse(far, metrics)));
+}
+
+async fn converse(stream: impl AsyncRead + AsyncWrite + Unpin, metrics: Metrics) -> Result<(), hyper::Error> {
     let answer = service_fn(move |request| {
         let metrics = metrics.clone();
         async move { Ok::<_, Infallible>(metrics.answer(&request).await) }

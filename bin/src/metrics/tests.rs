@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpStream as Socket};
 fn served() -> (Metrics, SocketAddr) {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("bound");
-    (Metrics::serve(listener).expect("a thread"), address)
+    (Metrics::serve(listener, Guard::default()).expect("a thread"), address)
 }
 
 /// The whole response to these bytes.
@@ -66,4 +66,17 @@ fn silent_and_excess_connections_are_closed() {
         assert_eq!(socket.read_to_end(&mut Vec::new()).ok(), Some(0), "the head came too late");
     }
     assert!(talk(address, b"GET / HTTP/1.0\r\n\r\n").starts_with("HTTP/1.0 200 "));
+}
+
+#[test]
+fn a_listener_for_other_machines_without_a_login_or_tls_causes_a_warning() {
+    let warning = |guard: &Guard, address: &str| guard.warning(address.parse().expect("an address")).unwrap_or_default();
+    assert_eq!(warning(&Guard::default(), "127.0.0.1:1") + &warning(&Guard::default(), "[::1]:1"), "");
+    assert!(warning(&Guard::default(), "0.0.0.0:1").contains("set ottla.http.users.file"));
+    let folder = crate::scratch::Scratch::new();
+    let path = folder.path().join("users");
+    std::fs::write(&path, "ann=secret").expect("writable");
+    let settings = crate::configuration::HttpSettings { users_file: Some(path.display().to_string()), tls: None };
+    let guard = Guard::load(&settings, &crate::tls::ListenerCredentials::default()).expect("a valid file");
+    assert!(warning(&guard, "10.0.0.1:1").contains("set ottla.http.tls.enable=true"));
 }

@@ -6,7 +6,7 @@
 use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};
 use crate::cli::datetime;
-use crate::configuration::{ListenerSettings, NodeConfiguration, Protocol};
+use crate::configuration::{HTTP_LISTENER, ListenerSettings, NodeConfiguration, Protocol};
 use slog::{Logger, info, warn};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,6 +36,8 @@ pub struct ListenerCredentials {
     pub clients: Vec<Option<Credentials>>,
     /// Of the listener for other brokers.
     pub peers: Option<Credentials>,
+    /// Of the HTTP listener.
+    pub http: Option<Credentials>,
 }
 
 /// Inode, size and time of the last change of both stores, after following links.
@@ -101,15 +103,18 @@ impl ListenerCredentials {
     pub fn load(node: &NodeConfiguration) -> Result<ListenerCredentials, String> {
         let clients = node.clients.iter().map(|at| Credentials::load(&at.name, at.protocol, &at.settings, false));
         let clients = clients.collect::<Result<_, _>>()?;
+        // As with SASL, a login names the user: the listener obeys `ssl.client.auth` only with its own prefix.
+        let http = node.http.tls.as_ref().map(|settings| Credentials::load(HTTP_LISTENER, Protocol::SaslSsl, settings, false));
         Ok(ListenerCredentials {
+            http: http.transpose()?.flatten(),
             clients,
             peers: Credentials::load("CONTROLLER", node.peers_protocol, &node.peers_settings, true)?,
         })
     }
 
-    /// Whether any listener has TLS.
+    /// Whether a listener for clients or brokers has TLS.
     pub fn has_tls(&self) -> bool {
-        self.all().next().is_some()
+        self.clients.iter().chain([&self.peers]).any(Option::is_some)
     }
 
     /// Each listener with TLS, and the last second in which its certificate is valid.
@@ -136,7 +141,7 @@ impl ListenerCredentials {
     }
 
     fn all(&self) -> impl Iterator<Item = &Credentials> {
-        self.clients.iter().chain([&self.peers]).flatten()
+        self.clients.iter().chain([&self.peers, &self.http]).flatten()
     }
 }
 
