@@ -210,6 +210,7 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
     let (clients, port) = listener(&host).await;
     let log = Logger::root(Discard, o!());
     let settings = NodeSettings {
+        audit: slog::Logger::root(slog::Discard, slog::o!()),
         clients: vec![Some(clients)],
         threads: Vec::new(),
         peers: None,

@@ -20,6 +20,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Bytes of lines that may wait for the writing thread.
 const WAITING_BYTES_MAX: usize = 1024 * 1024;
+/// The same for the audit log: all lines of a large admin request.
+const AUDIT_WAITING_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// How long the end of the program waits for the last lines.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
 
@@ -45,6 +47,7 @@ struct Lines {
     format: LogFormat,
     parts: Sender<Part>,
     waiting_bytes: Arc<AtomicUsize>,
+    bytes_max: usize,
     dropped: Dropped,
     /// Dropped lines that no line has reported yet.
     untold: AtomicU64,
@@ -58,15 +61,33 @@ pub fn start(settings: LogSettings) -> io::Result<(Logger, Logs)> {
     start_to(settings, io::stderr())
 }
 
+/// Starts the audit log. It counts its lost lines in `dropped`.
+///
+/// # Errors
+/// The writing thread can't start.
+pub fn start_audit(out: impl Write + Send + 'static, dropped: Dropped) -> io::Result<(Logger, Logs)> {
+    start_with(LogSettings { format: LogFormat::Json, level: slog::Level::Info }, out, AUDIT_WAITING_BYTES_MAX, dropped)
+}
+
 fn start_to(settings: LogSettings, out: impl Write + Send + 'static) -> io::Result<(Logger, Logs)> {
+    start_with(settings, out, WAITING_BYTES_MAX, Dropped::default())
+}
+
+fn start_with(
+    settings: LogSettings,
+    out: impl Write + Send + 'static,
+    bytes_max: usize,
+    dropped: Dropped,
+) -> io::Result<(Logger, Logs)> {
     let (parts, receiver) = channel();
-    let (waiting_bytes, dropped) = (Arc::<AtomicUsize>::default(), Dropped::default());
-    let waiting = waiting_bytes.clone();
-    thread::Builder::new().name("log".to_string()).spawn(move || write(&receiver, &waiting, out))?;
+    let waiting_bytes = Arc::<AtomicUsize>::default();
+    let (waiting, unwritten) = (waiting_bytes.clone(), dropped.clone());
+    thread::Builder::new().name("log".to_string()).spawn(move || write(&receiver, &waiting, &unwritten, out))?;
     let lines = Lines {
         format: settings.format,
         parts: parts.clone(),
         waiting_bytes,
+        bytes_max,
         dropped: dropped.clone(),
         untold: AtomicU64::new(0),
     };
@@ -90,12 +111,14 @@ impl Logs {
     }
 }
 
-fn write(parts: &Receiver<Part>, waiting_bytes: &AtomicUsize, mut out: impl Write) {
+fn write(parts: &Receiver<Part>, waiting_bytes: &AtomicUsize, dropped: &AtomicU64, mut out: impl Write) {
     for part in parts {
         match part {
             Part::Line(line) => {
-                // Stderr is closed: there is no place to report the error.
-                let _ = out.write_all(&line).and_then(|()| out.flush());
+                // Stderr is closed, or the disk is full: only the metric can report it.
+                if out.write_all(&line).and_then(|()| out.flush()).is_err() {
+                    dropped.fetch_add(1, Ordering::AcqRel);
+                }
                 waiting_bytes.fetch_sub(line.len(), Ordering::AcqRel);
             }
             Part::End(done) => _ = done.send(()),
@@ -107,7 +130,7 @@ impl Lines {
     /// Queues a line. False if there is no space for it.
     fn push(&self, line: Vec<u8>) -> bool {
         let bytes = line.len();
-        if self.waiting_bytes.fetch_add(bytes, Ordering::AcqRel) + bytes > WAITING_BYTES_MAX {
+        if self.waiting_bytes.fetch_add(bytes, Ordering::AcqRel) + bytes > self.bytes_max {
             self.waiting_bytes.fetch_sub(bytes, Ordering::AcqRel);
             return false;
         }
@@ -120,7 +143,7 @@ impl Lines {
         static NO_VALUES: OnceLock<OwnedKVList> = OnceLock::new();
         let metadata = slog::record_static!(slog::Level::Warning, "");
         let fields = slog::b!("component" => "log", "dropped" => count);
-        let says = format_args!("the log dropped lines here, because stderr was read too slowly");
+        let says = format_args!("the log dropped lines here, because they were written too slowly");
         self.line(&Record::new(&metadata, &says, fields), NO_VALUES.get_or_init(|| o!().into()))
     }
 

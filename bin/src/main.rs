@@ -1,6 +1,7 @@
 //! `ottla`: the broker and its tools in one program. This file parses the command line and starts the command.
 
 mod advice;
+mod audit_file;
 mod background;
 mod cli;
 mod client;

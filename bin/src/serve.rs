@@ -3,6 +3,8 @@
 //! This file only puts parts together: it reads the configuration, opens the data folder, binds the ports, lets the core recover and runs the
 //! node. If the broker can't start or continue, it prints one sentence on stderr and ends with exit code 1. `kill -9` is a supported stop.
 
+use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
+use crate::configuration::AUDIT_FILE;
 use crate::configuration::{
     Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, MetricsPlace, NodeConfiguration,
     SECRET_FILE, Sources, Thoroughness,
@@ -28,7 +30,7 @@ use ottla_core::{Broker, BrokerConfig, Recovery};
 use ottla_net::{ClientLimits, Ended, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
 use slog::{Logger, error, info, o, warn};
 use std::io::{Read, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::LocalSet;
@@ -122,14 +124,24 @@ impl Serve {
         let log = log.new(o!("broker" => node.broker.0));
         let runtime = threads::runtime().map_err(|error| format!("The runtime can't start: {error}."))?;
         let is_quiet = LogSettings::read(&layers.counting()).0.format == LogFormat::Json;
-        let shell = Shell { log, lines_dropped: logs.dropped(), is_quiet, stop_with_parent: self.stop_with_parent };
-        LocalSet::new().block_on(&runtime, run(node, shell))
+        let (audit, audit_lines) = node.audit_file.as_deref().map(|path| start_audit(path, logs.dropped())).transpose()?.unzip();
+        let audit = audit.unwrap_or_else(|| Logger::root(slog::Discard, o!())).new(o!("broker" => node.broker.0));
+        let shell = Shell { log, audit, lines_dropped: logs.dropped(), is_quiet, stop_with_parent: self.stop_with_parent };
+        let ended = LocalSet::new().block_on(&runtime, run(node, shell));
+        audit_lines.into_iter().for_each(Logs::finish);
+        ended
     }
+}
+
+fn start_audit(path: &Path, dropped: Dropped) -> Result<(Logger, Logs), String> {
+    let started = AuditFile::open(path, FILE_BYTES_MAX).and_then(|file| logs::start_audit(file, dropped));
+    started.map_err(|error| format!("{AUDIT_FILE}={} can't be written: {error}.", path.display()))
 }
 
 /// The broker's surroundings besides its configuration.
 struct Shell {
     log: Logger,
+    audit: Logger,
     lines_dropped: Dropped,
     /// Standard output stays empty.
     is_quiet: bool,
@@ -227,7 +239,8 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     stop_on_signals(&inbox, shell.stop_with_parent, log)?;
     let limits = BrokerSettings::parse(&node.for_core()).map_err(|reason| format!("{reason}."))?;
     let limits = ClientLimits::new(&limits, handles / HANDLES_FOR_CLIENTS);
-    let settings = NodeSettings { clients, threads: starters, peers, book, limits, log: shell.log.clone() };
+    let settings =
+        NodeSettings { clients, threads: starters, peers, book, limits, log: shell.log.clone(), audit: shell.audit.clone() };
     let running = Node::start(host, broker, disk, (inbox, receiver), settings);
     if let Some(metrics) = metrics {
         metrics.running(lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials });
@@ -339,7 +352,7 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
         settings: node.for_core(),
         profile: node.profile.clone(),
         upkeep: node.upkeep,
-        security: Default::default(),
+        security: node.security.clone(),
         mutant: Mutant::default(),
     }
 }

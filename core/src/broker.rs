@@ -48,12 +48,14 @@ mod metrics_tests;
 mod notices;
 pub(crate) mod parking;
 mod peers;
+mod quotas;
 mod reads;
 mod recovery;
 mod requests;
 mod retention;
 #[cfg(test)]
 pub(crate) mod rig;
+mod security;
 mod status;
 mod stopping;
 #[cfg(any(test, feature = "mutants"))]
@@ -162,6 +164,8 @@ pub struct Broker {
     /// Requests that wait until a transaction is confirmed.
     pub(crate) verification: Verification,
     verification_questions: VerificationQuestions,
+    security_told: security::SecurityTold,
+    throttling: quotas::Throttling,
     /// Batches seen by the canary mutant.
     canary: u64,
 }
@@ -201,6 +205,7 @@ impl Broker {
     pub fn end_round(&mut self, now: Now, out: &mut Outputs) {
         self.run_timers(now, out);
         go_through(|| self.pass(now, out));
+        self.tell_security(now, out);
         self.codecs.tell(out);
         self.tell_peers(out);
         self.finish_stop(now, out);

@@ -223,3 +223,26 @@ pub const HELD_REQUESTS_MAX: usize = 10_000;
 pub const FIRST_LEADER_MS_MAX: u64 = 2_000;
 /// Bytes of the first part of a log's folder name. A file name has at most 255 bytes, and the log's number follows.
 pub const GROUP_LABEL_BYTES_MAX: usize = 200;
+/// Bytes of all ACLs of a cluster: some 100,000. A request that would add more gets POLICY_VIOLATION.
+pub const ACLS_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Bytes of all SCRAM credentials: some 20,000. A request that would add more gets POLICY_VIOLATION.
+pub const USERS_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Bytes of all delegation tokens: some 20,000. One user may ask for a tenth of them. A further token gets POLICY_VIOLATION.
+pub const TOKENS_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Bytes of all quotas: some 30,000. A request that would add more gets POLICY_VIOLATION.
+pub const QUOTAS_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Bytes of a name in an ACL, a credential, a token or a quota. A longer one is refused as invalid.
+pub const ACCESS_NAME_BYTES_MAX: usize = 1024;
+/// ACLs that the filters of one DeleteAcls request may visit. A filter without a resource name visits all. More get
+/// INVALID_REQUEST.
+pub const ACL_VISITS_MAX: usize = 2_000_000;
+/// Changes of ACLs, users, tokens and quotas whose requests the controller remembers, so that it applies a repeated request once.
+/// It forgets the oldest first.
+pub const ACCESS_REQUESTS_REMEMBERED: usize = 4096;
+/// Bytes of the authorizer's decisions that a broker keeps for all its connections. At the limit, it forgets all and decides
+/// again.
+pub const DECISIONS_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Events for the audit log in one round. The broker counts further ones, and the audit log says how many it has lost.
+pub const AUDIT_EVENTS_MAX: usize = 20_000;
+/// Users and client ids whose use of a quota a broker measures at once. Further ones share one quota.
+pub const QUOTA_METERS_MAX: usize = 100_000;

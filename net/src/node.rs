@@ -38,6 +38,8 @@ pub struct NodeSettings<H: Host> {
     pub limits: ClientLimits,
     /// The broker's log.
     pub log: Logger,
+    /// The audit log.
+    pub audit: Logger,
 }
 
 /// Why a node ended.
@@ -61,6 +63,7 @@ pub struct Node<H: Host> {
     disk_ops: Vec<DiskOp>,
     watch: Watch,
     chronicle: Chronicle,
+    audit: Logger,
 }
 
 impl<H: Host> Node<H> {
@@ -82,7 +85,19 @@ impl<H: Host> Node<H> {
         clients.home.serve(&host, own.collect());
         peers.serve(&host, settings.peers);
         let watch = Watch::default();
-        Node { host, broker, disk, inbox, clients, peers, outputs: first, disk_ops: Vec::new(), watch, chronicle }
+        Node {
+            host,
+            broker,
+            disk,
+            inbox,
+            clients,
+            peers,
+            outputs: first,
+            disk_ops: Vec::new(),
+            watch,
+            chronicle,
+            audit: settings.audit,
+        }
     }
 
     /// Runs rounds until the broker stops or halts.
@@ -125,6 +140,11 @@ impl<H: Host> Node<H> {
             next = if taken < ROUND_INPUTS_MAX { self.inbox.0.try_recv().ok() } else { None };
         }
         self.broker.end_round(now, &mut self.outputs);
+        if self.broker.needs_round_time() {
+            let after = self.host.now();
+            self.broker.round_took(after, after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
+        }
+        crate::audit::write(&self.audit, self.broker.take_audit());
         self.chronicle.round(&mut self.broker, now.monotonic);
         let ended = self.hand_out();
         for look in self.watch.end_round() {

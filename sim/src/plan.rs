@@ -62,6 +62,7 @@ impl Plan {
             founders: brokers,
             is_outdated: false,
             upkeep: Default::default(),
+            security: Default::default(),
             clients,
             raft,
             settings: settings(&mut dice),

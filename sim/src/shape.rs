@@ -22,6 +22,8 @@ pub struct Shape {
     pub raft: RaftSettings,
     /// Kafka settings of every broker.
     pub settings: Vec<(String, String)>,
+    /// The authorizer of every broker.
+    pub security: ottla_core::security::SecuritySettings,
     /// The rack of each broker. Brokers beyond the end of the list have none.
     pub racks: Vec<String>,
     /// Delay and errors of links.
@@ -55,6 +57,7 @@ impl Shape {
             clients,
             raft: RaftSettings { tick_ms: 50, ..RaftSettings::default() },
             settings: Vec::new(),
+            security: Default::default(),
             racks: Vec::new(),
             net: NetSettings::calm(),
             disk: DiskSettings::calm(),

@@ -1,5 +1,6 @@
 //! Runs whole simulations. One program, because each program of tests costs time to link.
 
+mod acls;
 mod determinism;
 mod elastic;
 mod heap_seeds;

@@ -7,6 +7,7 @@
 //! once as [`Finding`]s, or the [`NodeConfiguration`].
 
 mod address;
+mod authorization;
 mod cluster_id;
 mod cluster_secret;
 mod entry;
@@ -37,6 +38,8 @@ pub use layers::{Layers, Thoroughness};
 pub use listener_settings::{ListenerSettings, setting_behind_prefix};
 pub use log_settings::{LogFormat, LogSettings, level_word};
 pub use node::{MetricsPlace, NodeConfiguration};
-pub use own::{HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting};
+pub use own::{
+    AUDIT_FILE, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting,
+};
 pub use protocol::Protocol;
 pub use sources::Sources;

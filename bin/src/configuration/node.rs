@@ -4,10 +4,12 @@
 //! Source: Kafka's `KafkaConfig` for names and defaults. Difference: `cluster.id` may be set (otherwise it follows from the voters).
 
 use super::address::{Address, Listener};
+use super::authorization::read_authorization;
 use super::cluster_secret::read_secret;
 use super::http::HttpSettings;
 use super::layers::Counting;
 use super::log_settings::LogSettings;
+use super::own::AUDIT_FILE;
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::protection::contradictions;
 use super::{Finding, ListenerSettings, Protocol, id_text};
@@ -17,6 +19,7 @@ use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
 use ottla_core::limits::{FOLDERS_MAX, LISTENERS_MAX};
 use ottla_core::random::keyed;
+use ottla_core::security::SecuritySettings;
 use ottla_net::Secret;
 use std::path::PathBuf;
 
@@ -100,6 +103,10 @@ pub struct NodeConfiguration {
     pub cluster_id: Option<String>,
     /// `ottla.cluster.secret`, or the content of `ottla.cluster.secret.file`.
     pub secret: Secret,
+    /// The authorizer and the first users.
+    pub security: SecuritySettings,
+    /// `ottla.audit.log.file`.
+    pub audit_file: Option<PathBuf>,
     /// `broker.rack`.
     pub rack: Option<String>,
     /// `ottla.metrics.listener`.
@@ -125,7 +132,9 @@ impl NodeConfiguration {
         let mut reader = Reader { counting, faults };
         let broker = reader.broker_id();
         reader.roles();
-        reader.security();
+        let (security, wrong) = read_authorization(counting);
+        wrong.into_iter().for_each(|(name, sentence)| reader.note(name, sentence));
+        let audit_file = reader.filled(AUDIT_FILE).map(PathBuf::from);
         let listeners = reader.listeners();
         let advertised = listeners.as_ref().and_then(|(clients, _)| reader.advertised(clients));
         reader.inter_broker(listeners.as_ref().map(|(clients, _)| clients.as_slice()));
@@ -169,6 +178,8 @@ impl NodeConfiguration {
             data: data?,
             cluster_id: cluster_id.map(str::to_string),
             secret: secret.ok()?,
+            security,
+            audit_file,
             rack: rack.map(str::to_string),
             metrics: metrics?,
             http: http.ok()?,
@@ -281,18 +292,6 @@ impl<'a> Reader<'a> {
     fn choice<T>(&mut self, name: &str, default: T, legal: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let Some(text) = self.filled(name) else { return Some(default) };
         parse(&text.to_ascii_lowercase()).or_else(|| self.fault(name, format!("{name}={text} is not {legal}.")))
-    }
-
-    /// Refuses settings that ask for protection that Ottla does not have.
-    fn security(&mut self) {
-        const AUTHORIZER: &str = "authorizer.class.name";
-        if let Some(class) = self.filled(AUTHORIZER) {
-            let sentence = format!(
-                "{AUTHORIZER}={class}: this version has no authorization, and every client may do everything; remove the setting if \
-                 that is acceptable."
-            );
-            self.note(AUTHORIZER, sentence);
-        }
     }
 
     fn is_controller(&self, name: &str) -> bool {

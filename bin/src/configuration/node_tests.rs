@@ -101,7 +101,7 @@ fn mistakes_are_named_in_a_sentence() {
             "ottla.disk.reserve.bytes=1G is not a number of bytes, 0 or more.",
         ),
         ("node.id=1\nlog.dirs=a\nlisteners=A://h:1\nlistener.security.protocol.map=A:TLS", "TLS of the listener A"),
-        ("node.id=1\nlog.dirs=a\nauthorizer.class.name=a.B", "authorizer.class.name=a.B: this version has no authorization"),
+        ("node.id=1\nlog.dirs=a\nauthorizer.class.name=a.B", "authorizer.class.name=a.B: Ottla loads no Java classes"),
         ("node.id=1\nlog.dirs=a\nsecurity.inter.broker.protocol=TLS", "=TLS is not PLAINTEXT, SSL,"),
         (
             "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\nsecurity.inter.broker.protocol=SSL",

@@ -43,8 +43,17 @@ pub const BALANCER: &str = "ottla.balancer";
 /// The throttle of the balancer's moves.
 pub const BALANCER_RATE: &str = "ottla.balancer.bytes.per.second";
 
+/// The principals that may do everything. Kafka's authorizer has this setting, but not Kafka's table of broker settings.
+pub const SUPER_USERS: &str = "super.users";
+/// Whether a resource without any ACL is open to all clients. Also a setting of Kafka's authorizer.
+pub const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+/// The SCRAM users with which a cluster begins.
+pub const FIRST_USERS: &str = "ottla.scram.first.users";
+/// The file of the audit log.
+pub const AUDIT_FILE: &str = "ottla.audit.log.file";
+
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 12] = [
+pub const OWN_SETTINGS: [OwnSetting; 16] = [
     setting(
         CLUSTER_ID,
         None,
@@ -91,6 +100,29 @@ pub const OWN_SETTINGS: [OwnSetting; 12] = [
         BALANCER_RATE,
         Some("50000000"),
         "Bytes per second that a broker sends or receives for new replicas while the balancer is on, unless a throttle is set.",
+    ),
+    setting(
+        SUPER_USERS,
+        None,
+        "Users that may do everything, with semicolons between them: User:admin;User:ops. Set the same value on all brokers.",
+    ),
+    setting(
+        ALLOW_EVERYONE,
+        Some("false"),
+        "Lets every client use a resource that has no ACL at all. Set the same value on all brokers.",
+    ),
+    OwnSetting {
+        is_sensitive: true,
+        ..setting(
+            FIRST_USERS,
+            None,
+            "SCRAM users that the cluster creates once, if it has never had one. `ottla security init` writes this line.",
+        )
+    },
+    setting(
+        AUDIT_FILE,
+        None,
+        "File for the audit log: one JSON line for each login, decision of the authorizer and change of ACLs, users or quotas.",
     ),
     setting(LOG_FORMAT, Some("human"), "Format of the broker's log: human or json."),
     setting(LOG_LEVEL, Some("info"), "Lowest level that the broker logs: error, warn, info or debug."),

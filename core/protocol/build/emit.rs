@@ -347,7 +347,8 @@ impl Typed {
             let value = if passes_by_value(field.kind) { "" } else { "&" };
             plain_read = format!("reader.{method}()?");
             null_read = format!("reader.nullable_{method}()?");
-            plain_write = format!("writer.{method}({value}self.{name})");
+            let write = if name == "throttle_time_ms" { "throttle_time" } else { method };
+            plain_write = format!("writer.{write}({value}self.{name})");
             null_write = format!("writer.nullable_{method}(self.{name}.as_ref())");
             empty_write = format!("writer.{method}(self.{name}.as_ref().unwrap_or(&Default::default()))");
         }

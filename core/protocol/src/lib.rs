@@ -78,7 +78,13 @@ pub fn encode_request<R: Request>(request: &R, version: i16, correlation_id: i32
 /// Encodes a response: header and body, without the size field.
 #[must_use]
 pub fn encode_response<M: Message>(response: &M, version: i16, correlation_id: i32) -> Vec<Bytes> {
-    let mut writer = Writer::new();
+    encode_throttled_response(response, version, correlation_id, 0)
+}
+
+/// The same for a client that has exceeded a quota.
+#[must_use]
+pub fn encode_throttled_response<M: Message>(response: &M, version: i16, correlation_id: i32, throttle_ms: i32) -> Vec<Bytes> {
+    let mut writer = Writer::throttled(throttle_ms);
     ResponseHeader { correlation_id }.encode(M::KEY, version, &mut writer);
     response.encode(&mut writer, version);
     writer.finish()

@@ -22,6 +22,7 @@ pub struct Writer {
     slices: Vec<Bytes>,
     tail: BytesMut,
     format: Format,
+    throttle_ms: i32,
 }
 
 impl Default for Writer {
@@ -34,7 +35,24 @@ impl Writer {
     /// An empty frame.
     #[must_use]
     pub fn new() -> Writer {
-        Writer { slices: Vec::with_capacity(1), tail: BytesMut::with_capacity(FIRST_BYTES), format: Format::Fixed }
+        Writer {
+            slices: Vec::with_capacity(1),
+            tail: BytesMut::with_capacity(FIRST_BYTES),
+            format: Format::Fixed,
+            throttle_ms: 0,
+        }
+    }
+
+    /// An empty frame for a response whose `throttle_time_ms` is at least this, if it is above 0.
+    #[must_use]
+    pub fn throttled(throttle_ms: i32) -> Writer {
+        Writer { throttle_ms, ..Writer::new() }
+    }
+
+    /// The field `throttle_time_ms` of a response.
+    #[inline]
+    pub fn throttle_time(&mut self, ms: i32) {
+        self.i32(if self.throttle_ms > 0 { ms.max(self.throttle_ms) } else { ms });
     }
 
     /// Every message sets this when it starts. Structs inside it rely on it.
@@ -252,7 +270,7 @@ impl Writer {
 
     /// A tagged field: number, size and value. Writes the value to a separate buffer first, because the size comes before it.
     pub fn tagged(&mut self, tag: u32, body: impl FnOnce(&mut Writer)) {
-        let mut aside = Writer { slices: Vec::new(), tail: BytesMut::new(), format: self.format };
+        let mut aside = Writer { throttle_ms: 0, slices: Vec::new(), tail: BytesMut::new(), format: self.format };
         body(&mut aside);
         let value = aside.finish();
         let size: usize = value.iter().map(Bytes::len).sum();

@@ -11,6 +11,7 @@ use crate::coordinator::group;
 use crate::coordinator::transaction::{Producer, Question, TransactionVersion};
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use crate::security::ResourceType;
 
 /// The first version with PRODUCER_FENCED.
 const FENCED_FROM: i16 = 2;
@@ -25,6 +26,8 @@ pub(crate) fn questions(view: &View<'_>, request: &AddOffsetsToTxnRequest) -> Qu
         version: TransactionVersion::V0,
     };
     let (log_id, question) = to_transaction(view, &request.transactional_id, question);
+    let allowed = view.require(ResourceType::TransactionalId, &request.transactional_id);
+    let log_id = allowed.and_then(|()| view.require(ResourceType::Group, &request.group_id)).and(log_id);
     vec![(log_id.and_then(|log_id| partition.map(|_| log_id).ok_or(ErrorCode::CoordinatorNotAvailable)), question)]
 }
 

@@ -9,12 +9,14 @@ use super::View;
 use super::questions::{
     Answer, Answers, Questions, expect_transaction, fenced, for_each, only_transaction, to_transaction, with_answers,
 };
+use crate::controller::is_internal_topic;
 use crate::coordinator::transaction::{NamedPartition, Producer, Question, TransactionVersion};
 use crate::limits::TRANSACTION_PARTITIONS_MAX;
 use crate::protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, request, response,
 };
 use crate::protocol::{ErrorCode, Text};
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 
 /// The first version with several transactions.
 const TRANSACTIONS_FROM: i16 = 4;
@@ -31,7 +33,12 @@ pub(crate) fn questions(view: &View<'_>, request: &AddPartitionsToTxnRequest) ->
         let transactional_id = request.v3_and_below_transactional_id.clone();
         let question = Question::AddPartitions { transactional_id, producer, partitions, version: TransactionVersion::V0 };
         let (log_id, question) = to_transaction(view, &request.v3_and_below_transactional_id, question);
+        let allowed = view.require(ResourceType::TransactionalId, &request.v3_and_below_transactional_id);
+        let log_id = allowed.and_then(|()| topics.iter().try_for_each(|topic| may_add(view, &topic.name))).and(log_id);
         return vec![(if count > TRANSACTION_PARTITIONS_MAX { Err(ErrorCode::PolicyViolation) } else { log_id }, question)];
+    }
+    if let Err(error) = view.allow(Operation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME) {
+        return vec![(Err(error), super::questions::Question::ProducerId)];
     }
     let mut all = 0;
     for_each(&request.transactions, |asked: &request::Transactions| {
@@ -52,6 +59,14 @@ pub(crate) fn questions(view: &View<'_>, request: &AddPartitionsToTxnRequest) ->
     })
 }
 
+/// With an authorizer, no client adds an internal topic by name.
+fn may_add(view: &View<'_>, topic: &str) -> Result<(), ErrorCode> {
+    if view.has_authorizer() && is_internal_topic(topic) {
+        return Err(ErrorCode::TopicAuthorizationFailed);
+    }
+    view.require(ResourceType::Topic, topic)
+}
+
 /// The partitions of a transaction; empty if there are too many, because the request is refused then.
 fn partitions_of<'a>(topics: impl Iterator<Item = (&'a Text, &'a Vec<i32>)>, count: usize) -> Vec<NamedPartition> {
     if count > TRANSACTION_PARTITIONS_MAX {
@@ -63,7 +78,14 @@ fn partitions_of<'a>(topics: impl Iterator<Item = (&'a Text, &'a Vec<i32>)>, cou
 /// Answers the client, or the leader of a partition.
 pub(crate) fn respond(view: &View<'_>, request: &AddPartitionsToTxnRequest, answers: Answers) -> AddPartitionsToTxnResponse {
     if view.version < TRANSACTIONS_FROM {
-        let mut codes = codes(view, only_transaction(answers));
+        let answer = only_transaction(answers);
+        let is_denied = answer == Err(ErrorCode::TopicAuthorizationFailed);
+        let mut codes = codes(view, answer);
+        // One denied topic fails all.
+        let beside_denied = |topic: &str, number: i32| {
+            let found = may_add(view, topic).and_then(|()| view.log_of(super::TopicKey::Name(topic), number));
+            found.err().unwrap_or(ErrorCode::OperationNotAttempted).code()
+        };
         let topics = request.v3_and_below_topics.iter().map(|topic| response::ResultsByTopicV3AndBelow {
             name: topic.name.clone(),
             results_by_partition: topic
@@ -71,7 +93,7 @@ pub(crate) fn respond(view: &View<'_>, request: &AddPartitionsToTxnRequest, answ
                 .iter()
                 .map(|number| response::ResultsByTopicV3AndBelowResultsByPartition {
                     partition_index: *number,
-                    partition_error_code: codes(),
+                    partition_error_code: if is_denied { beside_denied(&topic.name, *number) } else { codes() },
                 })
                 .collect(),
         });
@@ -79,6 +101,9 @@ pub(crate) fn respond(view: &View<'_>, request: &AddPartitionsToTxnRequest, answ
             results_by_topic_v3_and_below: topics.collect(),
             ..AddPartitionsToTxnResponse::default()
         };
+    }
+    if let [Err(error @ ErrorCode::ClusterAuthorizationFailed)] = answers.as_slice() {
+        return AddPartitionsToTxnResponse { error_code: error.code(), ..AddPartitionsToTxnResponse::default() };
     }
     let transactions = with_answers(&request.transactions, answers).map(|(asked, answer)| {
         let mut codes = codes(view, answer.map(|answer: Answer| expect_transaction(answer)));

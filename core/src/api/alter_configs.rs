@@ -7,6 +7,8 @@
 //!
 //! Source: Kafka `ConfigAdminManager`, KIP-133, KIP-339; golden `alter-*` and `legacy-alter-*`, README 31 and 32.
 
+use super::Notes;
+use super::describe_configs::allow;
 use super::describe_configs::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use super::{Plan, View};
 use crate::config::Change;
@@ -15,27 +17,28 @@ use crate::ids::BrokerId;
 use crate::protocol::messages::alter_configs::response::Responses;
 use crate::protocol::messages::alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
 use crate::protocol::{ErrorCode, Text};
+use crate::security::Operation;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Translates the request for the controller.
 #[must_use]
 pub fn plan(view: &View<'_>, request: &AlterConfigsRequest) -> Plan<AlterConfigsResponse> {
-    replace(view.broker, request).plan(answer)
+    replace(view, request).plan(answer)
 }
 
 /// The answer, from what the controller decided.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &AlterConfigsRequest, response: ControllerResponse) -> AlterConfigsResponse {
-    answer(replace(view.broker, request).settle(response))
+    answer(replace(view, request).settle(response))
 }
 
-fn replace(broker: BrokerId, request: &AlterConfigsRequest) -> AlterJob {
+fn replace(view: &View<'_>, request: &AlterConfigsRequest) -> AlterJob {
     let asked = request.resources.iter().map(|resource| {
         let configs = resource.configs.iter();
         let asked = configs.map(|c| Asked { name: &c.name, operation: SET, value: c.value.as_deref() }).collect();
         (resource.resource_type, &resource.resource_name, asked)
     });
-    AlterJob::new(broker, &asked.collect::<Vec<_>>(), request.validate_only, |asked| {
+    AlterJob::new(view, &asked.collect::<Vec<_>>(), request.validate_only, |asked| {
         Ok(Change::Replace(asked.iter().map(|a| (a.name.into(), a.value.unwrap_or_default().into())).collect()))
     })
 }
@@ -56,6 +59,8 @@ pub(super) type Settled = (i8, Text, Option<Refusal>);
 pub(super) struct AlterJob {
     resources: Vec<Settled>,
     pub(super) changes: Vec<ConfigChange>,
+    /// The resources for which the client lacks an ACL.
+    notes: Notes,
     validate_only: bool,
 }
 
@@ -73,7 +78,7 @@ pub(super) const DELETE: i8 = 1;
 impl AlterJob {
     /// `change` makes a change of what is asked for a resource, or returns the number of an operation that does not exist.
     pub(super) fn new(
-        broker: BrokerId,
+        view: &View<'_>,
         asked: &[(i8, &Text, Vec<Asked<'_>>)],
         validate_only: bool,
         change: impl Fn(&[Asked<'_>]) -> Result<Change, i8>,
@@ -82,12 +87,16 @@ impl AlterJob {
         for (kind, name, _) in asked {
             *counts.entry((*kind, name.as_str())).or_insert(0) += 1;
         }
-        let mut job = AlterJob { resources: Vec::new(), changes: Vec::new(), validate_only };
-        for (kind, name, configs) in asked {
-            let one = if counts[&(*kind, name.as_str())] > 1 {
+        let denials = || Notes::sort_out(asked.iter().map(|(kind, name, _)| allow(view, Operation::AlterConfigs, *kind, name))).1;
+        let notes = view.notes.cloned().unwrap_or_else(denials);
+        let mut job = AlterJob { resources: Vec::new(), changes: Vec::new(), notes, validate_only };
+        for (place, (kind, name, configs)) in asked.iter().enumerate() {
+            let one = if let Some(denial) = job.notes.refused.get(&place) {
+                Err(denial.clone())
+            } else if counts[&(*kind, name.as_str())] > 1 {
                 Err(request_fault("Each resource must appear at most once."))
             } else {
-                check(broker, *kind, name, configs, &change)
+                check(view.broker, *kind, name, configs, &change)
             };
             let refusal = match one {
                 Ok(change) => {
@@ -106,7 +115,10 @@ impl AlterJob {
         if self.changes.is_empty() {
             return Plan::Answer(answer(self.resources));
         }
-        Plan::Ask(ControllerRequest::AlterConfigs { changes: self.changes, validate_only: self.validate_only })
+        Plan::for_rest(self.changes, self.notes, |changes| ControllerRequest::AlterConfigs {
+            changes,
+            validate_only: self.validate_only,
+        })
     }
 
     /// Gives the controller's verdicts to the resources that this broker did not refuse.

@@ -2,9 +2,12 @@
 
 use super::View;
 use super::metadata::OPERATIONS_NOT_ASKED;
-use super::questions::{Answers, GROUP_OPERATIONS, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
+use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use crate::coordinator::group::Question;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, response};
+use crate::security::{Operation, ResourceType};
+use std::collections::BTreeSet;
 
 /// Asks the coordinator of each group.
 pub(crate) fn questions(view: &View<'_>, request: &ConsumerGroupDescribeRequest) -> Questions {
@@ -14,13 +17,21 @@ pub(crate) fn questions(view: &View<'_>, request: &ConsumerGroupDescribeRequest)
 
 /// Answers the client.
 pub(crate) fn respond(
-    _view: &View<'_>,
+    view: &View<'_>,
     request: &ConsumerGroupDescribeRequest,
     answers: Answers,
 ) -> ConsumerGroupDescribeResponse {
-    let operations = if request.include_authorized_operations { GROUP_OPERATIONS } else { OPERATIONS_NOT_ASKED };
+    let operations = |group| {
+        if request.include_authorized_operations { view.operations(ResourceType::Group, group) } else { OPERATIONS_NOT_ASKED }
+    };
     let groups = with_answers(&request.group_ids, answers).map(|(group, answer)| match answer.map(expect::<response::Groups>) {
-        Ok(described) if described.error_code == 0 => response::Groups { authorized_operations: operations, ..described },
+        Ok(described) if !may_see_topics(view, &described) => response::Groups {
+            error_code: ErrorCode::TopicAuthorizationFailed.code(),
+            error_message: Some("The group has topics that the client may not describe.".into()),
+            group_id: group.clone(),
+            ..response::Groups::default()
+        },
+        Ok(described) if described.error_code == 0 => response::Groups { authorized_operations: operations(group), ..described },
         Ok(described) => described,
         Err(error) => response::Groups {
             error_code: error.code(),
@@ -29,5 +40,16 @@ pub(crate) fn respond(
             ..response::Groups::default()
         },
     });
-    ConsumerGroupDescribeResponse { throttle_time_ms: 0, groups: groups.collect() }
+    let mut groups: Vec<_> = groups.collect();
+    groups.sort_by_key(|group| group.error_code != ErrorCode::GroupAuthorizationFailed.code());
+    ConsumerGroupDescribeResponse { throttle_time_ms: 0, groups }
+}
+
+fn may_see_topics(view: &View<'_>, group: &response::Groups) -> bool {
+    let assigned = group.members.iter().flat_map(|member| {
+        let targets = member.target_assignment.topic_partitions.iter().map(|topic| &topic.topic_name);
+        member.assignment.topic_partitions.iter().map(|topic| &topic.topic_name).chain(targets)
+    });
+    !view.has_authorizer()
+        || assigned.collect::<BTreeSet<_>>().iter().all(|topic| view.may(Operation::Describe, ResourceType::Topic, topic))
 }

@@ -3,18 +3,24 @@
 //!
 //! Source: KIP-195; golden `grow-*`, README 32.
 
+use super::Notes;
+use super::gate::denied;
 use super::{Plan, View};
 use crate::controller::{ControllerRequest, ControllerResponse, Growth, Refusal, TopicGrowth};
 use crate::ids::BrokerId;
 use crate::protocol::messages::create_partitions::response::Results;
 use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse};
 use crate::protocol::{ErrorCode, Text};
+use crate::security::ResourceType;
 use std::collections::BTreeSet;
 
 /// Translates the request for the controller.
 #[must_use]
-pub fn plan(_view: &View<'_>, request: &CreatePartitionsRequest) -> Plan<CreatePartitionsResponse> {
-    let topics = request.topics.iter().map(|topic| Growth {
+pub fn plan(view: &View<'_>, request: &CreatePartitionsRequest) -> Plan<CreatePartitionsResponse> {
+    let allowed =
+        request.topics.iter().map(|topic| view.require(ResourceType::Topic, &topic.name).map(|()| topic).map_err(denied));
+    let (allowed, notes) = Notes::sort_out(allowed);
+    let topics = allowed.into_iter().map(|topic| Growth {
         name: topic.name.to_string(),
         count: topic.count,
         assignments: topic
@@ -23,19 +29,24 @@ pub fn plan(_view: &View<'_>, request: &CreatePartitionsRequest) -> Plan<CreateP
             .map(|lists| lists.iter().map(|list| list.broker_ids.iter().map(|id| BrokerId(*id)).collect()).collect()),
     });
     let (validate_only, timeout_ms) = (request.validate_only, request.timeout_ms);
-    Plan::Ask(ControllerRequest::CreatePartitions { topics: topics.collect(), validate_only, timeout_ms })
+    Plan::for_rest(topics.collect(), notes, |topics| ControllerRequest::CreatePartitions { topics, validate_only, timeout_ms })
 }
 
 /// The answer, from what the controller decided.
 #[must_use]
-pub fn respond(_view: &View<'_>, request: &CreatePartitionsRequest, response: ControllerResponse) -> CreatePartitionsResponse {
+pub fn respond(view: &View<'_>, request: &CreatePartitionsRequest, response: ControllerResponse) -> CreatePartitionsResponse {
     let failure = response.failure();
     let results = if let ControllerResponse::CreatePartitions(growths) = response {
         growths.into_iter().map(describe).collect()
     } else {
-        all_failed(request, &failure)
+        all_failed(view, request, &failure)
     };
-    CreatePartitionsResponse { results, ..CreatePartitionsResponse::default() }
+    let denied = view.refused_of(&request.topics).map(|(topic, refusal)| Results {
+        name: topic.name.clone(),
+        error_code: refusal.code.code(),
+        error_message: None,
+    });
+    CreatePartitionsResponse { results: denied.chain(results).collect(), ..CreatePartitionsResponse::default() }
 }
 
 fn describe(growth: TopicGrowth) -> Results {
@@ -46,10 +57,10 @@ fn describe(growth: TopicGrowth) -> Results {
     }
 }
 
-fn all_failed(request: &CreatePartitionsRequest, failure: &Refusal) -> Vec<Results> {
+fn all_failed(view: &View<'_>, request: &CreatePartitionsRequest, failure: &Refusal) -> Vec<Results> {
     let mut results: Vec<Results> = Vec::new();
     let mut seen: BTreeSet<&str> = BTreeSet::new();
-    for topic in &request.topics {
+    for topic in view.passed_of(&request.topics) {
         if seen.insert(&topic.name) {
             results.push(describe(TopicGrowth { name: topic.name.to_string(), refusal: Some(failure.clone()) }));
         }

@@ -6,6 +6,7 @@
 //!
 //! Source: KIP-525 (settings in the answer); golden `create-*`, README 30 and 32.
 
+use super::Notes;
 use super::{Plan, View};
 use crate::config::{BrokerLayers, Source, TOPIC_SETTINGS, resource_value};
 use crate::controller::{ControllerRequest, ControllerResponse, CreatedTopic, NewTopic, Refusal};
@@ -13,14 +14,18 @@ use crate::ids::BrokerId;
 use crate::protocol::Text;
 use crate::protocol::messages::create_topics::response::{Configs, Topics};
 use crate::protocol::messages::create_topics::{CreateTopicsRequest, CreateTopicsResponse};
+use crate::security::{Operation, ResourceType};
 use std::collections::BTreeSet;
 
 /// Translates the request for the controller.
 #[must_use]
-pub fn plan(_view: &View<'_>, request: &CreateTopicsRequest) -> Plan<CreateTopicsResponse> {
-    let topics = request
-        .topics
-        .iter()
+pub fn plan(view: &View<'_>, request: &CreateTopicsRequest) -> Plan<CreateTopicsResponse> {
+    let (allowed, notes) = Notes::sort_out(request.topics.iter().map(|topic| {
+        let allowed = view.allow_or_on_cluster(Operation::Create, ResourceType::Topic, &topic.name);
+        allowed.map(|()| topic).map_err(|error| Refusal::new(error, "Authorization failed."))
+    }));
+    let topics = allowed
+        .into_iter()
         .map(|topic| NewTopic {
             name: topic.name.to_string(),
             partitions: topic.num_partitions,
@@ -34,21 +39,32 @@ pub fn plan(_view: &View<'_>, request: &CreateTopicsRequest) -> Plan<CreateTopic
         })
         .collect();
     let (validate_only, timeout_ms) = (request.validate_only, request.timeout_ms);
-    Plan::Ask(ControllerRequest::CreateTopics { topics, validate_only, timeout_ms })
+    Plan::for_rest(topics, notes, |topics| ControllerRequest::CreateTopics { topics, validate_only, timeout_ms })
 }
 
 /// The answer, from what the controller decided.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &CreateTopicsRequest, response: ControllerResponse) -> CreateTopicsResponse {
     let failure = response.failure();
+    let denied = view.refused_of(&request.topics).map(|(topic, refusal)| failed(&topic.name, refusal));
     let ControllerResponse::CreateTopics(creations) = response else {
-        return CreateTopicsResponse { topics: all_failed(request, &failure), ..CreateTopicsResponse::default() };
+        return CreateTopicsResponse {
+            topics: all_failed(view, request, &failure).into_iter().chain(denied).collect(),
+            ..CreateTopicsResponse::default()
+        };
     };
     let topics = creations.into_iter().map(|creation| match creation.result {
+        Ok(created) if !view.may(Operation::DescribeConfigs, ResourceType::Topic, &creation.name) => Topics {
+            name: creation.name.into(),
+            topic_id: created.id.into(),
+            error_message: None,
+            topic_config_error_code: crate::protocol::ErrorCode::TopicAuthorizationFailed.code(),
+            ..Topics::default()
+        },
         Ok(created) => succeeded(&creation.name, &created, view.layers()),
         Err(refusal) => failed(&creation.name, &refusal),
     });
-    CreateTopicsResponse { topics: topics.collect(), ..CreateTopicsResponse::default() }
+    CreateTopicsResponse { topics: topics.chain(denied).collect(), ..CreateTopicsResponse::default() }
 }
 
 fn succeeded(name: &str, created: &CreatedTopic, layers: BrokerLayers<'_>) -> Topics {
@@ -87,10 +103,10 @@ fn failed(name: &str, refusal: &Refusal) -> Topics {
     }
 }
 
-fn all_failed(request: &CreateTopicsRequest, failure: &Refusal) -> Vec<Topics> {
+fn all_failed(view: &View<'_>, request: &CreateTopicsRequest, failure: &Refusal) -> Vec<Topics> {
     let mut topics: Vec<Topics> = Vec::new();
     let mut seen: BTreeSet<&str> = BTreeSet::new();
-    for topic in &request.topics {
+    for topic in view.passed_of(&request.topics) {
         if seen.insert(&topic.name) {
             topics.push(failed(&topic.name, failure));
         }

@@ -17,5 +17,7 @@ pub(crate) fn respond(_view: &View<'_>, request: &DeleteGroupsRequest, answers: 
         group_id: group.clone(),
         error_code: answer.err().map_or(0, ErrorCode::code),
     });
-    DeleteGroupsResponse { throttle_time_ms: 0, results: results.collect() }
+    let mut results: Vec<_> = results.collect();
+    results.sort_by_key(|group| group.error_code == ErrorCode::GroupAuthorizationFailed.code());
+    DeleteGroupsResponse { throttle_time_ms: 0, results }
 }

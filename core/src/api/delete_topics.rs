@@ -5,29 +5,55 @@
 //!
 //! Source: KIP-516; golden `delete-*`.
 
+use super::Notes;
+use super::gate::denied;
 use super::{Plan, View};
 use crate::controller::{ControllerRequest, ControllerResponse, Refusal, TopicDeletion, TopicRef};
 use crate::ids::TopicId;
 use crate::protocol::messages::delete_topics::response::Responses;
 use crate::protocol::messages::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
 use crate::protocol::{ErrorCode, Text};
+use crate::security::{Operation, ResourceType};
 
 /// Translates the request for the controller.
 #[must_use]
 pub fn plan(view: &View<'_>, request: &DeleteTopicsRequest) -> Plan<DeleteTopicsResponse> {
-    let topics = asked(request, view.version);
-    Plan::Ask(ControllerRequest::DeleteTopics { topics, timeout_ms: request.timeout_ms })
+    let (topics, notes) =
+        Notes::sort_out(asked(request, view.version).into_iter().map(|topic| allow(view, &topic).map(|()| topic)));
+    Plan::for_rest(topics, notes, |topics| ControllerRequest::DeleteTopics { topics, timeout_ms: request.timeout_ms })
+}
+
+/// An id that this broker does not know must not reach the controller, which may know it.
+fn allow(view: &View<'_>, topic: &TopicRef) -> Result<(), Refusal> {
+    let name = match (&topic.name, view.cluster.topic_by_id(topic.id)) {
+        (Some(name), _) => name,
+        (None, Some(known)) => &known.name,
+        (None, None) if !view.has_authorizer() || topic.id == TopicId(0) => return Ok(()),
+        (None, None) => return Err(Refusal::new(ErrorCode::UnknownTopicId, "This server does not host this topic ID.")),
+    };
+    view.allow_or_on_cluster(Operation::Delete, ResourceType::Topic, name).map_err(|error| {
+        if view.cluster.topic(name).is_none() && view.may(Operation::Describe, ResourceType::Topic, name) {
+            return Refusal::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.");
+        }
+        denied(error)
+    })
 }
 
 /// The answer, from what the controller decided.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &DeleteTopicsRequest, response: ControllerResponse) -> DeleteTopicsResponse {
     let failure = response.failure();
-    let responses = if let ControllerResponse::DeleteTopics(deletions) = response {
+    let asked = asked(request, view.version);
+    let mut responses: Vec<_> = if let ControllerResponse::DeleteTopics(deletions) = response {
         deletions.into_iter().map(describe).collect()
     } else {
-        all_failed(request, view.version, &failure)
+        view.passed_of(&asked).map(|topic| failed(topic, &failure)).collect()
     };
+    responses.extend(view.refused_of(&asked).map(|(topic, refusal)| {
+        let known = view.cluster.topic_by_id(topic.id).map(|known| known.name.clone());
+        let shown = known.filter(|name| view.may(Operation::Describe, ResourceType::Topic, name));
+        failed(&TopicRef { name: topic.name.clone().or(shown), id: topic.id }, refusal)
+    }));
     DeleteTopicsResponse { responses, ..DeleteTopicsResponse::default() }
 }
 
@@ -48,9 +74,8 @@ fn describe(deletion: TopicDeletion) -> Responses {
     }
 }
 
-fn all_failed(request: &DeleteTopicsRequest, version: i16, failure: &Refusal) -> Vec<Responses> {
-    let fail = |topic: TopicRef| describe(TopicDeletion { name: topic.name, id: topic.id, refusal: Some(failure.clone()) });
-    asked(request, version).into_iter().map(fail).collect()
+fn failed(topic: &TopicRef, refusal: &Refusal) -> Responses {
+    describe(TopicDeletion { name: topic.name.clone(), id: topic.id, refusal: Some(refusal.clone()) })
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers); golden `cluster-*`.
 
 use super::View;
-use super::metadata::{CLUSTER_OPERATIONS, OPERATIONS_NOT_ASKED, any_live_broker};
+use super::metadata::{OPERATIONS_NOT_ASKED, any_live_broker, cluster_operations};
 use crate::protocol::messages::describe_cluster::response::Brokers;
 use crate::protocol::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 use crate::protocol::{ErrorCode, Text};
@@ -49,7 +49,7 @@ pub fn respond(view: &View<'_>, request: &DescribeClusterRequest) -> DescribeClu
                 })
             })
             .collect(),
-        cluster_authorized_operations: if is_asked { CLUSTER_OPERATIONS } else { OPERATIONS_NOT_ASKED },
+        cluster_authorized_operations: if is_asked { cluster_operations(view) } else { OPERATIONS_NOT_ASKED },
         ..DescribeClusterResponse::default()
     }
 }

@@ -10,6 +10,7 @@ use crate::config::{
     BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym,
     THROTTLE_SETTINGS, TOPIC_SETTINGS, Values, broker_setting, broker_value, cluster_values, resource_value,
 };
+use crate::controller::Refusal;
 use crate::controller::{ConfigResource, check_topic_name};
 use crate::ids::BrokerId;
 use crate::limits::DESCRIBED_SETTINGS_MAX;
@@ -17,6 +18,7 @@ use crate::protocol::messages::describe_configs::request::Resources;
 use crate::protocol::messages::describe_configs::response::{Configs, Results, Synonyms};
 use crate::protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
 use crate::protocol::{ErrorCode, Text};
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 
 /// Resource types on the wire.
 pub(super) const TOPIC: i8 = 2;
@@ -54,13 +56,28 @@ pub fn respond(view: &View<'_>, request: &DescribeConfigsRequest) -> DescribeCon
             configs,
         }
     });
-    DescribeConfigsResponse { results: results.collect(), ..DescribeConfigsResponse::default() }
+    let denials =
+        [ErrorCode::TopicAuthorizationFailed, ErrorCode::GroupAuthorizationFailed, ErrorCode::ClusterAuthorizationFailed];
+    let mut results: Vec<_> = results.collect();
+    results.sort_by_key(|result| denials.map(ErrorCode::code).contains(&result.error_code));
+    DescribeConfigsResponse { results, ..DescribeConfigsResponse::default() }
+}
+
+/// Checks an operation on the settings of a resource. Those of all resources but topics and groups belong to the cluster.
+pub(super) fn allow(view: &View<'_>, operation: Operation, resource_type: i8, name: &str) -> Result<(), Refusal> {
+    let (kind, name) = match resource_type {
+        TOPIC => (ResourceType::Topic, name),
+        GROUP => (ResourceType::Group, name),
+        _ => (ResourceType::Cluster, CLUSTER_NAME),
+    };
+    view.allow(operation, kind, name).map_err(super::gate::denied)
 }
 
 type Described = Result<Vec<Configs>, (ErrorCode, String)>;
 
 fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resources) -> Described {
     let name = resource.resource_name.as_str();
+    allow(view, Operation::DescribeConfigs, resource.resource_type, name).map_err(|refusal| (refusal.code, refusal.message))?;
     let layers = view.layers();
     let is_asked = |name: &str| match resource.configuration_keys.as_deref() {
         None | Some([]) => true,

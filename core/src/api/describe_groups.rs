@@ -2,10 +2,11 @@
 
 use super::View;
 use super::metadata::OPERATIONS_NOT_ASKED;
-use super::questions::{Answers, GROUP_OPERATIONS, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
+use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use crate::coordinator::group::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse, response};
+use crate::security::ResourceType;
 
 /// Asks the coordinator of each group.
 pub(crate) fn questions(view: &View<'_>, request: &DescribeGroupsRequest) -> Questions {
@@ -14,8 +15,10 @@ pub(crate) fn questions(view: &View<'_>, request: &DescribeGroupsRequest) -> Que
 }
 
 /// Answers the client.
-pub(crate) fn respond(_view: &View<'_>, request: &DescribeGroupsRequest, answers: Answers) -> DescribeGroupsResponse {
-    let operations = if request.include_authorized_operations { GROUP_OPERATIONS } else { OPERATIONS_NOT_ASKED };
+pub(crate) fn respond(view: &View<'_>, request: &DescribeGroupsRequest, answers: Answers) -> DescribeGroupsResponse {
+    let operations = |group| {
+        if request.include_authorized_operations { view.operations(ResourceType::Group, group) } else { OPERATIONS_NOT_ASKED }
+    };
     let groups = with_answers(&request.groups, answers).map(|(group, answer)| {
         let refuse = |error: ErrorCode| response::Groups {
             error_code: error.code(),
@@ -24,9 +27,11 @@ pub(crate) fn respond(_view: &View<'_>, request: &DescribeGroupsRequest, answers
             ..response::Groups::default()
         };
         match answer.map(expect) {
-            Ok(described) => response::Groups { authorized_operations: operations, ..described },
+            Ok(described) => response::Groups { authorized_operations: operations(group), ..described },
             Err(error) => refuse(error),
         }
     });
-    DescribeGroupsResponse { throttle_time_ms: 0, groups: groups.collect() }
+    let mut groups: Vec<_> = groups.collect();
+    groups.sort_by_key(|group| group.error_code != ErrorCode::GroupAuthorizationFailed.code());
+    DescribeGroupsResponse { throttle_time_ms: 0, groups }
 }

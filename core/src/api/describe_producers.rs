@@ -22,7 +22,9 @@ const TOO_MANY: &str = "Too many producers for one answer; ask for fewer partiti
 pub fn respond(view: &View<'_>, request: &DescribeProducersRequest) -> DescribeProducersResponse {
     let mut left = DESCRIBED_PRODUCERS_MAX;
     let topics = request.topics.iter().map(|topic| {
-        let is_known = view.topic(TopicKey::Name(&topic.name)).is_ok();
+        let message = view.topic(TopicKey::Name(&topic.name)).err().map(|error| {
+            if error == ErrorCode::TopicAuthorizationFailed { super::gate::denied(error).message } else { ELSEWHERE.to_owned() }
+        });
         let partitions = topic.partition_indexes.iter().map(|number| {
             let partition = Partitions { partition_index: *number, ..Partitions::default() };
             let failed = |error: ErrorCode, message: Option<&str>| Partitions {
@@ -32,7 +34,7 @@ pub fn respond(view: &View<'_>, request: &DescribeProducersRequest) -> DescribeP
             };
             let log_id = match log_here(view, &topic.name, *number) {
                 Ok(log_id) => log_id,
-                Err(error) => return failed(error, (!is_known).then_some(ELSEWHERE)),
+                Err(error) => return failed(error, message.as_deref()),
             };
             let active: Vec<_> = view.partitions.producers(log_id).map(describe).into_iter().flatten().take(left + 1).collect();
             if active.len() > left {

@@ -9,11 +9,12 @@
 //! `describe-topic-partitions*`, README 33, and what Kafka 4.3.1 said to cases beyond those.
 
 use super::View;
-use super::metadata::{OPERATIONS_NOT_ASKED, TOPIC_OPERATIONS, describe_partition};
+use super::metadata::{OPERATIONS_NOT_ASKED, describe_partition};
 use crate::controller::{TopicState, check_topic_name, is_internal_topic};
 use crate::protocol::messages::describe_topic_partitions::response::{NextCursor, Partitions, Topics};
 use crate::protocol::messages::describe_topic_partitions::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
 use crate::protocol::{ErrorCode, Text};
+use crate::security::{Operation, ResourceType};
 use std::collections::BTreeSet;
 
 /// Answers a request with at most `max.request.partition.size.limit` partitions, and at least one if there is any.
@@ -34,8 +35,17 @@ pub fn respond(view: &View<'_>, request: &DescribeTopicPartitionsRequest) -> Des
             ..DescribeTopicPartitionsResponse::default()
         };
     }
-    let names: BTreeSet<&str> =
-        if named.is_empty() { view.cluster.topics().map(|topic| topic.name.as_str()).collect() } else { named };
+    let all = || {
+        view.cluster
+            .topics()
+            .map(|topic| topic.name.as_str())
+            .filter(|name| view.may(Operation::Describe, ResourceType::Topic, name))
+    };
+    let (names, denied): (BTreeSet<&str>, BTreeSet<&str>) = if named.is_empty() {
+        (all().collect(), named)
+    } else {
+        named.into_iter().partition(|name| view.require(ResourceType::Topic, name).is_ok())
+    };
     let mut room = usize::try_from(request.response_partition_limit).unwrap_or(0).min(partitions_max).max(1);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names.into_iter().filter(|name| cursor.is_none_or(|(first, _)| *name >= first)) {
@@ -46,19 +56,22 @@ pub fn respond(view: &View<'_>, request: &DescribeTopicPartitionsRequest) -> Des
         let Some(topic) = view.cluster.topic(name) else {
             let is_legal = check_topic_name(name).is_ok();
             let code = if is_legal { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException };
-            response.topics.push(failed(name, code, TOPIC_OPERATIONS));
+            response.topics.push(failed(name, code, view.operations(ResourceType::Topic, name)));
             continue;
         };
         let first = cursor.filter(|(first, _)| *first == name).map_or(0, |(_, partition)| partition);
         let partitions = partitions_from(view, topic, first, room);
         room -= partitions.len();
         let next = partitions.last().map_or(first, |last| last.partition_index + 1);
-        response.topics.push(found(topic, partitions));
+        response.topics.push(found(view, topic, partitions));
         if usize::try_from(next).is_ok_and(|next| next < topic.partitions.len()) {
             response.next_cursor = Some(NextCursor { topic_name: name.into(), partition_index: next });
             break;
         }
     }
+    response
+        .topics
+        .extend(denied.into_iter().map(|name| failed(name, ErrorCode::TopicAuthorizationFailed, OPERATIONS_NOT_ASKED)));
     response
 }
 
@@ -82,14 +95,14 @@ fn partitions_from(view: &View<'_>, topic: &TopicState, first: i32, room: usize)
     described.collect()
 }
 
-fn found(topic: &TopicState, partitions: Vec<Partitions>) -> Topics {
+fn found(view: &View<'_>, topic: &TopicState, partitions: Vec<Partitions>) -> Topics {
     Topics {
         error_code: 0,
         name: Some(Text::from(&topic.name)),
         topic_id: topic.id.into(),
         is_internal: is_internal_topic(&topic.name),
         partitions,
-        topic_authorized_operations: TOPIC_OPERATIONS,
+        topic_authorized_operations: view.operations(ResourceType::Topic, &topic.name),
     }
 }
 

@@ -7,6 +7,7 @@ use super::questions::{Answers, Questions, expect_transaction, for_each, refuse_
 use crate::coordinator::transaction::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse, response};
+use crate::security::{Operation, ResourceType};
 
 /// Asks the coordinator of each transactional id.
 pub(crate) fn questions(view: &View<'_>, request: &DescribeTransactionsRequest) -> Questions {
@@ -15,14 +16,16 @@ pub(crate) fn questions(view: &View<'_>, request: &DescribeTransactionsRequest) 
 }
 
 /// Answers the client.
-pub(crate) fn respond(_view: &View<'_>, request: &DescribeTransactionsRequest, answers: Answers) -> DescribeTransactionsResponse {
+pub(crate) fn respond(view: &View<'_>, request: &DescribeTransactionsRequest, answers: Answers) -> DescribeTransactionsResponse {
     let states = with_answers(&request.transactional_ids, answers).map(|(id, answer)| {
         let refuse = |error: ErrorCode| response::TransactionStates {
             error_code: error.code(),
             transactional_id: id.clone(),
             ..response::TransactionStates::default()
         };
-        answer.map_or_else(refuse, expect_transaction)
+        let mut state = answer.map_or_else(refuse, expect_transaction);
+        state.topics.retain(|topic| view.may(Operation::Describe, ResourceType::Topic, &topic.topic));
+        state
     });
     DescribeTransactionsResponse { throttle_time_ms: 0, transaction_states: states.collect() }
 }

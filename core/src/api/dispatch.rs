@@ -2,9 +2,10 @@
 //!
 //! The macro knows four kinds of APIs. [`View`] and [`Plan`] say what a handler gets and gives.
 //!
+//! [`Plan`]: super::Plan
 //! [`View`]: super::View
 
-use crate::controller::ControllerRequest;
+use super::Need;
 use crate::limits::ANSWER_BYTES_EXPECTED;
 
 /// The versions of an API, and the expected size of its answer.
@@ -21,6 +22,11 @@ pub(super) const fn versions(first: i16, last: i16) -> Versions {
 }
 
 impl Versions {
+    /// The ACLs that a client needs. The table takes no line without them. A handler may ask for more, see `gate.rs`.
+    pub(super) const fn needs(self, needs: &'static [Need]) -> (Versions, &'static [Need]) {
+        (self, needs)
+    }
+
     /// ApiVersions names other versions than the broker answers; `None`: it does not name the API.
     pub(super) const fn advertised_as(self, advertised: Option<(i16, i16)>) -> Versions {
         Versions { advertised, ..self }
@@ -30,15 +36,6 @@ impl Versions {
     pub(super) const fn large_answer(self) -> Versions {
         Versions { answer_bytes: ANSWER_BYTES_EXPECTED, ..self }
     }
-}
-
-/// How a request begins that may need the controller.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Plan<Response> {
-    /// The controller decides. Its response goes to the handler's `respond`.
-    Ask(ControllerRequest),
-    /// The answer is known without the controller.
-    Answer(Response),
 }
 
 /// Makes [`Api`](super::Api), [`SERVED`](super::SERVED), [`Ask`](super::Ask) and its decoder from the table.
@@ -153,10 +150,15 @@ macro_rules! serve {
                 view: &super::View<'_>,
                 reply: super::ReplyTo,
                 out: &mut $crate::output::Outputs,
-            ) -> Option<$crate::controller::ControllerRequest> {
+            ) -> Option<($crate::controller::ControllerRequest, super::Notes)> {
                 match self {
                     $(ControllerJob::$job(request) => match super::$job_file::plan(view, request) {
-                        $crate::api::Plan::Ask(asked) => return Some(asked),
+                        $crate::api::Plan::Ask(asked) => return Some((asked, super::Notes::default())),
+                        $crate::api::Plan::AskNoting(Some(asked), notes) => return Some((asked, notes)),
+                        $crate::api::Plan::AskNoting(None, notes) => {
+                            let nothing = $crate::controller::ControllerResponse::AccessEdited(Vec::new());
+                            self.respond(&super::View { notes: Some(&notes), ..*view }, nothing, reply, out);
+                        }
                         $crate::api::Plan::Answer(answer) => reply.answer(&answer, out),
                     },)*
                 }

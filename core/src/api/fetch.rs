@@ -25,6 +25,7 @@ use crate::protocol::messages::fetch::{FetchRequest, FetchResponse, request, res
 use crate::protocol::{self, ErrorCode, Text, Uuid};
 use crate::raft::RaftGroup;
 use crate::record::BatchHeader;
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,6 +120,8 @@ impl FetchJob {
         let mut topic_places: BTreeMap<(Text, Uuid), usize> = BTreeMap::new();
         let mut wanted: Vec<Wanted> = Vec::new();
         let mut places: BTreeMap<(usize, i32), usize> = BTreeMap::new();
+        let replica = if version >= 15 { request.replica_state.replica_id } else { request.replica_id };
+        let is_impostor = replica >= 0 && view.allow(Operation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME).is_err();
         for entry in request.topics {
             let topic = *topic_places.entry((entry.topic, entry.topic_id)).or_insert_with_key(|named| {
                 topics.push(named.clone());
@@ -126,7 +129,8 @@ impl FetchJob {
             });
             let key = if version >= 13 { TopicKey::Id(TopicId(topics[topic].1.0)) } else { TopicKey::Name(&topics[topic].0) };
             for asked in entry.partitions {
-                let log_id = view.log_of(key, asked.partition);
+                let log_id =
+                    if is_impostor { Err(ErrorCode::TopicAuthorizationFailed) } else { view.log_of(key, asked.partition) };
                 let one = Wanted::new(topic, &asked, log_id);
                 match places.get(&(topic, asked.partition)) {
                     Some(place) => wanted[*place] = one,
@@ -146,7 +150,7 @@ impl FetchJob {
             bytes_max: request.max_bytes.min(view.fetch_bytes_max),
             isolation: request.isolation_level,
             rack: request.rack_id,
-            replica: if version >= 15 { request.replica_state.replica_id } else { request.replica_id },
+            replica,
             due: None,
             reads_open: 0,
         }

@@ -51,6 +51,14 @@ pub enum SessionUse {
     },
 }
 
+impl SessionUse {
+    /// The session that goes on even if the response has no partitions; 0 for none.
+    #[must_use]
+    pub fn going(&self) -> i32 {
+        if let SessionUse::Going { id, .. } = self { *id } else { 0 }
+    }
+}
+
 /// A partition in a session: the topic's name or id, and the number.
 type Key = (Text, Uuid, i32);
 

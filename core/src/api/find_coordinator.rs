@@ -10,6 +10,7 @@ use crate::coordinator::{group, transaction};
 use crate::limits::GROUPS_PER_REQUEST_MAX;
 use crate::protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse, response};
 use crate::protocol::{ErrorCode, Text};
+use crate::security::ResourceType;
 
 /// The key is a group's id.
 const GROUP: i8 = 0;
@@ -72,12 +73,13 @@ enum Fault {
 }
 
 fn find(view: &View<'_>, key_type: i8, key: &str) -> Result<(i32, Text, i32), Fault> {
-    let topic = match key_type {
-        GROUP => group::TOPIC,
-        TRANSACTION => transaction::TOPIC,
+    let (topic, kind) = match key_type {
+        GROUP => (group::TOPIC, ResourceType::Group),
+        TRANSACTION => (transaction::TOPIC, ResourceType::TransactionalId),
         SHARE => return Err(Fault::Error(ErrorCode::InvalidRequest, "")),
         _ => return Err(Fault::Error(ErrorCode::InvalidRequest, "There is no such type of key.")),
     };
+    view.require(kind, key).map_err(|error| Fault::Error(error, ""))?;
     if view.cluster.topic(topic).is_none() {
         return Err(Fault::NoTopic(topic));
     }

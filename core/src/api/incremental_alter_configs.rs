@@ -7,7 +7,6 @@ use super::alter_configs::{AlterJob, Asked, DELETE, SET, Settled, tell};
 use super::{Plan, View};
 use crate::config::{Change, Edit};
 use crate::controller::ControllerResponse;
-use crate::ids::BrokerId;
 use crate::protocol::messages::incremental_alter_configs::response::Responses;
 use crate::protocol::messages::incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
@@ -17,7 +16,7 @@ const SUBTRACT: i8 = 3;
 /// Translates the request for the controller.
 #[must_use]
 pub fn plan(view: &View<'_>, request: &IncrementalAlterConfigsRequest) -> Plan<IncrementalAlterConfigsResponse> {
-    edit(view.broker, request).plan(answer)
+    edit(view, request).plan(answer)
 }
 
 /// The answer, from what the controller decided.
@@ -27,16 +26,16 @@ pub fn respond(
     request: &IncrementalAlterConfigsRequest,
     response: ControllerResponse,
 ) -> IncrementalAlterConfigsResponse {
-    answer(edit(view.broker, request).settle(response))
+    answer(edit(view, request).settle(response))
 }
 
-fn edit(broker: BrokerId, request: &IncrementalAlterConfigsRequest) -> AlterJob {
+fn edit(view: &View<'_>, request: &IncrementalAlterConfigsRequest) -> AlterJob {
     let asked = request.resources.iter().map(|resource| {
         let configs = resource.configs.iter();
         let asked = configs.map(|c| Asked { name: &c.name, operation: c.config_operation, value: c.value.as_deref() });
         (resource.resource_type, &resource.resource_name, asked.collect())
     });
-    AlterJob::new(broker, &asked.collect::<Vec<_>>(), request.validate_only, |asked| {
+    AlterJob::new(view, &asked.collect::<Vec<_>>(), request.validate_only, |asked| {
         asked.iter().map(|a| Ok((a.name.to_string(), edit_of(a)?))).collect::<Result<_, _>>().map(Change::Edit)
     })
 }
@@ -80,7 +79,7 @@ mod tests {
     /// Codes and messages if the controller accepts every change that reaches it.
     fn answers(resources: Vec<Resources>) -> Vec<(i16, String)> {
         let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-        let job = edit(BrokerId(1), &request);
+        let job = edit(&crate::broker::rig::Rig::new().view(), &request);
         let asked = job.changes.len();
         let response = answer(job.settle(ControllerResponse::AlterConfigs(vec![None; asked])));
         response.responses.into_iter().map(|r| (r.error_code, r.error_message.map_or("-".into(), |m| m.to_string()))).collect()
@@ -128,7 +127,7 @@ mod tests {
         let resources =
             vec![of(99, "x", &[]), of(2, "a", &[("k", 0, Some("v"))]), of(4, "9", &[]), of(2, "b", &[("k", 0, Some("v"))])];
         let request = IncrementalAlterConfigsRequest { resources, validate_only: true };
-        let job = edit(BrokerId(1), &request);
+        let job = edit(&crate::broker::rig::Rig::new().view(), &request);
         let asked = job.clone().plan(answer);
         assert!(matches!(asked, Plan::Ask(ControllerRequest::AlterConfigs { validate_only: true, .. })));
         let refusal = Refusal::new(ErrorCode::InvalidConfig, "no");

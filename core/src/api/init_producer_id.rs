@@ -11,12 +11,21 @@ use crate::coordinator::transaction::{self, Producer};
 use crate::ids::LogId;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 
 /// The first version with PRODUCER_FENCED.
 const FENCED_FROM: i16 = 4;
 
 /// Asks the controller or the coordinator of the transactional id.
 pub(crate) fn questions(view: &View<'_>, request: &InitProducerIdRequest) -> Questions {
+    let allowed = match &request.transactional_id {
+        Some(id) => view.require(ResourceType::TransactionalId, id),
+        // WRITE on any topic is enough for this (KIP-679).
+        None => view.allow(Operation::IdempotentWrite, ResourceType::Cluster, CLUSTER_NAME),
+    };
+    if let Err(error) = allowed {
+        return vec![(Err(error), Question::ProducerId)];
+    }
     let (has_id, has_epoch) = (request.producer_id != -1, request.producer_epoch != -1);
     if has_id != has_epoch {
         return vec![(Err(ErrorCode::InvalidRequest), Question::ProducerId)];

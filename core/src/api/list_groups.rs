@@ -6,6 +6,7 @@ use crate::coordinator::group;
 use crate::limits::GROUP_FILTERS_MAX;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, response};
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 
 /// Asks each coordinator of this broker.
 pub(crate) fn questions(view: &View<'_>, request: &ListGroupsRequest) -> Questions {
@@ -17,7 +18,7 @@ pub(crate) fn questions(view: &View<'_>, request: &ListGroupsRequest) -> Questio
 }
 
 /// Answers the client.
-pub(crate) fn respond(_view: &View<'_>, _request: &ListGroupsRequest, answers: Answers) -> ListGroupsResponse {
+pub(crate) fn respond(view: &View<'_>, _request: &ListGroupsRequest, answers: Answers) -> ListGroupsResponse {
     let mut groups = Vec::new();
     for answer in answers {
         match answer.map(expect::<Vec<response::Groups>>) {
@@ -25,6 +26,9 @@ pub(crate) fn respond(_view: &View<'_>, _request: &ListGroupsRequest, answers: A
             // An incomplete list would look complete.
             Err(error) => return ListGroupsResponse { error_code: error.code(), ..ListGroupsResponse::default() },
         }
+    }
+    if !view.may(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME) {
+        groups.retain(|group| view.may(Operation::Describe, ResourceType::Group, &group.group_id));
     }
     ListGroupsResponse { groups, ..ListGroupsResponse::default() }
 }

@@ -6,6 +6,7 @@ use super::View;
 use super::questions::{Answers, Question, Questions, expect_transaction, to_all};
 use crate::coordinator::transaction::{self, Filter};
 use crate::protocol::messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse, response};
+use crate::security::{Operation, ResourceType};
 use std::sync::Arc;
 
 /// Asks each coordinator of this broker.
@@ -16,7 +17,7 @@ pub(crate) fn questions(view: &View<'_>, request: &ListTransactionsRequest) -> Q
 }
 
 /// Answers the client.
-pub(crate) fn respond(_view: &View<'_>, request: &ListTransactionsRequest, answers: Answers) -> ListTransactionsResponse {
+pub(crate) fn respond(view: &View<'_>, request: &ListTransactionsRequest, answers: Answers) -> ListTransactionsResponse {
     let failed = |error_code| ListTransactionsResponse { error_code, ..ListTransactionsResponse::default() };
     let filter = match Filter::new(request) {
         Ok(filter) => filter,
@@ -30,6 +31,7 @@ pub(crate) fn respond(_view: &View<'_>, request: &ListTransactionsRequest, answe
             Err(error) => return failed(error.code()),
         }
     }
+    transaction_states.retain(|state| view.may(Operation::Describe, ResourceType::TransactionalId, &state.transactional_id));
     let unknown_state_filters = filter.unknown_states;
     ListTransactionsResponse { unknown_state_filters, transaction_states, ..ListTransactionsResponse::default() }
 }

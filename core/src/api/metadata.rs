@@ -8,6 +8,7 @@
 //!
 //! Source: Kafka `KafkaApis.handleTopicMetadataRequest`, KIP-516 (topic ids); golden README 1, 33, 34 and `metadata-*`.
 
+use super::TopicKey;
 use super::View;
 use crate::controller::{BrokerState, ClusterState, PartitionState, TopicState, check_topic_name, is_internal_topic};
 use crate::ids::{BrokerId, TopicId};
@@ -15,12 +16,9 @@ use crate::protocol::messages::metadata::request::Topics as AskedTopic;
 use crate::protocol::messages::metadata::response::{Brokers, Partitions, Topics};
 use crate::protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 use crate::protocol::{ErrorCode, Text, Uuid};
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 use std::collections::BTreeSet;
 
-/// The operations that every client may do with a topic, because there is no authorizer: one bit for each ACL operation.
-pub(super) const TOPIC_OPERATIONS: i32 = 3576;
-/// The same for the cluster.
-pub(super) const CLUSTER_OPERATIONS: i32 = 8096;
 /// The client did not ask for its operations.
 pub(super) const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
 
@@ -43,38 +41,65 @@ pub fn respond(view: &View<'_>, request: &MetadataRequest) -> Answer {
     if let Some(code) = fault(request, version) {
         return Answer { response: refuse(request, code), create: Vec::new() };
     }
-    let operations = if request.include_topic_authorized_operations { TOPIC_OPERATIONS } else { OPERATIONS_NOT_ASKED };
+    let operations = |name: &str| {
+        if request.include_topic_authorized_operations {
+            view.operations(ResourceType::Topic, name)
+        } else {
+            OPERATIONS_NOT_ASKED
+        }
+    };
+    let found = |topic: &TopicState| found(view, topic, version, operations(&topic.name));
     let mut answer = Answer::default();
     let topics = &mut answer.response.topics;
     match asked_topics(request, version) {
-        AskedTopics::All => topics.extend(view.cluster.topics().map(|topic| found(view, topic, version, operations))),
-        AskedTopics::Names(names) => {
-            for name in names {
-                match view.cluster.topic(name) {
-                    Some(topic) => topics.push(found(view, topic, version, operations)),
-                    None => {
-                        let is_legal = check_topic_name(name).is_ok();
-                        let code = if is_legal { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException };
-                        topics.push(missing(code, Some(name.into()), TopicId(0), operations));
-                        if is_legal && request.allow_auto_topic_creation && view.settings.auto_create_topics {
-                            answer.create.push(name.to_string());
-                        }
-                    }
-                }
-            }
+        AskedTopics::All => {
+            topics.extend(
+                view.cluster.topics().filter(|topic| view.may(Operation::Describe, ResourceType::Topic, &topic.name)).map(found),
+            );
         }
-        AskedTopics::Ids(ids) => topics.extend(ids.into_iter().map(|id| match view.cluster.topic_by_id(id) {
-            Some(topic) => found(view, topic, version, operations),
-            None => missing(ErrorCode::UnknownTopicId, None, id, OPERATIONS_NOT_ASKED),
+        AskedTopics::Names(names) => {
+            let creates = request.allow_auto_topic_creation && view.settings.auto_create_topics;
+            topics.extend(names.into_iter().map(|name| {
+                let error = match view.topic(TopicKey::Name(name)) {
+                    Ok(topic) => return found(topic),
+                    Err(ErrorCode::UnknownTopicOrPartition) if check_topic_name(name).is_err() => {
+                        ErrorCode::InvalidTopicException
+                    }
+                    Err(error @ ErrorCode::UnknownTopicOrPartition) if creates => {
+                        let allowed = view.allow_or_on_cluster(Operation::Create, ResourceType::Topic, name);
+                        answer.create.extend(allowed.map(|()| name.to_string()));
+                        allowed.err().unwrap_or(error)
+                    }
+                    Err(error) => error,
+                };
+                let operations =
+                    if error == ErrorCode::TopicAuthorizationFailed { OPERATIONS_NOT_ASKED } else { operations(name) };
+                missing(error, Some(name.into()), TopicId(0), operations)
+            }));
+        }
+        AskedTopics::Ids(ids) => topics.extend(ids.into_iter().map(|id| {
+            let known = view.cluster.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId);
+            let allowed = known.and_then(|topic| view.require(ResourceType::Topic, &topic.name).map(|()| topic));
+            allowed.map_or_else(|error| missing(error, None, id, OPERATIONS_NOT_ASKED), found)
         })),
     }
+    topics.sort_by_key(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
     let response = &mut answer.response;
     response.brokers = view.cluster.live_brokers().filter_map(|broker| describe_broker(broker, view.listener)).collect();
     response.cluster_id = Some(view.cluster_id.into());
     response.controller_id = any_live_broker(view.cluster, view.broker);
     let is_cluster_asked = request.include_cluster_authorized_operations;
-    response.cluster_authorized_operations = if is_cluster_asked { CLUSTER_OPERATIONS } else { OPERATIONS_NOT_ASKED };
+    response.cluster_authorized_operations = if is_cluster_asked { cluster_operations(view) } else { OPERATIONS_NOT_ASKED };
     answer
+}
+
+/// The client's operations on the cluster. It sees none unless it may describe the cluster.
+pub(super) fn cluster_operations(view: &View<'_>) -> i32 {
+    if view.may(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME) {
+        view.operations(ResourceType::Cluster, CLUSTER_NAME)
+    } else {
+        0
+    }
 }
 
 /// The broker to which clients send requests for the controller. Every broker forwards them, so this broker names itself if it is

@@ -4,7 +4,8 @@
 //!
 //! 1. Write `api/<name>.rs`, named after Kafka's API in snake case, and declare the module below. The messages exist already:
 //!    `crate::protocol::messages::<name>` has every request and response of Kafka 4.3.
-//! 2. Add one line to the table in `api/served.rs`. Its sections say where the answer comes from:
+//! 2. Add one line to the table in `api/served.rs`, with the ACLs that the API needs (see `api/gate.rs`), and a request to
+//!    the test in `api/gate_tests.rs`. The sections of the table say where the answer comes from:
 //!    - `answered_at_once`: the file has `respond(&View, &Request) -> Response`. Example: `describe_cluster.rs`.
 //!    - `decided_by_the_controller`: `plan(&View, &Request) -> Plan<Response>` asks the controller, and
 //!      `respond(&View, &Request, ControllerResponse) -> Response` answers the client. Example: `create_partitions.rs`.
@@ -29,35 +30,48 @@
 //! The broker closes a connection whose frame it can't answer, as Kafka does. There is one exception: the broker answers an
 //! ApiVersions request of an unknown version in version 0 (KIP-511).
 
+mod acl_filter;
 pub(crate) mod add_offsets_to_txn;
 pub(crate) mod add_partitions_to_txn;
 pub(crate) mod add_raft_voter;
+pub(crate) mod alter_client_quotas;
 pub(crate) mod alter_configs;
 pub(crate) mod alter_partition_reassignments;
 pub(crate) mod alter_replica_log_dirs;
+pub(crate) mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
 mod batches;
 pub(crate) mod consumer_group_describe;
 pub(crate) mod consumer_group_heartbeat;
+pub(crate) mod create_acls;
+pub(crate) mod create_delegation_token;
 pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
+pub(crate) mod delete_acls;
 pub(crate) mod delete_groups;
 pub(crate) mod delete_records;
 pub(crate) mod delete_topics;
+mod denied;
+pub(crate) mod describe_acls;
+pub(crate) mod describe_client_quotas;
 pub(crate) mod describe_cluster;
 pub(crate) mod describe_configs;
+pub(crate) mod describe_delegation_token;
 pub(crate) mod describe_groups;
 pub(crate) mod describe_log_dirs;
 pub(crate) mod describe_producers;
 pub(crate) mod describe_quorum;
 pub(crate) mod describe_topic_partitions;
 pub(crate) mod describe_transactions;
+pub(crate) mod describe_user_scram_credentials;
 mod dispatch;
 pub(crate) mod elect_leaders;
 pub(crate) mod end_txn;
+pub(crate) mod expire_delegation_token;
 pub(crate) mod fetch;
 pub(crate) mod fetch_session;
 pub(crate) mod find_coordinator;
+mod gate;
 pub(crate) mod get_telemetry_subscriptions;
 #[cfg(test)]
 mod groups_tests;
@@ -76,6 +90,7 @@ pub(crate) mod offset_commit;
 pub(crate) mod offset_delete;
 pub(crate) mod offset_fetch;
 pub(crate) mod offset_for_leader_epoch;
+mod plan;
 pub(crate) mod produce;
 pub(crate) mod push_telemetry;
 pub(crate) mod questions;
@@ -83,10 +98,12 @@ pub(crate) mod questions;
 mod read_committed_tests;
 mod recode;
 pub(crate) mod remove_raft_voter;
+pub(crate) mod renew_delegation_token;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod served;
 pub(crate) mod sync_group;
+mod tokens;
 #[cfg(test)]
 mod transaction_coordinator_tests;
 pub(crate) mod txn_offset_commit;
@@ -96,7 +113,10 @@ pub(crate) mod verification;
 mod view;
 pub(crate) mod write_txn_markers;
 
-pub use dispatch::Plan;
+pub use acl_filter::{ANY, MATCH};
+pub use describe_acls::{WHY, WHY_ALLOWED};
+pub use gate::{AuditEvents, Gate, Need};
+pub use plan::{Notes, Plan};
 pub use recode::RecodePlan;
 pub use served::{Api, Ask, AtOnce, ControllerJob, CoordinatorJob, SERVED, Served, served};
 pub(crate) use view::CONTROLLER_LISTENER;
@@ -108,7 +128,7 @@ use crate::ids::{ConnectionId, ListenerId, RequestNumber};
 use crate::limits::FETCH_BYTES_MAX;
 use crate::output::{Output, Outputs};
 use crate::protocol::messages::api_versions::ApiVersionsRequest;
-use crate::protocol::{DecodeError, Message, Reader, RequestHeader, encode_response};
+use crate::protocol::{ApiKey, DecodeError, Message, Reader, RequestHeader, encode_throttled_response};
 use crate::security::Identity;
 use bytes::{Bytes, BytesMut};
 use core::net::IpAddr;
@@ -127,6 +147,8 @@ pub struct ClientRequest {
     pub identity: Option<Arc<Identity>>,
     /// The data folders, if the API needs them and the shell describes them.
     pub folders: Box<[Folder]>,
+    /// Bytes of its frame.
+    pub bytes: usize,
     /// The body.
     pub ask: Ask,
 }
@@ -136,7 +158,15 @@ const _: () = assert!(size_of::<Ask>() <= size_of::<crate::protocol::messages::f
 
 impl ClientRequest {
     fn new(header: RequestHeader, ask: Ask) -> ClientRequest {
-        ClientRequest { header, listener: ListenerId::default(), address: None, identity: None, folders: Box::default(), ask }
+        ClientRequest {
+            header,
+            listener: ListenerId::default(),
+            address: None,
+            identity: None,
+            folders: Box::default(),
+            bytes: 0,
+            ask,
+        }
     }
 
     /// Adds the data folders if the answer depends on them; looks only then.
@@ -210,8 +240,9 @@ pub fn decode(frame: BytesMut) -> Result<ClientRequest, Refusal> {
             Err(Refusal::UnsupportedVersion)
         };
     }
+    let bytes = frame.len();
     let ask = Ask::decode(served.api, version, frame, reader)?;
-    Ok(ClientRequest::new(header, ask))
+    Ok(ClientRequest { bytes, ..ClientRequest::new(header, ask) })
 }
 
 /// Where an answer goes and how it is written.
@@ -221,6 +252,10 @@ pub struct ReplyTo {
     pub connection: ConnectionId,
     /// The request's number on it.
     pub number: RequestNumber,
+    /// The API of the request.
+    pub api: ApiKey,
+    /// Milliseconds for which the client must wait because of a quota.
+    pub throttle_ms: i32,
     /// Version of the answer.
     pub version: i16,
     /// The client's name for the request.
@@ -232,7 +267,7 @@ pub struct ReplyTo {
 impl ReplyTo {
     /// Sends an answer. Closes the connection instead if the answer is too large for the size field of a frame.
     pub fn answer<M: Message>(&self, body: &M, out: &mut Outputs) {
-        let frame = encode_response(body, self.version, self.correlation_id);
+        let frame = encode_throttled_response(body, self.version, self.correlation_id, self.throttle_ms);
         if i32::try_from(frame.iter().map(bytes::Bytes::len).sum::<usize>()).is_err() {
             let reason = "the answer has more than 2 GiB";
             return out.push(Output::Close { connection: self.connection, number: self.number, reason });
@@ -250,7 +285,6 @@ impl ReplyTo {
 mod tests {
     use super::*;
     use crate::limits::ANSWER_BYTES_EXPECTED;
-    use crate::protocol::ApiKey;
     use crate::protocol::messages::delete_records::DeleteRecordsRequest;
     use crate::protocol::messages::describe_groups::{DescribeGroupsResponse, response};
     use crate::protocol::messages::fetch::FetchRequest;
@@ -275,7 +309,15 @@ mod tests {
         let member = response::Members { member_metadata: vec![0; 1 << 20].into(), ..Default::default() };
         let groups = vec![response::Groups { members: vec![member; 2048], ..Default::default() }];
         let (connection, number, mut out) = (ConnectionId(1), RequestNumber(0), Outputs::default());
-        let reply = ReplyTo { connection, number, version: 0, correlation_id: 0, listener: ListenerId(0) };
+        let reply = ReplyTo {
+            connection,
+            number,
+            api: ApiKey::DescribeGroups,
+            throttle_ms: 0,
+            version: 0,
+            correlation_id: 0,
+            listener: ListenerId(0),
+        };
         reply.answer(&DescribeGroupsResponse { throttle_time_ms: 0, groups }, &mut out);
         assert!(matches!(out.drain().next(), Some(Output::Close { .. })));
     }

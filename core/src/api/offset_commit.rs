@@ -2,28 +2,32 @@
 
 use super::View;
 use super::questions::{Answers, Questions, only, to_group};
+use super::questions::{topic_denial, withheld};
 use crate::coordinator::group::Question;
-use crate::protocol::ErrorCode;
-use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse, response};
+use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse, request, response};
 
 /// Asks the coordinator of the group.
 pub(crate) fn questions(view: &View<'_>, request: &OffsetCommitRequest) -> Questions {
-    vec![to_group(view, &request.group_id, Question::OffsetCommit(request.clone()))]
+    let mut allowed = request.clone();
+    allowed.topics.retain(|topic| topic_denial(view, &topic.name, topic.topic_id).is_none());
+    vec![to_group(view, &request.group_id, Question::OffsetCommit(allowed))]
 }
 
 /// Answers the client.
-pub(crate) fn respond(_view: &View<'_>, request: &OffsetCommitRequest, answers: Answers) -> OffsetCommitResponse {
-    only(answers).unwrap_or_else(|error| refuse(request, error))
+pub(crate) fn respond(view: &View<'_>, request: &OffsetCommitRequest, answers: Answers) -> OffsetCommitResponse {
+    let topics = match only::<OffsetCommitResponse>(answers) {
+        Ok(OffsetCommitResponse { topics, .. }) => {
+            let answered = topics.iter().map(|topic| (topic.name.clone(), topic.topic_id));
+            let denied = withheld(view, &request.topics, |topic| (&topic.name, topic.topic_id), answered);
+            denied.into_iter().map(|(topic, error_code)| refuse(topic, error_code)).chain(topics).collect()
+        }
+        // The response has no error code of its own: each partition gets the error.
+        Err(error) => request.topics.iter().map(|topic| refuse(topic, error.code())).collect(),
+    };
+    OffsetCommitResponse { throttle_time_ms: 0, topics }
 }
 
-/// The response has no error code of its own: each partition gets the error.
-fn refuse(request: &OffsetCommitRequest, error: ErrorCode) -> OffsetCommitResponse {
-    let topics = request.topics.iter().map(|topic| {
-        let partitions = topic
-            .partitions
-            .iter()
-            .map(|partition| response::Partitions { partition_index: partition.partition_index, error_code: error.code() });
-        response::Topics { topic_id: topic.topic_id, name: topic.name.clone(), partitions: partitions.collect() }
-    });
-    OffsetCommitResponse { throttle_time_ms: 0, topics: topics.collect() }
+fn refuse(topic: &request::Topics, error_code: i16) -> response::Topics {
+    let partitions = topic.partitions.iter().map(|one| response::Partitions { partition_index: one.partition_index, error_code });
+    response::Topics { topic_id: topic.topic_id, name: topic.name.clone(), partitions: partitions.collect() }
 }

@@ -3,11 +3,13 @@
 //! Older versions have one group in the fields of the request itself.
 
 use super::View;
+use super::questions::topic_denial;
 use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use crate::coordinator::group::Question;
 use crate::limits::OFFSETS_PER_REQUEST_MAX;
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchResponse, request, response};
 use crate::protocol::{ErrorCode, Uuid};
+use crate::security::{Operation, ResourceType};
 
 /// The first version with several groups.
 const GROUPS_FROM: i16 = 8;
@@ -47,12 +49,13 @@ pub(crate) fn respond(view: &View<'_>, request: &OffsetFetchRequest, answers: An
                 topics: Vec::new(),
                 error_code: error.code(),
             };
-            answer.map_or_else(refuse, expect)
+            answer.map_or_else(refuse, |answer| hide_topics(view, asked.topics.is_none(), expect(answer)))
         });
         return OffsetFetchResponse { groups: groups.collect(), ..OffsetFetchResponse::default() };
     }
     match super::questions::only::<response::Groups>(answers) {
         Ok(group) => {
+            let group = hide_topics(view, request.topics.is_none(), group);
             let (topics, error_code) = (group.topics.into_iter().map(older).collect(), group.error_code);
             OffsetFetchResponse { topics, error_code, ..OffsetFetchResponse::default() }
         }
@@ -71,6 +74,32 @@ pub(crate) fn respond(view: &View<'_>, request: &OffsetFetchRequest, answers: An
         }
         Err(error) => OffsetFetchResponse { error_code: error.code(), ..OffsetFetchResponse::default() },
     }
+}
+
+/// Removes the offsets of topics that the client may not describe. It gets an error for each such topic that it has named.
+fn hide_topics(view: &View<'_>, is_about_all: bool, mut group: response::Groups) -> response::Groups {
+    if !view.has_authorizer() {
+        return group;
+    }
+    if is_about_all {
+        group.topics.retain(|topic| {
+            let name = view.cluster.topic_by_id(topic.topic_id.into()).map_or(topic.name.as_str(), |known| &known.name);
+            view.may(Operation::Describe, ResourceType::Topic, name)
+        });
+        return group;
+    }
+    let mut denied = Vec::new();
+    group.topics.retain_mut(|topic| {
+        let Some(error) = topic_denial(view, &topic.name, topic.topic_id) else { return true };
+        for partition in &mut topic.partitions {
+            let (partition_index, error_code) = (partition.partition_index, error.code());
+            *partition = response::Partitions { partition_index, committed_offset: -1, error_code, ..Default::default() };
+        }
+        denied.push(core::mem::take(topic));
+        false
+    });
+    group.topics.extend(denied);
+    group
 }
 
 fn older(topic: response::GroupsTopics) -> response::Topics {

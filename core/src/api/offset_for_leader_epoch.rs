@@ -6,6 +6,7 @@
 use super::{TopicKey, View};
 use crate::ids::LeaderEpoch;
 use crate::mutant::Mutant;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, request, response,
 };
@@ -13,7 +14,7 @@ use crate::protocol::messages::offset_for_leader_epoch::{
 /// Answers a request.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse {
-    let topics = request
+    let mut topics: Vec<response::Topics> = request
         .topics
         .iter()
         .map(|topic| {
@@ -21,6 +22,9 @@ pub fn respond(view: &View<'_>, request: &OffsetForLeaderEpochRequest) -> Offset
             response::Topics { topic: topic.topic.clone(), partitions }
         })
         .collect();
+    topics.sort_by_key(|topic| {
+        topic.partitions.first().is_some_and(|one| one.error_code == ErrorCode::TopicAuthorizationFailed.code())
+    });
     OffsetForLeaderEpochResponse { topics, ..Default::default() }
 }
 

@@ -1,17 +1,18 @@
 //! Defines the *questions* into which the broker splits a client request for group or transaction coordinators, and their
 //! answers.
 
+use super::TopicKey;
 use super::View;
 use crate::coordinator::transaction::Producer;
 use crate::coordinator::{group, transaction};
 use crate::ids::LogId;
 use crate::limits::{GROUPS_PER_REQUEST_MAX, MENTIONS_MAX};
+use crate::protocol::Uuid;
 use crate::protocol::{ErrorCode, Text};
+use crate::security::ResourceType;
 use core::fmt::Debug;
 use std::collections::BTreeMap;
-
-/// The operations on a group that a client may perform: all, because there are no ACLs.
-pub(super) const GROUP_OPERATIONS: i32 = 3400;
+use std::collections::BTreeSet;
 
 /// A question.
 #[derive(Debug)]
@@ -39,15 +40,49 @@ pub(crate) type Questions = Vec<(Result<LogId, ErrorCode>, Question)>;
 /// The answers, in the order of the questions.
 pub(crate) type Answers = Vec<Result<Answer, ErrorCode>>;
 
-/// A question to the coordinator of this group.
+/// Why the coordinator must not hear of a topic that a request names, by id if it has one. With an authorizer, that holds for an
+/// unknown id, too: the topic may exist by the time the coordinator decides.
+pub(super) fn topic_denial(view: &View<'_>, name: &str, id: Uuid) -> Option<ErrorCode> {
+    if !view.has_authorizer() {
+        None
+    } else if id.is_zero() {
+        view.require(ResourceType::Topic, name).err()
+    } else {
+        view.topic(TopicKey::Id(id.into())).err()
+    }
+}
+
+/// The topics of a request that [`topic_denial`] has kept from the coordinator, each with its error. `answered` has the others.
+pub(super) fn withheld<'a, T>(
+    view: &View<'_>,
+    asked: &'a [T],
+    key: impl Fn(&T) -> (&Text, Uuid),
+    answered: impl Iterator<Item = (Text, Uuid)>,
+) -> Vec<(&'a T, i16)> {
+    if !view.has_authorizer() {
+        return Vec::new();
+    }
+    let answered: BTreeSet<_> = answered.collect();
+    let error = |id: Uuid| {
+        let is_unknown = !id.is_zero() && view.cluster.topic_by_id(id.into()).is_none();
+        if is_unknown { ErrorCode::UnknownTopicId } else { ErrorCode::TopicAuthorizationFailed }.code()
+    };
+    asked
+        .iter()
+        .filter(|topic| !answered.contains(&(key(topic).0.clone(), key(topic).1)))
+        .map(|topic| (topic, error(key(topic).1)))
+        .collect()
+}
+
+/// A question to the coordinator of this group, if the client has the ACL that its API needs on groups.
 pub(super) fn to_group(view: &View<'_>, group: &str, question: group::Question) -> (Result<LogId, ErrorCode>, Question) {
-    (view.coordinator(group::TOPIC, group), Question::Group(question))
+    (view.require(ResourceType::Group, group).and_then(|()| view.coordinator(group::TOPIC, group)), Question::Group(question))
 }
 
 /// A question to the coordinator of this transactional id, which can't be empty.
 pub(super) fn to_transaction(view: &View<'_>, id: &str, question: transaction::Question) -> (Result<LogId, ErrorCode>, Question) {
     let log_id = if id.is_empty() { Err(ErrorCode::InvalidRequest) } else { view.coordinator(transaction::TOPIC, id) };
-    (log_id, Question::Transaction(question))
+    (view.require(ResourceType::TransactionalId, id).and(log_id), Question::Transaction(question))
 }
 
 /// A question to each coordinator on this broker whose records are in this topic.

@@ -2,15 +2,19 @@
 //!
 //! It is read-only: handlers decide and answer, and only the broker changes anything.
 
+use super::{Gate, Notes};
 use crate::config::{BrokerLayers, BrokerSettings};
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::partition_for;
 use crate::disk::Folder;
+use crate::ids::ConnectionId;
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Offset, TopicId};
 use crate::mutant::Mutant;
 use crate::partition::{LeaderTable, OfflineTable, Partition, Partitions};
+use crate::protocol::ApiKey;
 use crate::protocol::ErrorCode;
 use crate::raft::{RaftGroup, Replicas};
+use crate::security::ResourceType;
 use crate::time::Now;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -32,6 +36,12 @@ pub struct View<'a> {
     pub listener: &'a str,
     /// The version of the client's request; its answer has the same.
     pub version: i16,
+    /// The client's connection and API. `None` for the broker's own questions, which need no ACL.
+    pub client: Option<(ConnectionId, ApiKey)>,
+    /// The authorizer.
+    pub gate: &'a Gate,
+    /// The notes of the handler's `plan`, for its `respond`.
+    pub notes: Option<&'a Notes>,
     /// Random bits, different for each request.
     pub random: u64,
     /// The data folders, if the shell described them with the request.
@@ -121,18 +131,23 @@ impl<'a> View<'a> {
         self.is_disk_full || self.full_logs.contains(&log_id)
     }
 
-    /// The topic.
+    /// The topic, if the client has the ACL that its API needs on topics.
     ///
     /// # Errors
-    /// `UNKNOWN_TOPIC_OR_PARTITION` for a name, `UNKNOWN_TOPIC_ID` for an id.
+    /// `UNKNOWN_TOPIC_OR_PARTITION` for a name, `UNKNOWN_TOPIC_ID` for an id, `TOPIC_AUTHORIZATION_FAILED`. A client without the
+    /// ACL does not learn whether a name exists.
     pub fn topic(&self, key: TopicKey<'_>) -> Result<&'a TopicState, ErrorCode> {
         match key {
-            TopicKey::Name(name) => self.cluster.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition),
-            TopicKey::Id(id) if self.mutant.is(Mutant::OldIdNewTopic) => {
-                let found = self.cluster.topic_by_id(id).or_else(|| self.cluster.topic(self.cluster.deleted(id)?));
-                found.ok_or(ErrorCode::UnknownTopicId)
+            TopicKey::Name(name) => {
+                self.require(ResourceType::Topic, name)?;
+                self.cluster.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)
             }
-            TopicKey::Id(id) => self.cluster.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId),
+            TopicKey::Id(id) => {
+                let successor =
+                    || self.cluster.topic(self.cluster.deleted(id).filter(|_| self.mutant.is(Mutant::OldIdNewTopic))?);
+                let topic = self.cluster.topic_by_id(id).or_else(successor).ok_or(ErrorCode::UnknownTopicId)?;
+                self.require(ResourceType::Topic, &topic.name).map(|()| topic)
+            }
         }
     }
 

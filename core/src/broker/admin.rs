@@ -3,12 +3,16 @@
 use super::Broker;
 use super::parking::Parked;
 use super::work::Work;
+use crate::api::View;
 use crate::api::{ControllerJob, ReplyTo, find_coordinator, metadata};
+use crate::controller::ControllerResponse;
 use crate::controller::{ControllerRequest, auto_created_topic};
 use crate::output::Outputs;
 use crate::partition::Asker;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
 use crate::protocol::messages::metadata::MetadataRequest;
+use crate::security::Audited;
 use crate::time::Now;
 
 /// Milliseconds that the controller has for an automatic creation; the client asks again anyway.
@@ -16,9 +20,17 @@ const AUTO_CREATE_MS: i32 = 5_000;
 
 impl Broker {
     /// Asks the controller and parks the request until the response comes. The controller keeps the client's deadline.
-    pub(super) fn ask_controller(&mut self, now: Now, reply: ReplyTo, job: ControllerJob, out: &mut Outputs) {
-        let Some(asked) = job.plan(&self.local.view_for(now, reply), reply, out) else { return };
-        let number = self.parking.park(Parked { reply, deadline: None, work: Work::Admin(job) });
+    pub(super) fn ask_controller(&mut self, now: Now, mut reply: ReplyTo, job: ControllerJob, out: &mut Outputs) {
+        let Some((asked, notes)) = job.plan(&self.local.view_for(now, reply), reply, out) else { return };
+        if !self.charge_mutations(now, &mut reply, &asked, out) {
+            let throttled = ControllerResponse::Failed(ErrorCode::ThrottlingQuotaExceeded);
+            return job.respond(&View { notes: Some(&notes), ..self.local.view_for(now, reply) }, throttled, reply, out);
+        }
+        if let ControllerRequest::EditAccess(change) = &asked {
+            let view = self.local.view_of(now, reply);
+            change.edits.iter().for_each(|edit| view.audit(|| Audited::Change(edit.to_string())));
+        }
+        let number = self.parking.park(Parked { reply, deadline: None, work: Work::Admin(Box::new((job, notes))) });
         self.local.controller.submit(now, asked, Some(Asker::Request { number, part: 0 }));
     }
 

@@ -76,10 +76,16 @@ impl Broker {
         out: &mut Outputs,
     ) {
         let is_without_offsets = self.local.controller.state().topic(group::TOPIC).is_none();
-        if is_without_offsets && matches!(*job, CoordinatorJob::AddOffsetsToTxn(_)) {
+        let questions = job.questions(&self.local.view_for(now, reply));
+        let is_denied = || {
+            matches!(
+                questions[..],
+                [(Err(ErrorCode::TransactionalIdAuthorizationFailed | ErrorCode::GroupAuthorizationFailed), _)]
+            )
+        };
+        if is_without_offsets && matches!(*job, CoordinatorJob::AddOffsetsToTxn(_)) && !is_denied() {
             self.create_topics(now, core::iter::once(group::TOPIC));
         }
-        let questions = job.questions(&self.local.view_for(now, reply));
         if questions.is_empty() {
             return job.respond(&self.local.view_for(now, reply), Vec::new(), reply, out);
         }

@@ -3,7 +3,7 @@
 //!
 //! A value of its own, so that handlers can read all of it while the broker changes a parked request.
 
-use crate::api::{ReplyTo, View};
+use crate::api::{Gate, ReplyTo, View};
 use crate::controller::Controller;
 use crate::ids::{BrokerId, ListenerId, LogId};
 use crate::mutant::Mutant;
@@ -33,6 +33,8 @@ pub(crate) struct Local {
     pub(crate) partitions: Partitions,
     pub(crate) leaders: LeaderTable,
     pub(crate) offline: OfflineTable,
+    /// The authorizer.
+    pub(crate) gate: Gate,
     /// Names of the listeners for clients.
     pub(crate) listeners: Vec<String>,
 }
@@ -49,10 +51,15 @@ impl Local {
     /// For the handler that answers this request.
     pub(crate) fn view_for(&self, now: Now, reply: ReplyTo) -> View<'_> {
         let random = self.controller.draw(&[now.monotonic.0, reply.connection.0, reply.number.0]);
-        View { version: reply.version, random, ..self.view_by(now, reply.listener) }
+        View { random, ..self.view_of(now, reply) }
     }
 
-    /// For handlers whose answer names no broker address.
+    /// The same without random bits, which Produce and Fetch don't need.
+    pub(crate) fn view_of(&self, now: Now, reply: ReplyTo) -> View<'_> {
+        View { version: reply.version, client: Some((reply.connection, reply.api)), ..self.view_by(now, reply.listener) }
+    }
+
+    /// For the broker's own questions, and for requests whose ACLs are checked already. It allows everything.
     pub(crate) fn view(&self, now: Now) -> View<'_> {
         self.view_by(now, ListenerId::default())
     }
@@ -62,6 +69,9 @@ impl Local {
         View {
             listener: self.listener(listener),
             version: 0,
+            client: None,
+            gate: &self.gate,
+            notes: None,
             random: 0,
             folders: &[],
             cluster_id: &self.cluster_id,

@@ -16,13 +16,17 @@ use crate::time::Now;
 
 impl Broker {
     pub(super) fn fetch(&mut self, now: Now, reply: ReplyTo, request: FetchRequest, out: &mut Outputs) {
-        let (request, session) = match self.sessions.begin(now.monotonic, reply.version, request) {
+        let (mut request, session) = match self.sessions.begin(now.monotonic, reply.version, request) {
             Ok(whole) => whole,
             Err(error) => return reply.answer(&FetchResponse { error_code: error.code(), ..Default::default() }, out),
         };
+        let Some(bytes_max) = self.fetch_allowance(now, reply.connection) else {
+            return reply.answer(&FetchResponse { session_id: session.going(), ..Default::default() }, out);
+        };
+        request.max_bytes = request.max_bytes.min(bytes_max);
         let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);
         let patience = if wait_ms == 0 { Patience::Over } else { Patience::Left };
-        let view = self.local.view(now);
+        let view = self.local.view_of(now, reply);
         let mut job = FetchJob::new(&view, reply.version, request, session);
         let reads = job.evaluate(&view, patience);
         if job.is_ready() {
@@ -100,6 +104,7 @@ impl Broker {
 
     fn answer_fetch(&mut self, now: Now, reply: ReplyTo, job: FetchJob, out: &mut Outputs) {
         for (log_id, bytes_out) in job.traffic() {
+            self.charge_fetched(now, reply.connection, bytes_out);
             self.local.partitions.count(log_id, Traffic { bytes_out, fetch_requests: 1, ..Traffic::default() });
         }
         let (whole, session) = job.respond(&self.local.view_by(now, reply.listener));
@@ -107,7 +112,7 @@ impl Broker {
     }
 
     pub(super) fn list_offsets(&mut self, now: Now, reply: ReplyTo, request: ListOffsetsRequest, out: &mut Outputs) {
-        let view = self.local.view(now);
+        let view = self.local.view_of(now, reply);
         let mut job = ListOffsetsJob::new(&view, reply.version, request);
         let Some(step) = job.advance(&view) else { return reply.answer(&job.respond(), out) };
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::ListOffsets(job) });

@@ -142,6 +142,7 @@ impl Recovery {
                 partitions: Partitions::new(producer_rules(&self.settings, self.config.mutant)),
                 leaders: LeaderTable::default(),
                 offline: Default::default(),
+                gate: crate::api::Gate::new(self.config.security.clone()),
                 listeners: self
                     .config
                     .listeners
@@ -187,6 +188,8 @@ impl Recovery {
             leader_news: super::LeaderChanges::default(),
             refused_topic: None,
             coordinator_news: super::CoordinatorNews::default(),
+            security_told: Default::default(),
+            throttling: Default::default(),
             canary: 0,
         };
         let changes = broker.local.controller.recover(now, self.cluster);

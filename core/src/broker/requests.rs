@@ -9,6 +9,7 @@ use super::verification::Writes;
 use super::work::Work;
 use crate::api::fetch::Patience;
 use crate::api::produce::{self, ProduceJob};
+use crate::api::txn_offset_commit;
 use crate::api::verification::{Claim, refused_batch};
 use crate::api::write_txn_markers::MarkersJob;
 use crate::api::{Ask, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions};
@@ -22,6 +23,7 @@ use crate::protocol::ErrorCode;
 use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::messages::write_txn_markers::WriteTxnMarkersRequest;
 use crate::record::{BatchFault, CheckedBatch};
+use crate::security::{CLUSTER_NAME, ResourceType};
 use crate::time::Now;
 use std::collections::BTreeMap;
 
@@ -35,13 +37,18 @@ impl Broker {
         request: ClientRequest,
         out: &mut Outputs,
     ) {
-        let ClientRequest { header, listener, address, identity: _, folders, ask } = request;
+        let throttle_ms = self.throttle(now, connection, &request, out);
+        let ClientRequest { header, listener, address, identity, folders, bytes: _, mut ask } = request;
+        self.local.gate.meet(connection, identity, address);
         let (version, correlation_id) = (header.api_version, header.correlation_id);
-        let reply = ReplyTo { connection, number, version, correlation_id, listener };
+        let reply = ReplyTo { connection, number, api: header.api_key, throttle_ms, version, correlation_id, listener };
         let is_for_controllers = matches!(ask, Ask::ApiVersions(_) | Ask::AtOnce(_) | Ask::Controller(_) | Ask::ElectLeaders(_));
         if usize::from(listener.0) == self.config.listeners.len() && !is_for_controllers {
             let reason = "this is a controller's listener; producers and consumers use the addresses in advertised.listeners";
             return out.push(crate::output::Output::Close { connection, number, reason });
+        }
+        if self.config.security.has_authorizer && !self.authorize(now, reply, &mut ask, out) {
+            return;
         }
         match ask {
             Ask::Produce { request, batches } if request.transactional_id.is_some() => {
@@ -62,7 +69,8 @@ impl Broker {
             Ask::Controller(job) => self.ask_controller(now, reply, job, out),
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),
             Ask::Coordinators(job) => {
-                let client = Client { version, id: header.client_id, address };
+                let client =
+                    Client { version, id: header.client_id, address, requester: self.local.view_of(now, reply).requester() };
                 if let CoordinatorJob::TxnOffsetCommit(request) = &*job {
                     let claim = Claim::of_offsets(&self.local.view_for(now, reply), request);
                     self.write_in_transaction(now, reply, Writes::Offsets { client, job }, claim, out);
@@ -71,6 +79,26 @@ impl Broker {
                 }
             }
         }
+    }
+
+    /// Checks the ACLs that a request needs as a whole. If the client lacks one, answers it and returns `false`.
+    fn authorize(&self, now: Now, reply: ReplyTo, ask: &mut Ask, out: &mut Outputs) -> bool {
+        let view = self.local.view_of(now, reply);
+        if view.require(ResourceType::Cluster, CLUSTER_NAME).is_err() {
+            ask.deny(&view, reply, out);
+            return false;
+        }
+        if let Ask::Produce { request, .. } = ask {
+            // The batches of a transaction fail without their transactional id.
+            request.transactional_id.take_if(|id| view.require(ResourceType::TransactionalId, id).is_err());
+        } else if let Ask::Coordinators(job) = ask
+            && let CoordinatorJob::TxnOffsetCommit(request) = &**job
+            && let Err(error) = txn_offset_commit::authorize(&view, request)
+        {
+            reply.answer(&txn_offset_commit::refuse(reply.version, request, error), out);
+            return false;
+        }
+        true
     }
 
     /// Appends the batches of a request, except to logs where their transaction was `refused`.
@@ -86,7 +114,8 @@ impl Broker {
         out: &mut Outputs,
     ) {
         let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or(0);
-        let (mut job, mut admitted) = produce::decide(&self.local.view(now), reply.version, client_id, request, batches);
+        let (mut job, mut admitted) =
+            produce::decide(&self.local.view_of(now, reply), reply.version, client_id, request, batches);
         if !refused.is_empty() {
             admitted.retain(|one| match refused.get(&one.log_id) {
                 Some(error) => {
@@ -169,8 +198,9 @@ impl Broker {
                 self.go_on_looking(number, step, out);
             }
             (Work::Admin(_), Told::Controller(response)) => {
-                if let Some(Parked { reply, work: Work::Admin(job), .. }) = self.parking.take(number) {
-                    job.respond(&self.local.view_for(now, reply), response, reply, out);
+                if let Some(Parked { reply, work: Work::Admin(work), .. }) = self.parking.take(number) {
+                    let (job, notes) = *work;
+                    job.respond(&View { notes: Some(&notes), ..self.local.view_for(now, reply) }, response, reply, out);
                 }
             }
             (Work::Coordinators(_), Told::Controller(response)) => {
@@ -212,6 +242,8 @@ impl Broker {
     /// A client disconnected: drops its requests. Its batches stay in the log.
     pub(super) fn closed(&mut self, connection: ConnectionId) {
         self.before_registration.drop_connection(connection);
+        self.local.gate.forget(connection);
+        self.throttling.forget(connection);
         self.verification.drop_connection(connection);
         for (number, parked) in self.parking.drop_connection(connection) {
             self.deleting.remove(&number);

@@ -61,7 +61,7 @@ impl Broker {
     /// Handles DeleteRecords.
     pub(super) fn delete_records(&mut self, now: Now, reply: ReplyTo, request: DeleteRecordsRequest, out: &mut Outputs) {
         let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or(0);
-        let (job, starts) = DeleteRecordsJob::new(&self.local.view(now), request);
+        let (job, starts) = DeleteRecordsJob::new(&self.local.view_of(now, reply), request);
         if job.is_settled() {
             reply.answer(&job.respond(), out);
             return;

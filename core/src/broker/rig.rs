@@ -17,6 +17,7 @@ use crate::partition::Asker;
 use crate::protocol::{Request, decode_response, encode_request};
 use crate::raft::RaftSettings;
 use crate::record::{Codecs, EndMarker};
+use crate::security::{SecurityNews, SecuritySettings};
 use crate::time::{Instant, Now, WallTime};
 use bytes::{Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -61,6 +62,8 @@ pub(crate) struct Rig {
     pub(crate) closed: BTreeSet<u64>,
     /// What the broker told of topics that want a codec of their own.
     pub(crate) codecs: Codecs,
+    /// The news about credentials and quotas so far.
+    pub(crate) security: Vec<SecurityNews>,
 }
 
 impl Rig {
@@ -74,8 +77,15 @@ impl Rig {
 
     /// The raft settings stay at a restart.
     pub(crate) fn with_raft(settings: &[(&str, &str)], raft: RaftSettings) -> Rig {
-        let now = Now { monotonic: Instant(1_000_000), wall: WallTime(START_MS) };
-        let config = config(settings, raft);
+        Rig::start(config(settings, raft))
+    }
+
+    pub(crate) fn with_security(settings: &[(&str, &str)], security: SecuritySettings) -> Rig {
+        Rig::start(BrokerConfig { security, ..config(settings, RaftSettings::default()) })
+    }
+
+    fn start(config: BrokerConfig) -> Rig {
+        let (now, raft) = (Now { monotonic: Instant(1_000_000), wall: WallTime(START_MS) }, config.raft);
         let mut out = Outputs::default();
         let mut recovery = Recovery::new(config, Inventory::default());
         assert_eq!(recovery.poll(), RecoveryStep::Done, "an empty disk needs no reads");
@@ -101,6 +111,7 @@ impl Rig {
             answers: BTreeMap::new(),
             closed: BTreeSet::new(),
             codecs: Codecs::default(),
+            security: Vec::new(),
             is_stopped: false,
         };
         rig.perform(out);
@@ -374,7 +385,7 @@ impl Rig {
                         compaction.work();
                         computed.push(compaction);
                     }
-                    Output::Security(_) => {}
+                    Output::Security(news) => self.security.push(news),
                     Output::Codecs(news) => self.codecs.learn(news),
                     Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),

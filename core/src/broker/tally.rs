@@ -37,7 +37,15 @@ impl Broker {
     /// A client asks the tally whose state is in partition 0 of its topic. As cheap as [`Broker::step`], and answered like a
     /// request.
     pub fn ask_tally(&mut self, now: Now, connection: ConnectionId, number: RequestNumber, ask: tally::Ask, out: &mut Outputs) {
-        let reply = ReplyTo { connection, number, version: 0, correlation_id: 0, listener: ListenerId::default() };
+        let reply = ReplyTo {
+            connection,
+            number,
+            api: crate::protocol::ApiKey::ApiVersions,
+            throttle_ms: 0,
+            version: 0,
+            correlation_id: 0,
+            listener: ListenerId::default(),
+        };
         let log_id = match self.local.view(now).coordinator(tally::TOPIC, "") {
             Ok(log_id) => log_id,
             Err(error) => return answer_tally(&reply, Err(error), out),

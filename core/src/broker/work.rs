@@ -1,13 +1,13 @@
 //! [`Work`] describes why a request is *parked*, that is, waiting as in Kafka's purgatory.
 
 use super::coordinator_work::CoordinatorWork;
-use crate::api::ControllerJob;
 use crate::api::delete_records::DeleteRecordsJob;
 use crate::api::elect_leaders::Election;
 use crate::api::fetch::FetchJob;
 use crate::api::list_offsets::ListOffsetsJob;
 use crate::api::produce::ProduceJob;
 use crate::api::write_txn_markers::MarkersJob;
+use crate::api::{ControllerJob, Notes};
 #[cfg(any(test, feature = "mutants"))]
 use crate::ids::LogId;
 use crate::protocol::messages::metadata::MetadataRequest;
@@ -24,7 +24,7 @@ pub(crate) enum Work {
     /// For the start of a log to move.
     DeleteRecords(DeleteRecordsJob),
     /// For the controller.
-    Admin(ControllerJob),
+    Admin(Box<(ControllerJob, Notes)>),
     /// For other leaders.
     Elect(Box<Election>),
     /// For the first leader of a partition.

@@ -32,17 +32,21 @@
 //! kind 18 SetProfile      broker i32, profile (see Profile)
 //! kind 19 Assign          list (log u64, assignment (see Assignment))
 //! kind 20 UnregisterBroker broker i32
+//! From level 2 on:
+//! kind 21 EditAccess      edits list (see `access_bytes.rs`), incarnation u64, number u64
 //! ```
 //! Kinds 14 and 15 are free.
 //!
 //! The leader recognises its own command by term and proposal number when the command is committed. Every broker ignores bytes of
 //! an unknown version or kind. So a later version must not propose a new kind before all brokers know it.
 
+use super::access_bytes;
 use super::assignment::Assignment;
 use super::bytes_io::{ByteReader, ByteWriter};
 use super::config_resource::ConfigResource;
 use super::profile::Profile;
 use crate::ids::{BrokerId, ClusterBirth, LeaderEpoch, LogId, Term, TopicId};
+use crate::security::AccessEdit;
 use bytes::Bytes;
 
 const VERSION: u8 = 1;
@@ -149,6 +153,13 @@ pub enum Command {
     Assign(Vec<(LogId, Assignment)>),
     /// A broker leaves the cluster for good.
     UnregisterBroker(BrokerId),
+    /// Changes ACLs, users, tokens or quotas.
+    EditAccess {
+        /// In order.
+        edits: Vec<AccessEdit>,
+        /// Which request asked for it, so that a repeated request changes nothing.
+        origin: RequestId,
+    },
 }
 
 /// How a broker presents itself; a heartbeat repeats it.
@@ -241,6 +252,7 @@ impl Command {
             Command::SetProfile(..) => 18,
             Command::Assign(_) => 19,
             Command::UnregisterBroker(_) => 20,
+            Command::EditAccess { .. } => 21,
         });
         out.u64(proposal.term.0);
         out.u64(proposal.number);
@@ -305,6 +317,10 @@ impl Command {
             }
             Command::Assign(assignments) => out.list(assignments, |out, (log_id, assignment)| assignment.write(*log_id, out)),
             Command::UnregisterBroker(broker) => out.i32(broker.0),
+            Command::EditAccess { edits, origin } => {
+                access_bytes::write_edits(&mut out, edits);
+                origin.write(&mut out);
+            }
         }
         Bytes::from(out.0)
     }
@@ -351,6 +367,7 @@ impl Command {
             18 => Command::SetProfile(BrokerId(input.i32()?), Profile::read(input)?),
             19 => Command::Assign(input.list(12, Assignment::read)?),
             20 => Command::UnregisterBroker(BrokerId(input.i32()?)),
+            21 => Command::EditAccess { edits: access_bytes::read_edits(input)?, origin: RequestId::read(input)? },
             _ => return None,
         };
         input.end()?;

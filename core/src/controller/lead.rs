@@ -11,6 +11,7 @@
 //! Invariant: `shadow` = applied state + `in_flight`, in order; proposal numbers ascend in `in_flight`.
 
 use super::command::{Command, ProposalId, Registration, RequestId};
+use super::plan_access::plan_access;
 use super::plan_alter::plan_alter;
 use super::plan_cluster::{is_controller_changed, plan_controller, plan_unregister};
 use super::plan_create::plan_create;
@@ -193,6 +194,13 @@ impl Lead {
             ControllerRequest::Finalize { level, validate_only } => {
                 (ControllerResponse::Verdict(self.carry_out(self.plan_finalize(*level, *validate_only))), Vec::new())
             }
+            ControllerRequest::EditAccess(change) => match plan_access(&self.shadow, change, id) {
+                Ok((removed, command)) => {
+                    command.into_iter().for_each(|command| _ = self.propose_if_legal(command));
+                    (ControllerResponse::AccessEdited(removed), Vec::new())
+                }
+                Err(refusal) => (ControllerResponse::Verdict(Some(refusal)), Vec::new()),
+            },
             ControllerRequest::DescribeQuorum => {
                 self.out.push(LeadOutput::DescribeQuorum { to: from, id });
                 return;

@@ -15,6 +15,7 @@
 //! 2. `plan_<change>.rs`: what the leader decides, and the commands that follow; one arm in `lead.rs` calls it.
 //! 3. If no existing command fits, add a [`Command`] with a new number to `command.rs`, and apply it in `state.rs`.
 
+mod access_bytes;
 mod assignment;
 pub mod balancer;
 mod bytes_io;
@@ -30,6 +31,7 @@ mod mentions;
 mod message;
 mod output;
 mod placement;
+mod plan_access;
 mod plan_alter;
 mod plan_cluster;
 mod plan_create;
@@ -54,9 +56,10 @@ pub use controller::{Controller, ControllerConfig, ControllerRevision};
 pub(crate) use internal_topics::replicas_setting;
 pub use internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, auto_created_topic, is_internal_topic};
 pub use output::{ClusterChange, ControllerOutput};
+pub use plan_access::AccessChange;
 pub use plan_cluster::not_finalized;
 pub use plan_voters::VoterRequest;
-pub use profile::{LEVEL_FEATURE, LEVEL_MAX, Profile};
+pub use profile::{ACCESS_LEVEL, LEVEL_FEATURE, LEVEL_MAX, Profile};
 pub use recovered::RecoveredState;
 pub use request::{
     ConfigChange, ConfigTarget, ControllerRequest, ControllerResponse, CreatedTopic, Growth, NewTopic, Reassignment, Refusal,

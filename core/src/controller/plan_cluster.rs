@@ -11,7 +11,7 @@ use super::state::ClusterState;
 use crate::ids::{BrokerId, LogId};
 use crate::protocol::ErrorCode;
 
-/// The refusal of everything that needs level 1.
+/// The refusal of everything that needs a higher level.
 #[must_use]
 pub fn not_finalized(code: ErrorCode) -> Refusal {
     Refusal::new(code, "The cluster's upgrade is not complete. Upgrade all brokers, then run `ottla cluster finalize`.")

@@ -5,6 +5,7 @@
 //! that level, and it can finalize only what all its brokers know. So a release runs beside the one before it.
 //! - Level 0: the brokers are those of `controller.quorum.voters`, and the members of logs never change.
 //! - Level 1: brokers join and leave, and members change.
+//! - Level 2: the controller's log has ACLs, SCRAM users, delegation tokens and quotas.
 //!
 //! Bytes of a profile, as a part with a length: highest level u16, address text, then u8 for broker, controller, and full disk.
 //! A broker whose folders are all cordoned adds a u8 that is 1.
@@ -12,7 +13,9 @@
 use super::bytes_io::{ByteReader, ByteWriter};
 
 /// The highest level that this version knows.
-pub const LEVEL_MAX: u16 = 1;
+pub const LEVEL_MAX: u16 = 2;
+/// The first level with ACLs, users, tokens and quotas.
+pub const ACCESS_LEVEL: u16 = 2;
 /// Kafka's tools show the level as a feature with this name.
 pub const LEVEL_FEATURE: &str = "ottla.version";
 

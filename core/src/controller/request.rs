@@ -6,12 +6,14 @@
 //! Source: Kafka `ReplicationControlManager` for the errors, KIP-516 for topic ids.
 
 use super::config_resource::ConfigResource;
+use super::plan_access::AccessChange;
 use super::state::ClusterState;
 use crate::config::Change;
 use crate::ids::{BrokerId, TopicId};
 use crate::limits::{ADMIN_REQUEST_BYTES_MAX, CLUSTER_STATE_BYTES_MAX};
 use crate::protocol::ErrorCode;
 use crate::raft::Quorum;
+use crate::security::Acl;
 
 /// For requests that have no timeout of their own: Kafka's default of a client's `request.timeout.ms`.
 const REQUEST_TIMEOUT_MS: u64 = 30_000;
@@ -79,6 +81,8 @@ pub enum ControllerRequest {
     },
     /// Removes a broker for good.
     Unregister(BrokerId),
+    /// Changes ACLs, users, tokens or quotas.
+    EditAccess(AccessChange),
     /// Raises the level of the cluster.
     Finalize {
         /// The new level.
@@ -160,6 +164,7 @@ impl ControllerRequest {
             | ControllerRequest::SetController { timeout_ms, .. }
             | ControllerRequest::Reassign { timeout_ms, .. } => u64::try_from(*timeout_ms).unwrap_or(0).max(1),
             ControllerRequest::AlterConfigs { .. }
+            | ControllerRequest::EditAccess(_)
             | ControllerRequest::AllocateProducerIds
             | ControllerRequest::Unregister(_) => REQUEST_TIMEOUT_MS,
             ControllerRequest::DescribeQuorum | ControllerRequest::Finalize { .. } => QUORUM_TIMEOUT_MS,
@@ -191,8 +196,11 @@ pub enum ControllerResponse {
     Quorum(Quorum),
     /// The refusal of a request that asks for one change.
     Verdict(Option<Refusal>),
+    /// The change of access is made. The list has the ACLs that each filter has removed.
+    AccessEdited(Vec<Vec<Acl>>),
     /// The controller decided nothing, and the error stands for every item of the request. REQUEST_TIMED_OUT: it has no leader,
-    /// or no majority in time. INVALID_REQUEST: the request has more than [`ADMIN_REQUEST_BYTES_MAX`].
+    /// or no majority in time. INVALID_REQUEST: the request has more than [`ADMIN_REQUEST_BYTES_MAX`]. Or the broker has not asked the controller,
+    /// because the client lacks an ACL or has exceeded a quota.
     Failed(ErrorCode),
 }
 
@@ -203,6 +211,18 @@ impl ControllerResponse {
         if let ControllerResponse::Verdict(refusal) = self { refusal } else { Some(self.failure()) }
     }
 
+    /// The outcome of [`ControllerRequest::EditAccess`].
+    ///
+    /// # Errors
+    /// The refusal of the whole change.
+    pub fn access_edited(self) -> Result<Vec<Vec<Acl>>, Refusal> {
+        if let ControllerResponse::AccessEdited(removed) = self {
+            return Ok(removed);
+        }
+        let failure = self.failure();
+        Err(self.verdict().unwrap_or(failure))
+    }
+
     /// The error for every item of a request, if this is no response of the request's own kind.
     #[must_use]
     pub fn failure(&self) -> Refusal {
@@ -211,7 +231,14 @@ impl ControllerResponse {
             // Short, because the answer repeats it for every item of a large request.
             return Refusal::new(*code, format!("A request has at most {ADMIN_REQUEST_BYTES_MAX} bytes."));
         }
-        Refusal::new(*code, LATE)
+        let message = if *code == ErrorCode::ClusterAuthorizationFailed {
+            "Cluster authorization failed."
+        } else if *code == ErrorCode::ThrottlingQuotaExceeded {
+            "The throttling quota has been exceeded."
+        } else {
+            LATE
+        };
+        Refusal::new(*code, message)
     }
 }
 

@@ -5,19 +5,22 @@
 //! request:  u8 1 CreateTopics (list topics, validate only bool), 2 DeleteTopics (list), 3 AllocateProducerIds,
 //!           4 AlterConfigs (list changes, validate only bool), 5 CreatePartitions (list growths, validate only bool),
 //!           6 DescribeQuorum, 7 Reassign (list reassignments, allow factor change bool),
-//!           8 SetController (broker i32, is voter bool), 9 Unregister (broker i32), 10 Finalize (level u16, validate only bool)
+//!           8 SetController (broker i32, is voter bool), 9 Unregister (broker i32), 10 Finalize (level u16, validate only bool),
+//!           11 EditAccess (edits list, filters list, is first bool; see `access_bytes.rs`)
 //! response: u8 1 CreateTopics (list), 2 DeleteTopics (list), 3 ProducerIds (first i64, length i32), 4 Failed (i16),
 //!           5 AlterConfigs (list option refusal), 6 CreatePartitions (list (name text, option refusal)),
 //!           7 Quorum (leader i32, epoch i32, high watermark i64, list (broker i32, log end i64, heard i64, caught up i64)),
-//!           8 Reassign (list option refusal), 9 Verdict (option refusal)
+//!           8 Reassign (list option refusal), 9 Verdict (option refusal), 10 AccessEdited (list list acl)
 //! change:   u8 1 topic (name text) or 2 other (see ConfigResource); u8 1 replace (list (name text, value text))
 //!           or 2 edits (list (name text, u8 1 set (value text) 2 delete 3 append (items text) 4 subtract (items text)))
 //! growth:   name text, count i32, assignments option list list i32
 //! reassignment: name text, targets list (partition i32, replicas option list i32)
 //! ```
 
+use super::access_bytes::{read_acl, read_edits, read_filter, write_acl, write_edits, write_filter};
 use super::bytes_io::{ByteReader, ByteWriter};
 use super::config_resource::ConfigResource;
+use super::plan_access::AccessChange;
 use super::request::{
     ConfigChange, ConfigTarget, ControllerRequest, ControllerResponse, CreatedTopic, Growth, NewTopic, Reassignment, Refusal,
     TopicCreation, TopicDeletion, TopicGrowth, TopicRef,
@@ -50,6 +53,12 @@ impl ControllerRequest {
                 });
             }
             ControllerRequest::AllocateProducerIds => out.u8(3),
+            ControllerRequest::EditAccess(AccessChange { edits, filters, is_first }) => {
+                out.u8(11);
+                write_edits(out, edits);
+                out.list(filters, write_filter);
+                out.bool(*is_first);
+            }
             ControllerRequest::DescribeQuorum => out.u8(6),
             ControllerRequest::SetController { broker, is_voter, timeout_ms: _ } => {
                 out.u8(8);
@@ -105,6 +114,11 @@ impl ControllerRequest {
             8 => ControllerRequest::SetController { broker: BrokerId(input.i32()?), is_voter: input.bool()?, timeout_ms },
             9 => ControllerRequest::Unregister(BrokerId(input.i32()?)),
             10 => ControllerRequest::Finalize { level: input.u16()?, validate_only: input.bool()? },
+            11 => ControllerRequest::EditAccess(AccessChange {
+                edits: read_edits(input)?,
+                filters: input.list(8, read_filter)?,
+                is_first: input.bool()?,
+            }),
             _ => return None,
         })
     }
@@ -158,6 +172,10 @@ impl ControllerResponse {
                 out.u8(9);
                 out.option(refusal.as_ref(), write_refusal);
             }
+            ControllerResponse::AccessEdited(removed) => {
+                out.u8(10);
+                out.list(removed, |out, acls| out.list(acls, write_acl));
+            }
             ControllerResponse::Quorum(quorum) => {
                 out.u8(7);
                 write_quorum(out, quorum);
@@ -197,6 +215,7 @@ impl ControllerResponse {
             }
             4 => Some(ControllerResponse::Failed(ErrorCode::from_code(input.i16()?)?)),
             9 => Some(ControllerResponse::Verdict(input.option(read_refusal)?)),
+            10 => Some(ControllerResponse::AccessEdited(input.list(4, |input| input.list(10, read_acl))?)),
             7 => Some(ControllerResponse::Quorum(read_quorum(input)?)),
             5 => Some(ControllerResponse::AlterConfigs(input.list(1, |input| input.option(read_refusal))?)),
             8 => Some(ControllerResponse::Reassign(input.list(1, |input| input.option(read_refusal))?)),

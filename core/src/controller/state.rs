@@ -11,6 +11,7 @@
 //!
 //! Source: the role of Kafka's `MetadataImage`.
 
+mod access;
 mod bytes;
 mod deleted_epochs;
 mod difference;
@@ -24,6 +25,7 @@ use super::topic_name::{check_topic_name, collision_key};
 use crate::config::{BrokerLayers, Values};
 use crate::ids::{BrokerId, ClusterBirth, LeaderEpoch, LogId, TopicId};
 use crate::limits::{CLUSTER_STATE_BYTES_MAX, CONFIG_RESOURCES_MAX, DELETED_TOPICS_REMEMBERED};
+use access::AccessState;
 use core::ops::Bound;
 use deleted_epochs::DeletedEpochs;
 use elastic::Elastic;
@@ -43,6 +45,7 @@ pub struct ClusterState {
     deleted: VecDeque<DeletedTopic>,
     deleted_epochs: DeletedEpochs,
     elastic: Elastic,
+    access: AccessState,
     /// Without empty entries.
     configs: BTreeMap<ConfigResource, Values>,
     /// About the bytes of all topics and settings in a snapshot.
@@ -171,6 +174,7 @@ impl Default for ClusterState {
             deleted_epochs: DeletedEpochs::default(),
             configs: BTreeMap::new(),
             elastic: Elastic::default(),
+            access: AccessState::default(),
             bytes: 0,
         }
     }
@@ -307,6 +311,7 @@ impl ClusterState {
             Command::SetProfile(broker, profile) => self.set_profile(*broker, profile),
             Command::Assign(assignments) => self.assign(assignments),
             Command::UnregisterBroker(broker) => self.unregister(*broker),
+            Command::EditAccess { edits, origin } => self.edit_access(edits, *origin),
         }
     }
 

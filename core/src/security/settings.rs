@@ -11,6 +11,8 @@ pub struct SecuritySettings {
     pub super_users: Vec<String>,
     /// `allow.everyone.if.no.acl.found`.
     pub allows_without_acl: bool,
+    /// Whether the broker collects events for the audit log.
+    pub audits: bool,
     /// `ottla.scram.first.users`. The controller creates them once, if the cluster has never had a SCRAM user.
     pub first_users: Vec<(String, ScramMechanism, ScramCredential)>,
 }

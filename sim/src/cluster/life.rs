@@ -132,9 +132,9 @@ impl Cluster {
             cluster_id: "c2ltdWxhdGVkLWNsdXN0ZXI".to_string(),
             broker: broker_id(node),
             voters: (0..self.shape.founders).map(broker_id).filter(|_| !self.nodes[node].is_replaced).collect(),
-            profile: Profile { level_max: LEVEL_MAX - u16::from(self.is_outdated(node)), ..Profile::default() },
+            profile: Profile { level_max: if self.is_outdated(node) { 0 } else { LEVEL_MAX }, ..Profile::default() },
             upkeep: self.shape.upkeep,
-            security: Default::default(),
+            security: self.shape.security.clone(),
             listeners: ListenerEndpoint::alone(format!("broker-{node}"), 9092),
             rack: self.shape.racks.get(node).cloned(),
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),
@@ -144,7 +144,7 @@ impl Cluster {
         }
     }
 
-    /// Whether a broker starts with the previous release.
+    /// Whether a broker starts with a release that knows only level 0.
     pub(crate) fn is_outdated(&self, node: usize) -> bool {
         self.shape.is_outdated && !self.nodes[node].is_upgraded
     }

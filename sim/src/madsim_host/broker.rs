@@ -113,7 +113,15 @@ pub(super) async fn broker(world: SharedWorld, node: usize) {
     };
     let log = slog::Logger::root(slog::Discard, slog::o!());
     let limits = ClientLimits { connections_max: 100, ..ClientLimits::default() };
-    let settings = NodeSettings { clients: vec![Some(clients)], threads: Vec::new(), peers: Some(peers), book, limits, log };
+    let settings = NodeSettings {
+        clients: vec![Some(clients)],
+        threads: Vec::new(),
+        peers: Some(peers),
+        book,
+        limits,
+        audit: log.clone(),
+        log,
+    };
     world.lock().machines[node].inbox = Some(sender.clone());
     world.tell_room(node);
     let node_loop = Node::start(host, (broker, outputs), disk, (sender, receiver), settings);

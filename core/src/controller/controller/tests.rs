@@ -194,7 +194,10 @@ fn code(response: Option<&ControllerResponse>) -> Option<i16> {
             list[0].as_ref().map_or(0, |refusal| refusal.code.code())
         }
         ControllerResponse::CreatePartitions(list) => list[0].refusal.as_ref().map_or(0, |refusal| refusal.code.code()),
-        ControllerResponse::ProducerIds { .. } | ControllerResponse::Quorum(_) | ControllerResponse::Verdict(_) => 0,
+        ControllerResponse::ProducerIds { .. }
+        | ControllerResponse::Quorum(_)
+        | ControllerResponse::Verdict(_)
+        | ControllerResponse::AccessEdited(_) => 0,
         ControllerResponse::Failed(_) => response?.failure().code.code(),
     })
 }

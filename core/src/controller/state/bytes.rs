@@ -17,6 +17,8 @@
 //!         epoch max i32
 //! part 7  from level 1 on: level u16, profiles list (broker i32, profile), assignments list (log u64, assignment),
 //!         unregistered list (broker i32, directory u128)
+//! part 8  after the first change of access: revision u64, has had users u8, requests list (incarnation u64, number u64),
+//!         edits list (see `controller/access_bytes.rs`)
 //! ```
 //! The CRC-32C covers all parts. A later version may add fields at the end of a part, and parts at the end. It uses the default
 //! for a field that is missing. A reader refuses unknown fields: a broker that ignored them would differ from the others for
@@ -27,6 +29,7 @@ use super::super::bytes_io::{ByteReader, ByteWriter};
 use super::super::command::{Registration, RequestId, read_configs, read_replicas, write_configs, write_replicas};
 use super::super::config_resource::ConfigResource;
 use super::super::topic_name::collision_key;
+use super::access::AccessState;
 use super::deleted_epochs::DeletedEpochs;
 use super::elastic::Elastic;
 use super::{BrokerState, ClusterState, DeletedTopic, PartitionState, TopicState};
@@ -56,6 +59,7 @@ impl ClusterState {
             deleted,
             deleted_epochs,
             elastic,
+            access,
             configs,
             bytes,
         } = self;
@@ -82,6 +86,9 @@ impl ClusterState {
         if elastic.level > 0 {
             out.part(|out| elastic.write(out));
         }
+        if access.revision > 0 {
+            out.part(|out| access.write(out));
+        }
         let crc = crc32c(&out.0[HEADER_BYTES..]);
         out.0[4..HEADER_BYTES].copy_from_slice(&crc.to_le_bytes());
         Bytes::from(out.0)
@@ -107,6 +114,7 @@ impl ClusterState {
         })?;
         let deleted_epochs = input.part(DeletedEpochs::read)?;
         let elastic = if input.end().is_some() { Elastic::default() } else { input.part(Elastic::read)? };
+        let access = if input.end().is_some() { AccessState::default() } else { input.part(AccessState::read)? };
         input.end()?;
         let mut state = ClusterState {
             birth,
@@ -116,6 +124,7 @@ impl ClusterState {
             deleted: deleted.into(),
             deleted_epochs,
             elastic,
+            access,
             configs: configs.into_iter().collect(),
             ..ClusterState::default()
         };

@@ -9,7 +9,9 @@ use crate::protocol::messages::{
     offset_commit, offset_delete, offset_fetch, sync_group, txn_offset_commit,
 };
 use crate::protocol::{Bytes, Text};
+use crate::security::Requester;
 use core::net::IpAddr;
+use std::sync::Arc;
 
 /// A question with the client that asks.
 #[derive(Clone, Debug)]
@@ -29,6 +31,8 @@ pub struct Client {
     pub id: Option<Bytes>,
     /// Its address.
     pub address: Option<IpAddr>,
+    /// Its principals, if the broker has an authorizer.
+    pub requester: Option<Arc<Requester>>,
 }
 
 impl Client {

@@ -10,7 +10,8 @@ pub type Rig = rig::Rig<Groups>;
 impl Rig {
     /// A client asks. Returns the number of its request.
     pub fn ask(&mut self, version: i16, question: Question) -> u64 {
-        let client = Client { version, id: Some(Bytes::from_static(b"client")), address: Some([10, 0, 0, 1].into()) };
+        let client =
+            Client { version, id: Some(Bytes::from_static(b"client")), address: Some([10, 0, 0, 1].into()), requester: None };
         self.send(Ask { client, question })
     }
 

@@ -149,6 +149,9 @@ fn stay(
     let (assigned, replaced) = (before.assigned.clone(), replaces.clone());
     let update = Update { group_id, group, id: id.clone(), replaces, before, owned, records };
     let member = update.apply(turn, live, wishes)?;
+    if let Some(requester) = client.requester.as_ref().filter(|_| !member.subscription.pattern.is_empty()) {
+        live.searchers.insert(group_id.clone(), requester.clone());
+    }
     if let Some(old) = replaced.filter(|old| *old != id) {
         fence::cancel_timers(turn, group_id, &old);
     }

@@ -7,7 +7,9 @@ use super::metadata::{Racks, Revision, hash_of};
 use super::subscriptions::Subscriptions;
 use crate::coordinator::Context;
 use crate::protocol::Text;
+use crate::security::Requester;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The topic hashes and running searches of the groups that have members.
 #[derive(Debug, Default)]
@@ -17,6 +19,9 @@ pub struct Live {
     seen: BTreeMap<Text, (Revision, i32)>,
     /// Searches for topics in progress.
     pub searches: BTreeMap<Text, Search>,
+    /// With an authorizer, a search finds only topics that this member of the group may describe: the last one that sent a
+    /// heartbeat.
+    pub searchers: BTreeMap<Text, Arc<Requester>>,
 }
 
 impl Live {
@@ -60,5 +65,6 @@ impl Live {
     pub fn forget(&mut self, id: &Text) {
         self.seen.remove(id);
         self.searches.remove(id);
+        self.searchers.remove(id);
     }
 }

@@ -17,6 +17,7 @@ use crate::coordinator::group::groups::{Groups, Timer};
 use crate::coordinator::pattern::Pattern;
 use crate::limits::MATCHED_TOPICS_PER_TURN;
 use crate::protocol::Text;
+use crate::security::{Operation, Requester, ResourceType};
 
 /// Milliseconds between the beginnings of two searches of one group.
 const PAUSE_MS: i64 = 10_000;
@@ -39,9 +40,9 @@ pub struct Search {
     timestamp: i64,
 }
 
-/// A number that is higher when the cluster has new topics.
+/// A number that is higher when the cluster has new topics or other ACLs.
 fn version(cluster: &ClusterState) -> i64 {
-    i64::try_from(cluster.topics_revision().0.0).unwrap_or(i64::MAX)
+    i64::try_from(cluster.topics_revision().0.0 + cluster.access_revision()).unwrap_or(i64::MAX)
 }
 
 /// Whether a group with these subscriptions needs a search.
@@ -66,9 +67,14 @@ pub fn start(turn: &mut Turn<'_>, id: &Text) {
 pub fn go_on(groups: &Groups, turn: &mut Turn<'_>, live: &mut Live, id: &Text) {
     let Some(group) = groups.consumer(id) else { return live.forget(id) };
     let cluster = turn.context.cluster;
+    let searcher = live.searchers.get(id).cloned();
+    if searcher.is_none() && !turn.context.text("authorizer.class.name").is_empty() {
+        // The next heartbeat of a member with a regular expression starts the search again.
+        return;
+    }
     let begun = live.searches.remove(id).or_else(|| Search::new(group, version(cluster), turn.context.now.wall.0));
     let Some(mut search) = begun else { return };
-    if search.examine(cluster) {
+    if search.examine(cluster, searcher.as_deref()) {
         let (pattern, matched) = search.take_result();
         let mut subscriptions = group.subscriptions.clone();
         let mut has_changed = false;
@@ -121,12 +127,15 @@ impl Search {
     }
 
     /// Examines the next topics. Returns whether these were the last ones.
-    fn examine(&mut self, cluster: &ClusterState) -> bool {
+    fn examine(&mut self, cluster: &ClusterState, searcher: Option<&Requester>) -> bool {
         let mut topics = cluster.topics_after(&self.last).take(MATCHED_TOPICS_PER_TURN).peekable();
         let Some(pattern) = self.pattern.1.as_ref().filter(|_| topics.peek().is_some()) else { return true };
         let mut last = None;
         for topic in topics {
-            if pattern.matches(&topic.name) {
+            let may_describe = |one: &Requester| {
+                one.decide(cluster.access().acls(), Operation::Describe, ResourceType::Topic, &topic.name).is_allowed()
+            };
+            if pattern.matches(&topic.name) && searcher.is_none_or(may_describe) {
                 self.found.push(Text::from(&topic.name));
             }
             last = Some(&topic.name);

@@ -1,0 +1,32 @@
+//! ExpireDelegationToken: sets the expiry of a token. With a negative period, it removes the token at once.
+//!
+//! Source: KIP-48; golden `tokens-*`.
+
+use super::{Plan, View, tokens};
+use crate::controller::ControllerResponse;
+use crate::protocol::messages::expire_delegation_token::{Request, Response};
+use crate::security::{AccessEdit, DelegationToken};
+
+/// Translates the request for the controller.
+#[must_use]
+pub fn plan(view: &View<'_>, request: &Request) -> Plan<Response> {
+    let ms = request.expiry_time_period_ms;
+    tokens::plan(tokens::find(view, &request.hmac).and_then(|token| {
+        let token = if ms < 0 {
+            DelegationToken { expiry_ms: view.now.wall.0, ..token.clone() }
+        } else {
+            tokens::expiring_in(view, token, ms)?
+        };
+        let edit = AccessEdit::ExpireToken(token.id.clone(), (ms >= 0).then_some(token.expiry_ms));
+        Ok((token, vec![edit]))
+    }))
+}
+
+/// The answer, from what the controller decided.
+#[must_use]
+pub fn respond(view: &View<'_>, _request: &Request, response: ControllerResponse) -> Response {
+    match tokens::outcome(view, response) {
+        Ok(token) => Response { expiry_timestamp_ms: token.expiry_ms, ..Response::default() },
+        Err(error) => Response { error_code: error.code(), ..Response::default() },
+    }
+}

@@ -1,0 +1,279 @@
+//! The only place where a request asks the authorizer.
+//!
+//! Each line of the table in `served.rs` must say which operations its API [`Need`]s. Three functions enforce that for all APIs:
+//! `Broker::request` for the cluster, [`View::topic`] for topics, and `questions.rs` for groups and transactional ids. A handler
+//! with a rule of its own calls [`View::allow`], and filters its listings with [`View::may`].
+//!
+//! A connection remembers its decisions until the ACLs change. So the number of ACLs does not slow down a producer, and the audit
+//! log gets one line for each connection and topic, not one for each request. The broker never remembers a decision about a
+//! change, such as a deletion: the audit log gets each one.
+//!
+//! Invariant: `bytes` ≤ [`DECISIONS_BYTES_MAX`].
+
+use super::{View, served};
+use crate::controller::{ClusterState, Refusal};
+use crate::ids::ConnectionId;
+use crate::limits::{ACCESS_NAME_BYTES_MAX, AUDIT_EVENTS_MAX, DECISIONS_BYTES_MAX};
+use crate::protocol::{ApiKey, ErrorCode};
+use crate::security::{AuditEvent, Audited, CLUSTER_NAME, Identity, Operation, Requester, ResourceType, SecuritySettings};
+use core::cell::RefCell;
+use core::net::IpAddr;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// About the bytes of a remembered decision beside the name of its resource.
+const DECISION_BYTES: usize = 64;
+
+/// An API needs this operation on each resource of this type that its request names. If it lists two operations for one type,
+/// either is enough.
+pub type Need = (Operation, ResourceType);
+
+/// The clients of a broker, their remembered decisions, and the events for the audit log.
+#[derive(Debug)]
+pub struct Gate {
+    settings: Arc<SecuritySettings>,
+    /// A handler can't change the broker, but its questions leave traces here.
+    memory: RefCell<Memory>,
+}
+
+#[derive(Debug, Default)]
+struct Memory {
+    clients: BTreeMap<ConnectionId, Known>,
+    /// The revision of the ACLs from which the decisions follow.
+    revision: u64,
+    bytes: usize,
+    audit: AuditEvents,
+}
+
+#[derive(Debug)]
+struct Known {
+    identity: Option<Arc<Identity>>,
+    address: Option<IpAddr>,
+    requester: Option<Arc<Requester>>,
+    decisions: BTreeMap<Need, BTreeMap<String, bool>>,
+    bytes: usize,
+}
+
+/// Events for the audit log.
+#[derive(Debug, Default)]
+pub struct AuditEvents {
+    /// In order.
+    pub events: Vec<AuditEvent>,
+    /// Further events that had no room.
+    pub lost: u64,
+}
+
+impl Gate {
+    /// A gate without clients.
+    #[must_use]
+    pub fn new(settings: SecuritySettings) -> Gate {
+        Gate { settings: Arc::new(settings), memory: RefCell::default() }
+    }
+
+    /// The settings.
+    #[must_use]
+    pub fn settings(&self) -> &Arc<SecuritySettings> {
+        &self.settings
+    }
+
+    /// Notes who sends the next request of a connection. A client may authenticate again, and have other groups then.
+    pub(crate) fn meet(&mut self, connection: ConnectionId, identity: Option<Arc<Identity>>, address: Option<IpAddr>) {
+        if identity.is_none() && !self.settings.has_authorizer && !self.settings.audits {
+            return;
+        }
+        let is_same = |known: &Known| known.identity == identity && known.address == address;
+        if !self.memory.get_mut().clients.get(&connection).is_some_and(is_same) {
+            self.forget(connection);
+            let known = Known { identity, address, requester: None, decisions: BTreeMap::new(), bytes: 0 };
+            self.memory.get_mut().clients.insert(connection, known);
+        }
+    }
+
+    /// Forgets a closed connection.
+    pub(crate) fn forget(&mut self, connection: ConnectionId) {
+        let memory = self.memory.get_mut();
+        memory.bytes -= memory.clients.remove(&connection).map_or(0, |known| known.bytes);
+    }
+
+    /// Takes out the events for the audit log.
+    pub(crate) fn take_audit(&mut self) -> AuditEvents {
+        core::mem::take(&mut self.memory.get_mut().audit)
+    }
+}
+
+impl Memory {
+    /// The client of a connection, without decisions that may be wrong by now.
+    fn client(&mut self, connection: ConnectionId, cluster: &ClusterState) -> Option<&mut Known> {
+        if self.revision != cluster.access_revision() || self.bytes + DECISION_BYTES + ACCESS_NAME_BYTES_MAX > DECISIONS_BYTES_MAX
+        {
+            (self.revision, self.bytes) = (cluster.access_revision(), 0);
+            for known in self.clients.values_mut() {
+                (known.requester, known.decisions, known.bytes) = (None, BTreeMap::new(), 0);
+            }
+        }
+        self.clients.get_mut(&connection)
+    }
+}
+
+impl View<'_> {
+    /// Whether the broker checks ACLs.
+    #[must_use]
+    pub fn has_authorizer(&self) -> bool {
+        self.gate.settings.has_authorizer
+    }
+
+    /// The client, if it has authenticated.
+    #[must_use]
+    pub fn identity(&self) -> Option<Arc<Identity>> {
+        self.gate.memory.borrow().clients.get(&self.client?.0)?.identity.clone()
+    }
+
+    /// The client as the authorizer sees it. `None` without an authorizer, and for the broker's own questions.
+    #[must_use]
+    pub fn requester(&self) -> Option<Arc<Requester>> {
+        let (connection, _) = self.client.filter(|_| self.has_authorizer())?;
+        let mut memory = self.gate.memory.borrow_mut();
+        let Known { identity, address, requester, .. } = memory.client(connection, self.cluster)?;
+        let new =
+            || Arc::new(Requester::new(self.gate.settings.clone(), self.cluster.access().acls(), identity.as_deref(), *address));
+        Some(requester.get_or_insert_with(new).clone())
+    }
+
+    /// Checks what the table says that this API needs on a resource of this type.
+    ///
+    /// # Errors
+    /// Kafka's authorization error for the type.
+    #[inline]
+    pub fn require(&self, kind: ResourceType, name: &str) -> Result<(), ErrorCode> {
+        match self.client {
+            Some((_, api)) if self.has_authorizer() => self.require_for(api, kind, name),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn require_for(&self, api: ApiKey, kind: ResourceType, name: &str) -> Result<(), ErrorCode> {
+        let needs = served(api).expect("the broker decodes only APIs that it serves").needs;
+        let mut operations = needs.iter().filter(|(_, of)| *of == kind).map(|(operation, _)| *operation);
+        let Some(first) = operations.next() else { return Ok(()) };
+        self.allow(operations.find(|other| self.may(*other, kind, name)).unwrap_or(first), kind, name)
+    }
+
+    /// Checks one operation, and tells the audit log.
+    ///
+    /// # Errors
+    /// Kafka's authorization error for the type.
+    pub fn allow(&self, operation: Operation, kind: ResourceType, name: &str) -> Result<(), ErrorCode> {
+        let Some((connection, _)) = self.client.filter(|_| self.has_authorizer()) else { return Ok(()) };
+        let remembered = {
+            let mut memory = self.gate.memory.borrow_mut();
+            memory.client(connection, self.cluster).and_then(|known| known.decisions.get(&(operation, kind))?.get(name).copied())
+        };
+        if remembered.unwrap_or_else(|| self.decide(connection, operation, kind, name)) { Ok(()) } else { Err(denial(kind)) }
+    }
+
+    /// The same, unless the client may do the operation on the whole cluster.
+    ///
+    /// # Errors
+    /// As [`View::allow`].
+    pub fn allow_or_on_cluster(&self, operation: Operation, kind: ResourceType, name: &str) -> Result<(), ErrorCode> {
+        let requester = self.requester();
+        let acls = self.cluster.access().acls();
+        match requester.map(|requester| requester.decide(acls, operation, ResourceType::Cluster, CLUSTER_NAME)) {
+            Some(decision) if decision.is_allowed() => {
+                self.audit_decision(operation, kind, name, decision);
+                Ok(())
+            }
+            Some(_) | None => self.allow(operation, kind, name),
+        }
+    }
+
+    /// Whether the client may do an operation. The audit log does not hear of it: this is for listings.
+    #[must_use]
+    pub fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {
+        let decide =
+            |requester: Arc<Requester>| requester.decide(self.cluster.access().acls(), operation, kind, name).is_allowed();
+        self.client.is_none() || !self.has_authorizer() || self.requester().is_some_and(decide)
+    }
+
+    /// The *authorized operations* of a response: one bit for each operation that the client may do.
+    #[must_use]
+    pub fn operations(&self, kind: ResourceType, name: &str) -> i32 {
+        kind.operations()
+            .iter()
+            .filter(|operation| self.may(**operation, kind, name))
+            .map(|operation| 1 << *operation as i32)
+            .sum()
+    }
+
+    /// Tells the audit log.
+    pub(crate) fn audit(&self, what: impl FnOnce() -> Audited) {
+        let Some((connection, api)) = self.client.filter(|_| self.gate.settings.audits) else { return };
+        let Memory { clients, audit, .. } = &mut *self.gate.memory.borrow_mut();
+        match clients.get(&connection) {
+            Some(known) if audit.events.len() < AUDIT_EVENTS_MAX => {
+                let principal = Identity::principal_of(known.identity.as_deref()).to_owned();
+                audit.events.push(AuditEvent { principal, address: known.address, api, what: what() });
+            }
+            Some(_) | None => audit.lost += 1,
+        }
+    }
+
+    fn decide(&self, connection: ConnectionId, operation: Operation, kind: ResourceType, name: &str) -> bool {
+        use Operation::{Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, IdempotentWrite, Write};
+        let (Some(requester), acls) = (self.requester(), self.cluster.access().acls()) else { return false };
+        let mut decision = requester.decide(acls, operation, kind, name);
+        if operation == IdempotentWrite && !decision.is_allowed() {
+            decision = requester.decide_any_topic(acls, Write);
+        }
+        self.audit_decision(operation, kind, name, decision);
+        let is_change = [Create, Delete, Alter, AlterConfigs, ClusterAction, CreateTokens].contains(&operation);
+        let Memory { clients, bytes, .. } = &mut *self.gate.memory.borrow_mut();
+        if let Some(known) = clients.get_mut(&connection).filter(|_| !is_change && name.len() <= ACCESS_NAME_BYTES_MAX) {
+            known.decisions.entry((operation, kind)).or_default().insert(name.to_owned(), decision.is_allowed());
+            known.bytes += DECISION_BYTES + name.len();
+            *bytes += DECISION_BYTES + name.len();
+        }
+        decision.is_allowed()
+    }
+
+    fn audit_decision(
+        &self,
+        operation: Operation,
+        resource_type: ResourceType,
+        name: &str,
+        decision: crate::security::Decision<'_>,
+    ) {
+        self.audit(|| Audited::Decision {
+            operation,
+            resource_type,
+            resource: name[..name.floor_char_boundary(ACCESS_NAME_BYTES_MAX)].to_owned(),
+            is_allowed: decision.is_allowed(),
+            rule: decision.to_string(),
+        });
+    }
+}
+
+fn denial(kind: ResourceType) -> ErrorCode {
+    match kind {
+        ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+        ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+        ResourceType::Cluster => ErrorCode::ClusterAuthorizationFailed,
+        ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+        ResourceType::DelegationToken | ResourceType::User => ErrorCode::DelegationTokenAuthorizationFailed,
+    }
+}
+
+/// An authorization error with Kafka's message.
+pub(super) fn denied(error: ErrorCode) -> Refusal {
+    let messages = [
+        (ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."),
+        (ErrorCode::GroupAuthorizationFailed, "Group authorization failed."),
+        (ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed."),
+        (ErrorCode::TransactionalIdAuthorizationFailed, "Transactional Id authorization failed."),
+    ];
+    Refusal::new(error, messages.iter().find(|(code, _)| *code == error).map_or("", |(_, message)| message))
+}
+
+#[cfg(test)]
+#[path = "gate_tests.rs"]
+mod tests;

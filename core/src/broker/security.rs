@@ -1,0 +1,64 @@
+//! Tells the host about credentials and connection quotas, and creates the first users of a cluster.
+//!
+//! The host hears of no credentials before the broker has registered and the first users exist. Until then a login waits. It must
+//! not fail: clients give up after a wrong password.
+
+use super::Broker;
+use crate::api::AuditEvents;
+use crate::controller::{ACCESS_LEVEL, AccessChange, ControllerRequest};
+use crate::output::{Output, Outputs};
+use crate::security::{AccessEdit, ConnectionRates, Logins, SecurityNews};
+use crate::time::{Instant, Now};
+use std::sync::Arc;
+
+/// Milliseconds between two requests for the first users.
+const FIRST_USERS_MS: u64 = 1_000;
+
+/// What the host knows.
+#[derive(Debug, Default)]
+pub(super) struct SecurityTold {
+    revision: Option<u64>,
+    logins: Option<Arc<Logins>>,
+    rates: ConnectionRates,
+    first_users_at: Instant,
+}
+
+impl Broker {
+    /// Takes out the events for the audit log.
+    pub fn take_audit(&mut self) -> AuditEvents {
+        self.local.gate.take_audit()
+    }
+
+    /// Tells the host what has changed in this round.
+    pub(super) fn tell_security(&mut self, now: Now, out: &mut Outputs) {
+        let (cluster, told) = (self.local.controller.state(), &mut self.security_told);
+        let first_users = &self.config.security.first_users;
+        if !self.before_registration.is_open() {
+            return;
+        }
+        if !first_users.is_empty() && !cluster.has_had_users() && cluster.level() >= ACCESS_LEVEL {
+            if now.monotonic >= told.first_users_at {
+                told.first_users_at = now.monotonic.plus_ms(FIRST_USERS_MS);
+                let edits = first_users
+                    .iter()
+                    .cloned()
+                    .map(|(user, mechanism, one)| AccessEdit::SetCredential(user, mechanism, Some(one)));
+                let change = AccessChange { edits: edits.collect(), filters: Vec::new(), is_first: true };
+                self.local.controller.submit(now, ControllerRequest::EditAccess(change), None);
+                self.run_controller(now, out);
+            }
+            return;
+        }
+        if told.revision.replace(cluster.access_revision()) == Some(cluster.access_revision()) {
+            return;
+        }
+        let (logins, rates) = (cluster.access().logins(), cluster.access().quotas().connection_rates());
+        if !told.logins.replace(logins.clone()).is_some_and(|before| Arc::ptr_eq(&before, logins)) {
+            out.push(Output::Security(SecurityNews::Logins(logins.clone())));
+        }
+        if told.rates != rates {
+            told.rates = rates.clone();
+            out.push(Output::Security(SecurityNews::ConnectionRates(rates)));
+        }
+    }
+}

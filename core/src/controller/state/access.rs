@@ -1,0 +1,82 @@
+//! Holds the cluster metadata that level 2 of the feature `ottla.version` adds: ACLs, SCRAM users, delegation tokens and quotas.
+//!
+//! A broker repeats a request until it has the response. A late copy must not bring back an ACL or a password that another client
+//! has removed since, so the state remembers the last requests.
+//!
+//! Invariant: all of it is empty below [`ACCESS_LEVEL`].
+
+use super::super::access_bytes::{read_edits, write_edits};
+use super::super::bytes_io::{ByteReader, ByteWriter};
+use super::super::command::RequestId;
+use super::super::profile::ACCESS_LEVEL;
+use super::{Change, ClusterState};
+use crate::limits::ACCESS_REQUESTS_REMEMBERED;
+use crate::security::{Access, AccessEdit};
+use std::collections::VecDeque;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) struct AccessState {
+    access: Access,
+    /// The number of applied commands.
+    pub revision: u64,
+    has_had_users: bool,
+    /// The oldest first.
+    requests: VecDeque<RequestId>,
+}
+
+impl AccessState {
+    pub(super) fn write(&self, out: &mut ByteWriter) {
+        let AccessState { access, revision, has_had_users, requests } = self;
+        out.u64(*revision);
+        out.bool(*has_had_users);
+        out.each(requests.iter(), |out, request| request.write(out));
+        write_edits(out, &access.edits().collect::<Vec<_>>());
+    }
+
+    pub(super) fn read(input: &mut ByteReader<'_>) -> Option<AccessState> {
+        let (revision, has_had_users, requests) = (input.u64()?, input.bool()?, input.list(16, RequestId::read)?.into());
+        let mut access = Access::default();
+        read_edits(input)?.iter().for_each(|edit| access.apply(edit));
+        Some(AccessState { access, revision, has_had_users, requests })
+    }
+}
+
+impl ClusterState {
+    /// ACLs, users, tokens and quotas.
+    #[must_use]
+    pub fn access(&self) -> &Access {
+        &self.access.access
+    }
+
+    /// A number that is higher after each change of [`ClusterState::access`].
+    #[must_use]
+    pub fn access_revision(&self) -> u64 {
+        self.access.revision
+    }
+
+    /// Whether the cluster has or had a SCRAM user.
+    #[must_use]
+    pub fn has_had_users(&self) -> bool {
+        self.access.has_had_users
+    }
+
+    /// Whether an earlier copy of this request has made its change.
+    pub(in crate::controller) fn has_edited_access(&self, origin: RequestId) -> bool {
+        self.access.requests.contains(&origin)
+    }
+
+    pub(super) fn edit_access(&mut self, edits: &[AccessEdit], origin: RequestId) -> Change {
+        if self.level() < ACCESS_LEVEL {
+            return Change::Ignored;
+        }
+        let state = &mut self.access;
+        edits.iter().for_each(|edit| state.access.apply(edit));
+        state.revision += 1;
+        state.has_had_users |= !state.access.logins().users.is_empty();
+        state.requests.push_back(origin);
+        if state.requests.len() > ACCESS_REQUESTS_REMEMBERED {
+            state.requests.pop_front();
+        }
+        Change::Quiet
+    }
+}
