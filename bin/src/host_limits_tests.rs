@@ -216,6 +216,7 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
         peers: None,
         book,
         limits: ClientLimits::default(),
+        reception: Default::default(),
         log,
     };
     (Node::start(host, (broker, first), disk, (inbox.clone(), receiver), settings), inbox, port)

@@ -24,6 +24,7 @@ mod host_work_tests;
 mod kafka;
 mod logs;
 mod metrics;
+mod oauth;
 mod ports;
 mod probe;
 #[cfg(test)]

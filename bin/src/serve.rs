@@ -201,6 +201,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     let mut folders = DataFolders::open(&node.data, node.broker, node.cluster_id.as_deref(), &fresh_id)?;
     let cluster_id = folders.cluster_id.clone();
     tell_start(&node, &cluster_id, plan, log);
+    let reception = crate::configuration::reception(&node, log)?;
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
     let Ports { clients, peers, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads)).await?;
@@ -239,8 +240,16 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     stop_on_signals(&inbox, shell.stop_with_parent, log)?;
     let limits = BrokerSettings::parse(&node.for_core()).map_err(|reason| format!("{reason}."))?;
     let limits = ClientLimits::new(&limits, handles / HANDLES_FOR_CLIENTS);
-    let settings =
-        NodeSettings { clients, threads: starters, peers, book, limits, log: shell.log.clone(), audit: shell.audit.clone() };
+    let settings = NodeSettings {
+        clients,
+        threads: starters,
+        peers,
+        book,
+        limits,
+        reception,
+        log: shell.log.clone(),
+        audit: shell.audit.clone(),
+    };
     let running = Node::start(host, broker, disk, (inbox, receiver), settings);
     if let Some(metrics) = metrics {
         metrics.running(lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials });

@@ -218,6 +218,24 @@ pub const ADMIN_REQUESTS_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Client requests that wait until a starting broker is registered with the controller. The broker closes the connection of a
 /// further one. ApiVersions never waits.
 pub const HELD_REQUESTS_MAX: usize = 10_000;
+/// Bytes of a frame during a SASL login, whatever `sasl.server.max.receive.size` says: several times a large OAuth token. Larger:
+/// the broker closes the connection.
+pub const SASL_FRAME_BYTES_MAX: usize = 64 * 1024;
+/// Milliseconds from the opening of a connection to the end of its SASL login, and for each later login. It is the longest time
+/// that Java's clients give a new connection. Then the broker closes the connection.
+pub const SASL_LOGIN_MS_MAX: u64 = 30_000;
+/// Milliseconds between the starts of two re-authentications of a connection, as in Kafka. An earlier handshake gets ILLEGAL_SASL_STATE.
+pub const SASL_LOGIN_INTERVAL_MS_MIN: u64 = 1_000;
+/// ApiVersions requests before a SASL login: a client falls back to a lower version once or twice. The broker closes the connection
+/// at a further one.
+pub const SASL_API_VERSIONS_MAX: usize = 4;
+/// Characters of a user name or mechanism that the log of a login shows. It leaves out the rest.
+pub const SASL_LOGGED_CHARS_MAX: usize = 256;
+/// Bytes of one SCRAM message of a client; the usual ones have about 100. With a larger one, the login fails.
+pub const SCRAM_MESSAGE_BYTES_MAX: usize = 4096;
+/// Kinds of salt and iterations that the broker imitates for unknown SCRAM users: each tool that creates users has one. It does not
+/// imitate further ones.
+pub const SCRAM_SHAPES_MAX: usize = 32;
 /// Milliseconds for which a Metadata request waits for the first leader of a new partition: a few elections. Then it gets
 /// LEADER_NOT_AVAILABLE.
 pub const FIRST_LEADER_MS_MAX: u64 = 2_000;

@@ -10,6 +10,7 @@
 //! - A frame arrives within [`FRAME_MS_MAX`] (or `idle_ms_max`, if that is shorter) plus one millisecond for every 64 bytes. A write ends
 //!   within [`WRITE_MS_MAX`]. A client without open requests sends one within `idle_ms_max`. Otherwise the connection is closed.
 
+mod admission;
 mod census;
 mod reader;
 mod shards;
@@ -26,6 +27,7 @@ use crate::host::{Host, Writer};
 use crate::inbox::Inbox;
 use crate::limits::{FRAME_MS_MAX, TLS_HANDSHAKES_MAX, WRITE_MS_MAX};
 use crate::metrics::ClientMetrics;
+use crate::reception::Reception;
 use crate::strangers::Strangers;
 use bytes::Bytes;
 use census::Full;
@@ -44,6 +46,7 @@ use shards::Neighbours;
 use slog::{Logger, debug, info, warn};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// Milliseconds between two searches for idle and abusive connections.
 const SWEEP_MS: u64 = 1_000;
@@ -53,7 +56,7 @@ const FRAME_BYTES_PER_MS_MIN: u64 = 64;
 const ACCEPT_PAUSE_MS: u64 = 50;
 
 /// The reason to close a stranger at the bound of connections.
-const EVICTED: &str = "it sent no request, and a new connection needed its place";
+const EVICTED: &str = "it sent no request or did not log in, and a new connection needed its place";
 
 /// The open client connections of one thread; cheap to clone.
 #[derive(Clone)]
@@ -64,6 +67,7 @@ struct Registry {
     log: Logger,
     limits: ClientLimits,
     neighbours: Neighbours,
+    reception: Arc<Reception>,
     /// Connections whose TLS handshake is under way.
     handshakes: Strangers,
     /// Bytes of requests of these connections, as [`Connection::request_bytes`] counts them.
@@ -85,10 +89,12 @@ struct Client {
     queued_bytes: Cell<usize>,
     /// The connection is closed.
     gone: Cell<bool>,
-    /// The client has sent a complete request.
+    /// The client has sent a complete request, or has logged in if its listener has SASL.
     known: Cell<bool>,
-    /// The host recompresses its last request, and the node has not seen it yet.
+    /// The host recompresses its last request, or the broker makes the client wait.
     is_busy: Cell<bool>,
+    /// The core has paused the client until then, and its reading task has not noticed yet.
+    pause: Cell<Option<Instant>>,
     heard: Cell<Instant>,
     /// Start of the incomplete frame, and the bytes received since.
     frame: Cell<Option<(Instant, u64)>>,
@@ -99,12 +105,13 @@ struct Client {
 }
 
 impl Clients {
-    fn new(Setup { inbox, limits, log }: Setup, neighbours: Neighbours) -> Clients {
+    fn new(Setup { inbox, limits, log, reception }: Setup, neighbours: Neighbours) -> Clients {
         Clients(Rc::new(Registry {
             inbox,
             log,
             limits,
             neighbours,
+            reception,
             handshakes: Strangers::new(TLS_HANDSHAKES_MAX),
             queued_bytes: Cell::new(0),
             complaints: Cell::new(0),
@@ -257,15 +264,18 @@ impl Clients {
         self.evict(evicted);
         self.0.counters.note(|counters| counters.connections_accepted += 1);
         let ip = from.parse::<SocketAddr>().ok().map(|from| from.ip());
+        let mut connection = Connection::by(listener, ip, self.0.limits.request_bytes_max);
+        connection.require_login(&self.0.reception, now);
         let client = Rc::new(Client {
             id,
             from,
-            connection: RefCell::new(Connection::by(listener, ip, self.0.limits.request_bytes_max)),
+            connection: RefCell::new(connection),
             asked: RefCell::default(),
             queued_bytes: Cell::new(0),
             gone: Cell::new(false),
             known: Cell::new(false),
             is_busy: Cell::new(false),
+            pause: Cell::new(None),
             heard: Cell::new(now),
             frame: Cell::new(Some((now, 0))),
             write: Cell::new(None),
@@ -302,6 +312,9 @@ impl Clients {
         let connection = client.connection.borrow();
         if client.write.get().is_some_and(|since| ms_since(since) > WRITE_MS_MAX) {
             return Some("it does not read its replies");
+        }
+        if connection.is_login_overdue(now) {
+            return Some("its SASL login takes too long");
         }
         // While the broker does not read, the client is not late.
         if client.is_busy.get() || !self.reads(&connection) {
@@ -352,7 +365,7 @@ fn address_of(from: &str) -> &str {
 async fn accept<H: Host>(clients: Clients, host: H, id: ListenerId, mut listener: H::Listener) {
     loop {
         match host.accept(&mut listener).await {
-            Ok((reader, writer, from)) => clients.adopt(&host, id, (reader, writer), from, &[]),
+            Ok((reader, writer, from)) => admission::admit(&clients, &host, id, (reader, writer), from).await,
             Err(error) => {
                 warn!(clients.0.log, "the broker can't accept a connection"; "error" => %error);
                 clients.evict(clients.0.neighbours.census.evict());

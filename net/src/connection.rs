@@ -9,13 +9,19 @@
 //!   [`Connection::wants_bytes`] is false.
 //! - Bytes of waiting and expected replies ≤ [`ANSWER_BYTES_IN_FLIGHT_MAX`], or those of a single request. At the bound, the next request
 //!   waits here.
+//! - On a listener with SASL, only ApiVersions leaves before the login (`connection/login.rs`).
 //!
 //! Source: Kafka protocol guide, "Network". Kafka's `SocketServer` handles one request after the other; a client sees no difference.
+
+mod login;
+#[cfg(test)]
+mod login_tests;
 
 use crate::frame::{BadSize, FrameBuffer, SIZE_BYTES, SizeOrder};
 use crate::limits::{ANSWER_BYTES_IN_FLIGHT_MAX, REQUEST_BYTES_IN_FLIGHT_MAX, WRITE_BYTES, WRITE_SLICES};
 use bytes::{Bytes, BytesMut};
 use core::net::IpAddr;
+use login::Login;
 use ottla_core::api::{self, ClientRequest, Refusal};
 use ottla_core::ids::{ListenerId, RequestNumber};
 use ottla_core::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX};
@@ -31,6 +37,8 @@ pub enum ConnectionFault {
     Size(i32),
     /// The frame is no request of an API and version that this broker serves.
     Refused(Refusal),
+    /// The client breaks a rule of SASL logins.
+    Login(&'static str),
 }
 
 impl ConnectionFault {
@@ -44,6 +52,7 @@ impl ConnectionFault {
             }
             ConnectionFault::Size(_) => "impossible request size",
             ConnectionFault::Refused(refusal) => refusal.reason(),
+            ConnectionFault::Login(reason) => reason,
         }
     }
 }
@@ -73,6 +82,10 @@ pub struct Connection {
     address: Option<IpAddr>,
     /// The client's identity; `None` if it has proved none.
     identity: Option<Arc<Identity>>,
+    /// `None` on a listener without SASL.
+    login: Option<Box<Login>>,
+    /// The client has yet to log in.
+    is_stranger: bool,
     /// Number of `slots[0]`.
     first: u64,
     slots: VecDeque<Slot>,
@@ -113,6 +126,8 @@ impl Connection {
             listener,
             address,
             identity: None,
+            login: None,
+            is_stranger: false,
             first: 0,
             slots: VecDeque::new(),
             slot_bytes: 0,
@@ -132,7 +147,7 @@ impl Connection {
 
     /// The buffer for the client's next bytes; has spare capacity.
     pub fn space(&mut self) -> &mut BytesMut {
-        self.frames.space()
+        if self.is_stranger { self.frames.frugal_space() } else { self.frames.space() }
     }
 
     /// Frees empty buffers.
@@ -149,7 +164,7 @@ impl Connection {
     /// Whether to read from the client; false is back-pressure.
     #[must_use]
     pub fn wants_bytes(&self) -> bool {
-        self.end.is_none() && self.next.is_none() && self.has_room()
+        self.end.is_none() && self.next.is_none() && self.has_room() && !self.is_login_busy()
     }
 
     /// Whether the client has sent a part of a frame.
@@ -164,10 +179,14 @@ impl Connection {
         self.frames.has_claimed()
     }
 
-    /// Bytes of requests: received, in the core, or announced by a size field.
+    /// Bytes of requests: received, in the core, or announced by a size field. A client counts only after its login.
     #[must_use]
     pub fn request_bytes(&self) -> usize {
-        self.frames.claimed_bytes() + self.slot_bytes + self.next.as_ref().map_or(0, |(bytes, _)| *bytes)
+        if self.is_stranger {
+            return 0;
+        }
+        let waiting = self.next.as_ref().map_or(0, |(bytes, _)| *bytes) + self.login.as_deref().map_or(0, Login::waiting_bytes);
+        self.frames.claimed_bytes() + self.slot_bytes + waiting
     }
 
     /// Whether all requests have their replies.
@@ -209,16 +228,19 @@ impl Connection {
     }
 
     fn decode_next(&mut self) -> Result<Option<(usize, Box<ClientRequest>)>, ConnectionFault> {
-        match self.frames.next_frame() {
-            Ok(None) => Ok(None),
-            Ok(Some(frame)) => {
-                let bytes = frame.len();
-                let request = api::decode(frame).map_err(ConnectionFault::Refused)?;
-                let identity = self.identity.clone();
-                Ok(Some((bytes, Box::new(ClientRequest { listener: self.listener, address: self.address, identity, ..request }))))
+        let next = match self.login.take() {
+            None => self.frames.next_frame().map_err(|BadSize(size)| ConnectionFault::Size(size)),
+            Some(mut login) => {
+                let next = self.next_frame_after_login(&mut login);
+                self.login = Some(login);
+                next
             }
-            Err(BadSize(size)) => Err(ConnectionFault::Size(size)),
-        }
+        };
+        let Some(frame) = next? else { return Ok(None) };
+        let bytes = frame.len();
+        let request = api::decode(frame).map_err(ConnectionFault::Refused)?;
+        let identity = self.identity.clone();
+        Ok(Some((bytes, Box::new(ClientRequest { listener: self.listener, address: self.address, identity, ..request }))))
     }
 
     /// Takes the reply to a request; `None` for a request without one. Drops replies to requests after a fault.

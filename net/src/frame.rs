@@ -10,7 +10,7 @@
 //! | 0..4 size, signed, big-endian (Kafka) or little-endian (peers) | 4..4+size the frame |
 //! ```
 
-use crate::limits::{FRAME_BYTES_FIRST, READ_BYTES};
+use crate::limits::{FRAME_BYTES_FIRST, LOGIN_BYTES_OWN, READ_BYTES};
 use bytes::{Buf, BytesMut};
 
 /// Bytes of the size field.
@@ -55,6 +55,39 @@ impl FrameBuffer {
     /// Allows frames of another size from the next size field on.
     pub fn set_bytes_max(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
+    }
+
+    /// The bound of frames.
+    #[must_use]
+    pub fn bytes_max(&self) -> usize {
+        self.bytes_max
+    }
+
+    /// As [`FrameBuffer::space`], for a client that has not logged in: has room for little more than the present frame. Its frames
+    /// have a small bound, and leave through [`FrameBuffer::next_frame_frugally`].
+    pub fn frugal_space(&mut self) -> &mut BytesMut {
+        self.small.reserve((self.claimed_bytes() - self.small.len()).max(LOGIN_BYTES_OWN / 2));
+        &mut self.small
+    }
+
+    /// As [`FrameBuffer::next_frame`], but allocates nothing for an incomplete frame.
+    ///
+    /// # Errors
+    /// A size outside `0..=bytes_max`.
+    pub fn next_frame_frugally(&mut self) -> Result<Option<BytesMut>, BadSize> {
+        let Some(size) = self.claimed_size().transpose()? else { return Ok(None) };
+        let frame = self.small.get(SIZE_BYTES..SIZE_BYTES + size).map(BytesMut::from);
+        Ok(frame.inspect(|_| self.small.advance(SIZE_BYTES + size)))
+    }
+
+    /// Frees all spare memory.
+    pub fn shrink(&mut self) {
+        self.small = BytesMut::from(&self.small[..]);
+    }
+
+    /// Drops the received bytes; the stream is of no further use.
+    pub fn discard(&mut self) {
+        *self = FrameBuffer::new(self.order, self.bytes_max);
     }
 
     /// The buffer for the next bytes of the stream; has spare capacity.

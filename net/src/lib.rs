@@ -9,6 +9,7 @@
 
 #![forbid(unsafe_code)]
 
+mod arrivals;
 mod audit;
 mod bell;
 mod chronicle;
@@ -28,6 +29,7 @@ mod metrics;
 pub mod node;
 mod outbox;
 pub mod peer;
+mod reception;
 mod secret;
 mod strangers;
 mod timing;
@@ -42,5 +44,6 @@ pub use inbox::{Inbox, InboxReceiver, Lookout};
 pub use metrics::{ClientMetrics, DiskMetrics, NodeMetrics, PeerMetrics};
 pub use node::{Ended, Node, NodeSettings};
 pub use peer::{PeerBook, Peers, identity_at};
+pub use reception::{Reception, ReceptionSettings};
 pub use secret::Secret;
 pub use timing::Timing;

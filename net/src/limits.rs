@@ -23,6 +23,19 @@ pub const REQUEST_BYTES_IN_FLIGHT_MAX: usize = 16 * 1024 * 1024;
 /// Bytes of the replies of one connection: those that its client has not read, and the maximum of those to open requests. A request that
 /// could exceed the bound waits until the earlier replies are written. A single request always passes.
 pub const ANSWER_BYTES_IN_FLIGHT_MAX: usize = 64 * 1024 * 1024;
+/// Bytes that a connection may hold for its first SASL login while it waits: enough for PLAIN and SCRAM. It takes more from the pool.
+pub const LOGIN_BYTES_OWN: usize = 1024;
+/// Bytes of that pool, for all connections. The broker closes a connection that waits with more than the pool has left.
+pub const LOGIN_POOL_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Milliseconds between two looks of a login that waits for the broker's credentials or for an OAuth key.
+pub const LOGIN_RETRY_MS_MAX: u64 = 500;
+/// Milliseconds for which a new connection waits because of a quota of new connections, as in Kafka. If its address is still above
+/// its quota then, the broker closes it.
+pub const ARRIVAL_DELAY_MS_MAX: u64 = 1_000;
+/// New connections that wait because of the quota of their address; each takes a file handle. The broker closes further ones at once.
+pub const ARRIVALS_DELAYED_MAX: usize = 64;
+/// Addresses whose recent connections the broker remembers for their quota. Beyond that, it forgets the least busy one.
+pub const ARRIVAL_ADDRESSES_MAX: usize = 10_000;
 /// Bytes read from a socket at once. An active connection keeps a buffer of this size; after a second or two of silence it has none.
 pub const READ_BYTES: usize = 64 * 1024;
 /// Bytes a frame buffer starts with, whatever size the frame claims: it grows as bytes arrive.

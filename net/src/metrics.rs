@@ -18,6 +18,10 @@ pub struct NodeMetrics {
     pub broker: BrokerMetrics,
     /// Its clients.
     pub clients: ClientMetrics,
+    /// Successful SASL logins, repeated ones included.
+    pub logins: u64,
+    /// Failed SASL logins.
+    pub logins_failed: u64,
     /// Its connections to other brokers.
     pub peers: PeerMetrics,
     /// Its disk.
@@ -37,6 +41,8 @@ pub struct ClientMetrics {
     pub refused_for_all: u64,
     /// The same for `max.connections.per.ip`.
     pub refused_for_address: u64,
+    /// The same for the `connection_creation_rate` of their address.
+    pub refused_for_rate: u64,
     /// Connections that were closed because of what their client did, or did not do.
     pub sent_away: u64,
     /// TLS handshakes that failed.
@@ -63,6 +69,7 @@ impl ClientMetrics {
             connections_accepted,
             refused_for_all,
             refused_for_address,
+            refused_for_rate,
             sent_away,
             handshakes_failed,
             bytes_in,
@@ -76,6 +83,7 @@ impl ClientMetrics {
         self.connections_accepted += connections_accepted;
         self.refused_for_all += refused_for_all;
         self.refused_for_address += refused_for_address;
+        self.refused_for_rate += refused_for_rate;
         self.sent_away += sent_away;
         self.handshakes_failed += handshakes_failed;
         self.bytes_in += bytes_in;

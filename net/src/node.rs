@@ -13,13 +13,16 @@ use crate::inbox::{Fact, Inbox, InboxReceiver};
 use crate::limits::ROUND_INPUTS_MAX;
 use crate::metrics::{DiskMetrics, NodeMetrics, Watch};
 use crate::peer::{PeerBook, Peers};
+use crate::reception::{Reception, ReceptionSettings};
 use core::pin::pin;
 use futures_util::StreamExt;
 use futures_util::future::{Either, select};
 use ottla_core::ids::ListenerId;
 use ottla_core::output::{Output, Outputs};
+use ottla_core::security::SecurityNews;
 use ottla_core::{Broker, disk::DiskOp, error::Fatal, input::Input};
 use slog::{Logger, o};
+use std::sync::Arc;
 
 /// Milliseconds for writing the last replies after a graceful stop.
 const GOODBYE_MS_MAX: u64 = 500;
@@ -36,6 +39,8 @@ pub struct NodeSettings<H: Host> {
     pub book: PeerBook,
     /// Limits of client connections.
     pub limits: ClientLimits,
+    /// Settings of logins and new connections.
+    pub reception: ReceptionSettings,
     /// The broker's log.
     pub log: Logger,
     /// The audit log.
@@ -58,6 +63,7 @@ pub struct Node<H: Host> {
     disk: H::Disk,
     inbox: InboxReceiver,
     clients: Shards,
+    reception: Arc<Reception>,
     peers: Peers,
     outputs: Outputs,
     disk_ops: Vec<DiskOp>,
@@ -76,7 +82,10 @@ impl<H: Host> Node<H> {
         settings: NodeSettings<H>,
     ) -> Node<H> {
         let component = |name: &'static str| settings.log.new(o!("component" => name));
-        let setup = Setup { inbox: sender.clone(), limits: settings.limits, log: component("clients") };
+        let (book, log) = (&settings.book, component("clients"));
+        let reception =
+            Arc::new(Reception::new(settings.reception, book.seed, &book.secret, log.clone(), settings.audit.clone()));
+        let setup = Setup { inbox: sender.clone(), limits: settings.limits, log, reception: reception.clone() };
         let clients = Shards::start(&host, setup, settings.threads);
         let peers = Peers::new(settings.book, sender, component("peers"));
         let chronicle = Chronicle::new(&settings.log);
@@ -91,6 +100,7 @@ impl<H: Host> Node<H> {
             disk,
             inbox,
             clients,
+            reception,
             peers,
             outputs: first,
             disk_ops: Vec::new(),
@@ -156,7 +166,10 @@ impl<H: Host> Node<H> {
     fn metrics(&self) -> NodeMetrics {
         let now = self.host.now();
         let folders_offline = self.disk.folders().iter().filter(|folder| folder.is_offline).count();
+        let (logins, logins_failed) = self.reception.counts();
         NodeMetrics {
+            logins,
+            logins_failed,
             broker: self.broker.metrics(now),
             clients: self.clients.home.metrics(now.monotonic),
             peers: self.peers.metrics(),
@@ -180,7 +193,11 @@ impl<H: Host> Node<H> {
                 Output::Folders(order) => self.disk.order(order),
                 Output::Search { token, search } => self.clients.home.search(&self.host, token, search),
                 Output::Compact(compaction) => self.clients.home.compute(&self.host, compaction),
-                Output::Security(_) => {}
+                Output::Security(SecurityNews::Logins(logins)) => self.reception.learn_logins(logins),
+                Output::Security(SecurityNews::ConnectionRates(rates)) => self.reception.arrivals().learn(rates),
+                Output::Security(SecurityNews::Pause { connection, ms }) => {
+                    self.clients.address(&self.host, connection, Order::Pause { connection, ms }, now)
+                }
                 Output::Codecs(news) => self.clients.broadcast(&self.host, || Order::Codecs(news.clone()), now),
                 Output::ClusterBegun(birth) => self.peers.belong(birth),
                 Output::Peers(news) => self.peers.learn(&self.host, &news),

@@ -27,6 +27,10 @@ pub(crate) enum Purpose {
     Acceptor = 3,
     /// Random bytes for a hello.
     Random = 4,
+    /// Random bytes for the SASL logins of a connection.
+    Login = 5,
+    /// The key for the salts of unknown SCRAM users.
+    Decoy = 6,
 }
 
 impl fmt::Debug for Secret {

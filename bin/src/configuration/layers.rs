@@ -61,7 +61,7 @@ impl Judgement {
 }
 
 /// Prefixes of settings for Kafka's plugins and single listeners, and why Ottla does not have them.
-const NOT_AVAILABLE: &[(&str, &str)] = &[("sasl.", "Ottla has no authentication yet")];
+const NOT_AVAILABLE: &[(&str, &str)] = &[("sasl.mechanism", "only clients have it; a broker has sasl.enabled.mechanisms")];
 
 fn why_not_available(name: &str) -> Option<&'static str> {
     let is_meant = |known: &str| if known.ends_with('.') { name.starts_with(known) } else { name == known };
@@ -226,7 +226,7 @@ mod tests {
             let (faults, remarks) = judged(&text, &[], &[], how);
             assert_eq!(faults, Vec::<String>::new());
             let expect = [
-                "f:5: sasl.mechanism is known to Kafka, not available here: Ottla has no authentication yet.",
+                "f:5: sasl.mechanism is known to Kafka, not available here: only clients have it; a broker has sasl.enabled.mechanisms.",
                 "f:6: num.io.threads is known to Kafka, without effect here.",
                 "f:7: log.cleaner.threads is known to Kafka, without effect here. The broker compacts one partition at a time.",
             ];

@@ -4,6 +4,7 @@
 //! `plain.sasl.jaas.config`.
 
 use ottla_core::config::{Setting, broker_setting};
+use ottla_core::security::sasl::Mechanism;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -59,10 +60,12 @@ impl fmt::Debug for ListenerSettings {
     }
 }
 
-/// The setting of Kafka's table that a name with a listener's prefix stands for, with or without a mechanism.
+/// The setting of Kafka's table that a name with the prefix of a listener, of a SASL mechanism, or of both stands for.
 #[must_use]
 pub fn setting_behind_prefix(name: &str) -> Option<&'static Setting> {
-    let rest = name.strip_prefix(PREFIX)?;
+    let is_of_mechanism =
+        name.split_once('.').is_some_and(|(first, _)| Mechanism::of_name(&first.to_ascii_uppercase()).is_some());
+    let rest = if is_of_mechanism { name } else { name.strip_prefix(PREFIX)? };
     rest.match_indices('.').find_map(|(dot, _)| broker_setting(&rest[dot + 1..]))
 }
 

@@ -12,6 +12,7 @@ use super::log_settings::LogSettings;
 use super::own::AUDIT_FILE;
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::protection::contradictions;
+use super::sasl::login_faults;
 use super::{Finding, ListenerSettings, Protocol, id_text};
 use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::config::broker_setting;
@@ -187,6 +188,7 @@ impl NodeConfiguration {
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };
         contradictions(&node).into_iter().for_each(|(name, sentence)| reader.note(name, sentence));
+        login_faults(&node).into_iter().for_each(|(name, sentence)| reader.note(&name, sentence));
         Some(node)
     }
 
@@ -330,15 +332,9 @@ impl<'a> Reader<'a> {
         let (mut clients, mut peers): (Vec<Listener>, Option<Listener>) = (Vec::new(), None);
         for listener in all {
             let name = listener.name.clone();
-            let protocol = match self.protocol(&name) {
-                Ok(protocol) => protocol,
-                Err(word) => {
-                    let known = "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
-                    return self.fault(NAME, format!("{NAME}: {word} of the listener {name} is no security protocol; {known}."));
-                }
-            };
-            if protocol.has_sasl() {
-                return self.fault(NAME, format!("{NAME}: {protocol} of the listener {name} is not available in this version."));
+            if let Err(word) = self.protocol(&name) {
+                let known = "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
+                return self.fault(NAME, format!("{NAME}: {word} of the listener {name} is no security protocol; {known}."));
             }
             let known = || clients.iter().chain(&peers);
             if known().any(|other| other.name == name) {

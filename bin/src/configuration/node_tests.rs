@@ -93,8 +93,8 @@ fn mistakes_are_named_in_a_sentence() {
         ("node.id=1\nlog.dirs=a\nprocess.roles=broker,boss", "unknown role \"boss\""),
         ("node.id=1\nlog.dirs=a\nlisteners=A://h:1,a://h:2", "names A twice"),
         (
-            "node.id=1\nlog.dirs=a\nlisteners=A://h:1\nlistener.security.protocol.map=B:PLAINTEXT,A:SASL_SSL",
-            "SASL_SSL of the listener A",
+            "node.id=1\nlog.dirs=a\nlisteners=A://h:1\nlistener.security.protocol.map=B:PLAINTEXT,A:KERBEROS",
+            "KERBEROS of the listener A",
         ),
         (
             "node.id=1\nlog.dirs=a\nottla.disk.reserve.bytes=1G",

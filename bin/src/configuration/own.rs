@@ -31,6 +31,9 @@ pub const SECRET: &str = "ottla.cluster.secret";
 /// A file with that secret.
 pub const SECRET_FILE: &str = "ottla.cluster.secret.file";
 
+/// The claim of an OAuth token that lists the user's groups.
+pub const OAUTH_GROUPS_CLAIM: &str = "ottla.oauth.groups.claim";
+
 /// Format of the broker's log: `human` or `json`.
 pub const LOG_FORMAT: &str = "ottla.log.format";
 /// Lowest level that the broker logs: `error`, `warn`, `info` or `debug`.
@@ -53,7 +56,7 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 16] = [
+pub const OWN_SETTINGS: [OwnSetting; 17] = [
     setting(
         CLUSTER_ID,
         None,
@@ -123,6 +126,12 @@ pub const OWN_SETTINGS: [OwnSetting; 16] = [
         AUDIT_FILE,
         None,
         "File for the audit log: one JSON line for each login, decision of the authorizer and change of ACLs, users or quotas.",
+    ),
+    setting(
+        OAUTH_GROUPS_CLAIM,
+        Some("groups"),
+        "Claim of an OAuth token that lists the user's groups; ACLs and roles name them as Group:NAME. Dots lead into nested \
+         claims. Empty: users have no groups.",
     ),
     setting(LOG_FORMAT, Some("human"), "Format of the broker's log: human or json."),
     setting(LOG_LEVEL, Some("info"), "Lowest level that the broker logs: error, warn, info or debug."),

@@ -83,6 +83,8 @@ mod tests {
         let well = NodeMetrics {
             broker,
             clients: ClientMetrics::default(),
+            logins: 0,
+            logins_failed: 0,
             peers: PeerMetrics::default(),
             disk: DiskMetrics { open: 3, silent_ms: DISK_SILENT_MS_MAX, ..DiskMetrics::default() },
             rounds: 1,

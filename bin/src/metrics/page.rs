@@ -27,6 +27,7 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     controller(&node.broker, &mut page);
     requests(&node.clients, &mut page);
     connections(&node.clients, &mut page);
+    logins(node, &mut page);
     tls(node, expiries, &mut page);
     sessions(&node.broker, &mut page);
     partitions(&node.broker.partitions, &mut page);
@@ -145,6 +146,13 @@ fn requests(clients: &ClientMetrics, page: &mut Exposition) {
     );
 }
 
+fn logins(node: &NodeMetrics, page: &mut Exposition) {
+    const OF_KAFKA: &str = "kafka_server_socket_server_metrics";
+    let help = "Successful SASL logins, re-authentications included.";
+    page.single(&format!("{OF_KAFKA}_successful_authentication_total"), Kind::Counter, help, node.logins);
+    page.single(&format!("{OF_KAFKA}_failed_authentication_total"), Kind::Counter, "Failed SASL logins.", node.logins_failed);
+}
+
 fn connections(clients: &ClientMetrics, page: &mut Exposition) {
     const OF_KAFKA: &str = "kafka_server_socket_server_metrics_connection";
     let closed = clients.connections_accepted - clients.connections;
@@ -156,6 +164,7 @@ fn connections(clients: &ClientMetrics, page: &mut Exposition) {
     page.family(REFUSED, Kind::Counter, "Connections that the broker closed because of a limit.");
     page.sample(REFUSED, &[("limit", "max.connections")], clients.refused_for_all);
     page.sample(REFUSED, &[("limit", "max.connections.per.ip")], clients.refused_for_address);
+    page.sample(REFUSED, &[("limit", "connection_creation_rate")], clients.refused_for_rate);
     let help = "Connections that the broker closed because the client was idle, too slow or sent invalid requests.";
     page.single("ottla_connections_sent_away_total", Kind::Counter, help, clients.sent_away);
     page.single("ottla_received_bytes_total", Kind::Counter, "Bytes received from clients.", clients.bytes_in);
@@ -371,6 +380,8 @@ mod tests {
                 times: BTreeMap::from([(ApiKey::Fetch, times)]),
                 ..ClientMetrics::default()
             },
+            logins: 0,
+            logins_failed: 0,
             peers: PeerMetrics::default(),
             disk: DiskMetrics { silent_ms: 1500, is_full: true, ..DiskMetrics::default() },
             rounds: 1,

@@ -172,7 +172,8 @@ fn is_about_listeners(name: &str) -> bool {
 }
 
 /// Dynamic settings of Kafka that this broker reads at startup only.
-const READ_AT_START: [&str; 3] = ["producer.id.expiration.ms", "max.connections", "max.connections.per.ip"];
+const READ_AT_START: [&str; 4] =
+    ["producer.id.expiration.ms", "max.connections", "max.connections.per.ip", "max.connection.creation.rate"];
 
 /// Whether Kafka allows this setting only with the prefix of a listener.
 fn is_a_key_store(name: &str) -> bool {

@@ -1,5 +1,6 @@
 //! Reads requests from a client connection, and passes them to the broker's main loop in the order of arrival.
 
+use super::admission::sit_out;
 use super::{Client, Clients};
 use crate::host::{Host, Reader, within};
 use crate::limits::TLS_HANDSHAKE_MS_MAX;
@@ -22,6 +23,8 @@ enum Next {
     Read(io::Result<usize>),
     /// The host must recompress a request first.
     Heavy(Heavy),
+    /// The client must wait until then.
+    Pause(Instant),
 }
 
 /// A request whose batches need another compression before the node sees it.
@@ -35,11 +38,18 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
     if reader.is_encrypted() && !shake_hands(&clients, &host, &mut reader, &client).await {
         return clients.leave(&client, "no TLS session");
     }
+    let has_login = client.connection.borrow().has_login();
     let reason = loop {
         let next = poll_fn(|cx| {
             client.reader.listen(cx);
             if client.gone.get() {
                 return Poll::Ready(Next::Gone);
+            }
+            if let Some(until) = client.pause.take() {
+                return Poll::Ready(Next::Pause(until));
+            }
+            if has_login {
+                client.connection.borrow_mut().tell_time(host.now());
             }
             // Before every read, not after it: a reply may have made space for an earlier request.
             match hand_over(&clients, &client) {
@@ -50,7 +60,14 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
             }
             clients.count(&client);
             let mut connection = client.connection.borrow_mut();
-            if clients.reads(&connection) { reader.poll_read(cx, connection.space()).map(Next::Read) } else { Poll::Pending }
+            let read = if clients.reads(&connection) { reader.poll_read(cx, connection.space()) } else { Poll::Pending };
+            if has_login
+                && read.is_pending()
+                && let Some(until) = clients.follow_login(&client, &mut connection)
+            {
+                return Poll::Ready(Next::Pause(until));
+            }
+            read.map(Next::Read)
         });
         match next.await {
             Next::Gone => break "closed here".to_string(),
@@ -61,6 +78,7 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
             }
             Next::Read(Err(error)) => break error.to_string(),
             Next::Heavy(heavy) => lighten(&clients, &host, &client, heavy).await,
+            Next::Pause(until) => sit_out(&host, &client, until).await,
         }
     };
     clients.leave(&client, &reason);
@@ -117,7 +135,9 @@ pub(super) fn hand_over(clients: &Clients, client: &Client) -> Result<Option<Hea
     loop {
         match connection.next_request() {
             Ok(Some((number, request))) => {
-                clients.recognise(client);
+                if !connection.is_stranger() {
+                    clients.recognise(client);
+                }
                 client.frame.set(None);
                 clients.0.counters.asks(&mut client.asked.borrow_mut(), &request, client.heard.get());
                 if let Some(plan) = request.recode_plan(&clients.0.codecs.borrow()) {

@@ -10,6 +10,7 @@ use crate::client_limits::ClientLimits;
 use crate::host::{Host, within};
 use crate::inbox::Inbox;
 use crate::metrics::{ClientMetrics, NodeMetrics};
+use crate::reception::Reception;
 use bytes::Bytes;
 use futures_channel::{mpsc, oneshot};
 use futures_util::future::{join, join_all};
@@ -25,6 +26,8 @@ pub(crate) enum Order {
     Reply { connection: ConnectionId, number: RequestNumber, frame: Option<Vec<Bytes>> },
     /// End a connection before request `number`.
     Close { connection: ConnectionId, number: RequestNumber, reason: &'static str },
+    /// Take no request from a connection for so many milliseconds.
+    Pause { connection: ConnectionId, ms: u64 },
     /// Take over changes of `compression.type`.
     Codecs(Vec<TopicCodec>),
     /// Close a stranger whose seat a connection of another shard has taken.
@@ -43,6 +46,7 @@ pub(crate) struct Setup {
     pub(crate) inbox: Inbox,
     pub(crate) limits: ClientLimits,
     pub(crate) log: Logger,
+    pub(crate) reception: Arc<Reception>,
 }
 
 /// A shard's place among the others.
@@ -177,6 +181,7 @@ impl Clients {
         match order {
             Order::Reply { connection, number, frame } => self.reply(connection, number, frame, now),
             Order::Close { connection, number, reason } => self.close(connection, number, reason),
+            Order::Pause { connection, ms } => self.pause(connection, now.plus_ms(ms)),
             Order::Codecs(news) => self.learn_codecs(news),
             Order::Evict(connection) => self.with(connection, |client| self.leave(client, EVICTED)),
             Order::Resume => self.resume(),

@@ -20,7 +20,7 @@ fn limited(limits: ClientLimits) -> Clients {
 }
 
 fn shard(limits: ClientLimits, neighbours: Neighbours) -> Clients {
-    Clients::new(Setup { inbox: Inbox::new().0, limits, log: Logger::root(Discard, o!()) }, neighbours)
+    Clients::new(Setup { inbox: Inbox::new().0, limits, log: Logger::root(Discard, o!()), reception: Arc::default() }, neighbours)
 }
 
 fn enter(clients: &Clients) -> Option<Rc<Client>> {

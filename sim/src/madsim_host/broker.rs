@@ -119,6 +119,7 @@ pub(super) async fn broker(world: SharedWorld, node: usize) {
         peers: Some(peers),
         book,
         limits,
+        reception: Default::default(),
         audit: log.clone(),
         log,
     };

@@ -1,0 +1,266 @@
+//! [`SaslSettings`]: how the clients of one listener log in, and [`reception`] for all listeners of a broker.
+//!
+//! A setting of a mechanism is `listener.name.NAME.MECHANISM.KEY`, else `listener.name.NAME.KEY`, else `KEY`.
+//!
+//! Source: Kafka `SaslChannelBuilder` and `JaasContext`. Differences: no GSSAPI, so the default is SCRAM; no Java classes; no JAAS file.
+
+use super::own::OAUTH_GROUPS_CLAIM;
+use super::{ListenerSettings, LoginModule, NodeConfiguration, Protocol};
+use crate::oauth::{ClaimRules, KeySource, OAuthSettings};
+use ottla_core::config::broker_setting;
+use ottla_core::ids::ListenerId;
+use ottla_core::security::sasl::{Mechanism, Method, Offer, PlainUsers, Policy};
+use ottla_core::security::{ScramMechanism, TokenKey};
+use ottla_net::ReceptionSettings;
+use slog::Logger;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const MECHANISMS: &str = "sasl.enabled.mechanisms";
+const JAAS: &str = "sasl.jaas.config";
+const RATE: &str = "max.connection.creation.rate";
+const ALTERNATIVES: &str = "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or PLAIN";
+
+/// Settings that name a Java class which decides who gets in, with the classes of Kafka whose behaviour Ottla has.
+const CLASSES: [(&str, &[&str]); 2] = [
+    (
+        "sasl.server.callback.handler.class",
+        &["PlainServerCallbackHandler", "ScramServerCallbackHandler", "OAuthBearerValidatorCallbackHandler"],
+    ),
+    ("sasl.oauthbearer.jwt.validator.class", &["DefaultJwtValidator", "BrokerJwtValidator"]),
+];
+
+/// The name of a setting, and a sentence about it without a full stop.
+type Fault = (String, String);
+
+/// The SASL settings of a listener.
+struct SaslSettings {
+    /// The policy, still without OAUTHBEARER.
+    policy: Policy,
+    /// The place of OAUTHBEARER among the offers, its settings, and the length of its sessions.
+    oauth: Option<(usize, OAuthSettings, Option<u64>)>,
+}
+
+/// The settings as one mechanism of a listener sees them.
+struct Lookup<'a> {
+    settings: &'a ListenerSettings,
+    /// The mechanism in small letters with a dot, or nothing.
+    prefix: String,
+}
+
+/// The errors in the settings of logins: the name of a setting, and a sentence.
+pub(super) fn login_faults(node: &NodeConfiguration) -> BTreeSet<(String, String)> {
+    let mut faults = BTreeSet::new();
+    for (name, protocol, settings) in listeners(node) {
+        let lookup = Lookup::new(settings, None);
+        let sasl = if protocol.has_sasl() { SaslSettings::read(name, settings).map(drop) } else { Ok(()) };
+        let builder = lookup.class("principal.builder.class", &["DefaultKafkaPrincipalBuilder"]);
+        faults.extend([builder, sasl].into_iter().filter_map(Result::err).map(|(name, sentence)| (name, sentence + ".")));
+    }
+    faults
+}
+
+/// The settings of logins and new connections. Loads the keys of OAuth servers, and starts the threads that refresh them.
+///
+/// # Errors
+/// A sentence.
+pub fn reception(node: &NodeConfiguration, log: &Logger) -> Result<ReceptionSettings, String> {
+    let sentence = |(_, sentence): Fault| format!("{sentence}.");
+    let general = ListenerSettings::flat(node.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let mut reception = ReceptionSettings {
+        token_key: general.get("delegation.token.secret.key").and_then(TokenKey::new),
+        rate: Lookup::new(&general, None).rate().map_err(sentence)?,
+        ..ReceptionSettings::default()
+    };
+    for (id, (name, protocol, settings)) in (0..).map(ListenerId).zip(listeners(node)) {
+        reception.listener_rates.extend(Lookup::new(settings, None).rate().map_err(sentence)?.map(|rate| (id, rate)));
+        if protocol.has_sasl() {
+            let SaslSettings { mut policy, oauth } = SaslSettings::read(name, settings).map_err(sentence)?;
+            if let Some((place, oauth, session_ms_max)) = oauth {
+                let method = Method::OAuthBearer(crate::oauth::start(oauth, settings, log)?);
+                policy.offers.insert(place, Offer { method, session_ms_max });
+            }
+            reception.policies.insert(id, Arc::new(policy));
+        }
+    }
+    Ok(reception)
+}
+
+/// All listeners in the order of their ids: the one for other brokers comes last.
+fn listeners(node: &NodeConfiguration) -> impl Iterator<Item = (&str, Protocol, &ListenerSettings)> {
+    let clients = node.clients.iter().map(|listener| (listener.name.as_str(), listener.protocol, &listener.settings));
+    let name =
+        node.peers_settings.get("controller.listener.names").and_then(|names| names.split(',').next()).unwrap_or("CONTROLLER");
+    clients.chain(node.peers.iter().map(move |_| (name, node.peers_protocol, &node.peers_settings)))
+}
+
+impl SaslSettings {
+    fn read(listener: &str, settings: &ListenerSettings) -> Result<SaslSettings, Fault> {
+        let general = Lookup::new(settings, None);
+        let (mut offers, mut oauth) = (Vec::new(), None);
+        for mechanism in general.mechanisms()? {
+            let lookup = Lookup::new(settings, Some(mechanism));
+            CLASSES.iter().try_for_each(|(key, known)| lookup.class(key, known))?;
+            let session_ms_max = Some(lookup.number("connections.max.reauth.ms")?).filter(|ms| *ms > 0);
+            match mechanism {
+                Mechanism::Plain => offers.push(Offer { method: Method::Plain(lookup.plain_users(listener)?), session_ms_max }),
+                Mechanism::Scram(scram) => offers.push(Offer { method: Method::Scram(scram), session_ms_max }),
+                Mechanism::OAuthBearer => oauth = Some((offers.len(), lookup.oauth(listener)?, session_ms_max)),
+            }
+        }
+        let frame_bytes_max = usize::try_from(general.number("sasl.server.max.receive.size")?).unwrap_or(usize::MAX);
+        let failure_delay_ms = general.number("connection.failed.authentication.delay.ms")?;
+        Ok(SaslSettings { policy: Policy { listener: listener.to_string(), offers, frame_bytes_max, failure_delay_ms }, oauth })
+    }
+}
+
+impl<'a> Lookup<'a> {
+    fn new(settings: &'a ListenerSettings, mechanism: Option<Mechanism>) -> Lookup<'a> {
+        Lookup { settings, prefix: mechanism.map(|mechanism| mechanism.name().to_ascii_lowercase() + ".").unwrap_or_default() }
+    }
+
+    fn get(&self, key: &str) -> Option<&'a str> {
+        self.settings.get(&format!("{}{key}", self.prefix)).or_else(|| self.settings.get(key))
+    }
+
+    /// The value, or Kafka's default.
+    fn text(&self, key: &str) -> &'a str {
+        self.get(key).or_else(|| broker_setting(key)?.default).unwrap_or_default()
+    }
+
+    /// A fault whose sentence goes on with `rest` after the name under which the setting is set.
+    fn fault(&self, key: &str, rest: &str) -> Fault {
+        let own = format!("{}{key}", self.prefix);
+        let name = self.settings.name_of(if self.settings.get(&own).is_some() { &own } else { key });
+        (name.to_string(), format!("{name}{rest}"))
+    }
+
+    /// A negative number counts as 0.
+    fn number(&self, key: &str) -> Result<u64, Fault> {
+        let number =
+            self.text(key).parse::<i64>().map_err(|_| self.fault(key, &format!("={} is not a number", self.text(key))))?;
+        Ok(u64::try_from(number).unwrap_or(0))
+    }
+
+    /// `None` for Kafka's default, which is no limit.
+    fn rate(&self) -> Result<Option<u32>, Fault> {
+        Ok(u32::try_from(self.number(RATE)?).ok().filter(|rate| *rate < i32::MAX.unsigned_abs()))
+    }
+
+    /// Refuses a class of another vendor. Without its logic, the broker would let other clients in than the operator expects.
+    fn class(&self, key: &str, known: &[&str]) -> Result<(), Fault> {
+        let is_known =
+            |class: &str| class.starts_with("org.apache.kafka.") && class.rsplit('.').take(1).any(|name| known.contains(&name));
+        let Some(class) = self.get(key).filter(|class| !is_known(class)) else { return Ok(()) };
+        let rest = format!(
+            "={class}: Ottla can't run Java classes, and this one decides who a client is; remove the setting to get the built-in checks"
+        );
+        Err(self.fault(key, &rest))
+    }
+
+    fn mechanisms(&self) -> Result<Vec<Mechanism>, Fault> {
+        let Some(names) = self.get(MECHANISMS) else { return Ok(ScramMechanism::ALL.map(Mechanism::Scram).to_vec()) };
+        let mut mechanisms = Vec::new();
+        for name in names.split(',').map(|name| name.trim().to_ascii_uppercase()) {
+            let mechanism = Mechanism::of_name(&name).ok_or_else(|| {
+                let why = if name == "GSSAPI" {
+                    "Ottla has no GSSAPI (Kerberos)".to_string()
+                } else {
+                    format!("{name:?} is no mechanism")
+                };
+                self.fault(MECHANISMS, &format!(": {why}; use {ALTERNATIVES}"))
+            })?;
+            mechanisms.extend((!mechanisms.contains(&mechanism)).then_some(mechanism));
+        }
+        Ok(mechanisms)
+    }
+
+    fn plain_users(&self, listener: &str) -> Result<PlainUsers, Fault> {
+        let module = self.get(JAAS).map(LoginModule::parse).transpose().map_err(|why| self.fault(JAAS, &format!(" {why}")))?;
+        let Some(module) = module.filter(|module| module.simple_name() == "PlainLoginModule") else {
+            let rest = format!(
+                ": PLAIN has no users on the listener {listener}; set listener.name.{}.plain.{JAAS}=\
+                 org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=\"PASSWORD\";",
+                listener.to_ascii_lowercase()
+            );
+            return Err(self.fault(MECHANISMS, &format!("{rest} with one user_ option for each user")));
+        };
+        Ok(PlainUsers::new(module.options.iter().filter_map(|(name, value)| Some((name.strip_prefix("user_")?, value.as_str())))))
+    }
+
+    fn oauth(&self, listener: &str) -> Result<OAuthSettings, Fault> {
+        const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+        let Some(url) = self.get(URL) else {
+            let rest = format!(
+                ": OAUTHBEARER has no keys to check tokens on the listener {listener}; set {URL} to an https: or file: address"
+            );
+            return Err(self.fault(MECHANISMS, &rest));
+        };
+        let audiences = self.text("sasl.oauthbearer.expected.audience").split(',').map(str::trim).filter(|name| !name.is_empty());
+        Ok(OAuthSettings {
+            source: KeySource::parse(url).map_err(|why| self.fault(URL, &format!(" {why}")))?,
+            refresh_ms: self.number("sasl.oauthbearer.jwks.endpoint.refresh.ms")?,
+            rules: ClaimRules {
+                audiences: audiences.map(str::to_string).collect(),
+                issuer: self.get("sasl.oauthbearer.expected.issuer").map(str::to_string),
+                skew_ms: i64::try_from(self.number("sasl.oauthbearer.clock.skew.seconds")?).unwrap_or(0).saturating_mul(1000),
+                user_claim: self.text("sasl.oauthbearer.sub.claim.name").to_string(),
+                groups_claim: self.settings.given(OAUTH_GROUPS_CLAIM).unwrap_or("groups").to_string(),
+            },
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::configuration::{Entry, Layers, Origin, Thoroughness};
+
+    const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+
+    fn judged(lines: &str) -> Result<NodeConfiguration, String> {
+        let base = "node.id=1\nlog.dirs=x\nlisteners=A://h:1,B://h:2,C://h:3\nlistener.security.protocol.map=A:SASL_PLAINTEXT,C:SASL_PLAINTEXT";
+        let entry = |(name, value): (&str, &str)| Entry { name: name.into(), value: value.into(), origin: Origin::CommandLine };
+        let entries = base.lines().chain(lines.lines()).filter_map(|line| line.split_once('=')).map(entry).collect();
+        let judgement = Layers { entries, faults: Vec::new() }.judge(Thoroughness::Everything);
+        judgement.node.ok_or_else(|| judgement.faults.iter().map(|fault| fault.sentence.clone()).collect::<Vec<_>>().join("\n"))
+    }
+
+    #[test]
+    fn each_listener_and_mechanism_has_its_own_settings() {
+        let lines = format!(
+            "listener.name.c.{MECHANISMS}=PLAIN, scram-sha-512\nplain.{JAAS}={PLAIN} user_a=\"b\";\nconnections.max.reauth.ms=5\n\
+             listener.name.c.plain.connections.max.reauth.ms=0\nlistener.name.c.connections.max.reauth.ms=7\nlistener.name.b.{RATE}=3"
+        );
+        let reception = reception(&judged(&lines).expect("legal"), &Logger::root(slog::Discard, slog::o!())).expect("legal");
+        let offers = |id| {
+            reception
+                .policies
+                .get(&ListenerId(id))
+                .map(|policy| policy.offers.iter().map(|offer| (offer.name(), offer.session_ms_max)).collect())
+        };
+        assert_eq!(offers(0), Some(vec![("SCRAM-SHA-256", Some(5)), ("SCRAM-SHA-512", Some(5))]));
+        assert_eq!((offers(1), offers(2)), (None, Some(vec![("PLAIN", None), ("SCRAM-SHA-512", Some(7))])));
+        assert_eq!((reception.rate, Vec::from_iter(reception.listener_rates)), (None, vec![(ListenerId(1), 3)]));
+    }
+
+    #[test]
+    fn a_broker_does_not_start_with_logins_that_it_cannot_check() {
+        let kerberos =
+            "sasl.enabled.mechanisms: Ottla has no GSSAPI (Kerberos); use SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or PLAIN.";
+        assert_eq!(judged("sasl.enabled.mechanisms=PLAIN,GSSAPI").err().as_deref(), Some(kerberos));
+        for (lines, why) in [
+            ("sasl.enabled.mechanisms=MAGIC", "is no mechanism"),
+            ("sasl.enabled.mechanisms=PLAIN", "PLAIN has no users"),
+            ("sasl.enabled.mechanisms=PLAIN\nsasl.jaas.config=a.LdapLoginModule required user_a=hunter2;", "PLAIN has no users"),
+            ("sasl.enabled.mechanisms=PLAIN\nsasl.jaas.config=PlainLoginModule required user_a=hunter2", "semicolon"),
+            ("sasl.enabled.mechanisms=OAUTHBEARER", "has no keys"),
+            ("sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=ldap://hunter2@h", "must begin with"),
+            ("listener.name.a.scram-sha-256.sasl.server.callback.handler.class=a.ScramServerCallbackHandler", "Java classes"),
+            ("listener.name.b.principal.builder.class=a.B", "Java classes"),
+        ] {
+            let fault = judged(lines).err().unwrap_or_default();
+            assert!(fault.contains(why) && !fault.contains("hunter2"), "{lines}: {fault}");
+        }
+    }
+}

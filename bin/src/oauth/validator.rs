@@ -1,0 +1,132 @@
+//! [`Validator`]: checks the tokens of one listener against the newest keys, which a thread of its own fetches.
+//!
+//! The thread fetches the keys regularly, and when a token names an unknown key; that login waits for the result. Two fetches are
+//! [`JWKS_PAUSE_MS_MIN`] apart, unless the operator sets a shorter refresh. If a fetch fails, the old keys stay.
+//!
+//! Source: Kafka `RefreshingHttpsJwks`. Differences: Kafka does not start while the OAuth server is down, and fails the first login
+//! with a new key.
+
+use super::KeySource;
+use super::keys::Keys;
+use super::limits::JWKS_PAUSE_MS_MIN;
+use super::source::web_client;
+use super::token::{ClaimRules, UNKNOWN_KEY};
+use crate::configuration::ListenerSettings;
+use ottla_core::security::sasl::{BearerValidator, BearerVerdict};
+use ottla_core::time::WallTime;
+use slog::{Logger, info, warn};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Milliseconds between two regular fetches at least, whatever the setting says.
+const REFRESH_MS_MIN: u64 = 100;
+
+/// The OAuth settings of a listener.
+#[derive(Clone, Debug)]
+pub struct OAuthSettings {
+    /// The place of the keys.
+    pub source: KeySource,
+    /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
+    pub refresh_ms: u64,
+    /// The demands on a token.
+    pub rules: ClaimRules,
+}
+
+/// The state that connections share with the fetching thread.
+#[derive(Debug)]
+pub(super) struct Validator {
+    rules: ClaimRules,
+    pause: Duration,
+    state: Mutex<State>,
+    demand: Condvar,
+}
+
+#[derive(Debug)]
+struct State {
+    keys: Arc<Keys>,
+    /// The end of the last fetch; `None` while a fetch is due or under way.
+    fetched: Option<Instant>,
+}
+
+/// Starts the validator of a listener. The listener's trust store and the system's authorities vouch for an `https:` server.
+///
+/// # Errors
+/// A sentence: the file has no keys, or the trust store is unreadable.
+pub fn start(oauth: OAuthSettings, listener: &ListenerSettings, log: &Logger) -> Result<Arc<dyn BearerValidator>, String> {
+    let is_https = matches!(&oauth.source, KeySource::Web(url) if url.has_tls);
+    let tls = is_https.then(|| web_client(listener)).transpose().map_err(|reason| format!("{reason}."))?;
+    Ok(Validator::start(oauth, tls, Duration::from_millis(JWKS_PAUSE_MS_MIN), log.clone())?)
+}
+
+impl Validator {
+    pub(super) fn start(
+        oauth: OAuthSettings,
+        tls: Option<Arc<rustls::ClientConfig>>,
+        pause: Duration,
+        log: Logger,
+    ) -> Result<Arc<Validator>, String> {
+        let OAuthSettings { source, refresh_ms, rules } = oauth;
+        let mut state = State { keys: Arc::default(), fetched: None };
+        if let KeySource::File(_) = source {
+            let usable =
+                |keys: Keys| if keys.len() > 0 { Ok(keys) } else { Err("it has no RSA or EC key for signatures".to_string()) };
+            let keys = source.load(None).and_then(usable);
+            let keys =
+                keys.map_err(|why| format!("sasl.oauthbearer.jwks.endpoint.url: the broker can't use {source}: {why}."))?;
+            state = State { keys: Arc::new(keys), fetched: Some(Instant::now()) };
+        }
+        let validator = Arc::new(Validator { rules, pause, state: Mutex::new(state), demand: Condvar::new() });
+        let (shared, refresh) = (validator.clone(), Duration::from_millis(refresh_ms.max(REFRESH_MS_MIN)));
+        let keep_fresh = move || {
+            let (mut wait, mut is_announced) = (refresh, false);
+            // The thread ends after the listener.
+            while Arc::strong_count(&shared) > 1 {
+                let waited = shared.demand.wait_timeout_while(shared.state(), wait, |state| state.fetched.is_some());
+                waited.unwrap_or_else(PoisonError::into_inner).0.fetched = None;
+                let loaded = source.load(tls.as_ref());
+                match &loaded {
+                    Ok(keys) if keys.len() == 0 => {
+                        warn!(log, "OAuth logins fail: {} has no RSA or EC key for signatures", source)
+                    }
+                    Ok(keys) if !is_announced => info!(log, "the broker has loaded {} OAuth keys from {}", keys.len(), source),
+                    Ok(_) => {}
+                    Err(why) => {
+                        warn!(log, "the broker can't load the OAuth keys from {}, and keeps those it has: {}", source, why)
+                    }
+                }
+                (wait, is_announced) = if loaded.is_ok() { (refresh, true) } else { (pause.min(refresh), false) };
+                let mut state = shared.state();
+                state.fetched = Some(Instant::now());
+                loaded.into_iter().for_each(|keys| state.keys = Arc::new(keys));
+            }
+        };
+        let thread = std::thread::Builder::new().name("oauth-keys".to_string()).spawn(keep_fresh);
+        thread.map(|_| validator).map_err(|error| format!("The thread for OAuth keys can't start: {error}."))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl BearerValidator for Validator {
+    fn validate(&self, token: &str, now: WallTime) -> BearerVerdict {
+        let keys = self.state().keys.clone();
+        match self.rules.check(token, &keys, now) {
+            Ok((identity, expiry)) => BearerVerdict::Valid(identity, expiry),
+            Err(UNKNOWN_KEY) => {
+                let mut state = self.state();
+                if !Arc::ptr_eq(&keys, &state.keys) {
+                    return BearerVerdict::Pending;
+                }
+                if state.fetched.is_some_and(|fetched| fetched.elapsed() < self.pause) {
+                    return BearerVerdict::Invalid(if keys.len() == 0 { "the broker has no OAuth keys" } else { UNKNOWN_KEY });
+                }
+                state.fetched = None;
+                self.demand.notify_one();
+                BearerVerdict::Pending
+            }
+            Err(reason) => BearerVerdict::Invalid(reason),
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! [`Decoys`]: invents the SCRAM salt and iterations of an unknown user, so that a stranger can't find out which users exist.
+//!
+//! A decoy has the shape of one of the real credentials. It depends only on a secret key, the name, and the set of these shapes.
+//! Kafka differs: it refuses an unknown user one message earlier than a wrong password.
+
+use crate::limits::SCRAM_SHAPES_MAX;
+use crate::random::keyed;
+use crate::security::{Logins, ScramCredential, ScramMechanism};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The things that a stranger can tell about a credential, apart from the randomness of its salt.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Shape {
+    iterations: i32,
+    /// The bytes of a random salt; `None` for the salts of Java's tools, which are 130 bits in base 36.
+    salt_bytes: Option<usize>,
+}
+
+/// The shape of Kafka's tools, and of delegation tokens.
+const USUAL: Shape = Shape { iterations: *ScramMechanism::ITERATIONS.start(), salt_bytes: None };
+
+/// The source of decoys.
+pub(super) struct Decoys {
+    key: [u8; 32],
+    shapes: BTreeMap<ScramMechanism, BTreeSet<Shape>>,
+}
+
+impl Decoys {
+    pub(super) fn new(key: [u8; 32], logins: &Logins) -> Decoys {
+        let mut shapes: BTreeMap<ScramMechanism, BTreeSet<Shape>> = BTreeMap::new();
+        for (mechanism, ScramCredential { salt, iterations, .. }) in logins.users.values().flatten() {
+            let is_javas = (20..=26).contains(&salt.len()) && salt.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'z'));
+            let known = shapes.entry(*mechanism).or_default();
+            if known.len() < SCRAM_SHAPES_MAX {
+                known.insert(Shape { iterations: *iterations, salt_bytes: (!is_javas).then_some(salt.len()) });
+            }
+        }
+        Decoys { key, shapes }
+    }
+
+    /// A credential that no password matches.
+    pub(super) fn of_user(&self, mechanism: ScramMechanism, name: &str) -> ScramCredential {
+        let seed = self.seed(mechanism, b'u', name);
+        // The shape with the lowest rank wins, so a new shape changes only the decoys that take it.
+        let dice = seed.iter().take(8).fold(0, |dice, byte| dice << 8 | u64::from(*byte));
+        let rank = |shape: &&Shape| keyed(dice, &[shape.iterations.unsigned_abs().into(), shape.salt_bytes.unwrap_or(0) as u64]);
+        credential(&seed, *self.shapes.get(&mechanism).into_iter().flatten().min_by_key(rank).unwrap_or(&USUAL))
+    }
+
+    /// The same for a delegation token. A real token has this salt, too.
+    pub(super) fn of_token(&self, mechanism: ScramMechanism, id: &str) -> ScramCredential {
+        credential(&self.seed(mechanism, b't', id), USUAL)
+    }
+
+    fn seed(&self, mechanism: ScramMechanism, kind: u8, name: &str) -> Vec<u8> {
+        mechanism.hmac(&self.key, &[&[kind], name.as_bytes()].concat())
+    }
+}
+
+fn credential(seed: &[u8], shape: Shape) -> ScramCredential {
+    let random = (0u64..).flat_map(|block| ScramMechanism::Sha512.hmac(seed, &block.to_be_bytes()));
+    let salt = match shape.salt_bytes {
+        Some(bytes) => random.take(bytes).collect(),
+        None => base_36(random.take(17).collect()),
+    };
+    // A hash has the length of the seed, and none is known to be zero.
+    ScramCredential { salt, iterations: shape.iterations, stored_key: vec![0; seed.len()], server_key: vec![0; seed.len()] }
+}
+
+/// The digits of the lower 130 bits of a number of 17 bytes.
+fn base_36(mut number: Vec<u8>) -> Vec<u8> {
+    number[0] &= 0b11;
+    let mut digits = Vec::new();
+    while number.iter().any(|byte| *byte != 0) {
+        let mut rest = 0;
+        for byte in &mut number {
+            let part = rest << 8 | usize::from(*byte);
+            (*byte, rest) = ((part / 36).to_le_bytes()[0], part % 36);
+        }
+        digits.push(b"0123456789abcdefghijklmnopqrstuvwxyz"[rest]);
+    }
+    digits.reverse();
+    digits
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHA_256: ScramMechanism = ScramMechanism::Sha256;
+
+    fn decoys(key: u8, shapes: impl IntoIterator<Item = (Vec<u8>, i32)>) -> Decoys {
+        let user = |(number, (salt, iterations)): (usize, (Vec<u8>, i32))| {
+            (format!("{number:03}"), BTreeMap::from([(SHA_256, ScramCredential::new(SHA_256, b"x", &salt, iterations))]))
+        };
+        Decoys::new([key; 32], &Logins { users: shapes.into_iter().enumerate().map(user).collect(), ..Logins::default() })
+    }
+
+    #[test]
+    fn a_decoy_is_stable_and_depends_on_the_key_and_the_name() {
+        let salt = |key, users: usize, name| decoys(key, vec![(vec![200; 32], 8192); users]).of_user(SHA_256, name).salt;
+        assert_eq!(salt(1, 1, "eve"), salt(1, 5, "eve"));
+        assert!(salt(1, 1, "eve") != salt(2, 1, "eve") && salt(1, 1, "eve") != salt(1, 1, "eva"));
+    }
+
+    #[test]
+    fn decoys_have_the_shapes_of_the_real_credentials() {
+        let decoys = decoys(1, [(vec![200; 70], 8192), (b"1kx9v0c3m2l5z8q7w4e6r1t0yu".to_vec(), 4096)]);
+        let all: Vec<_> = (0..100).map(|name| decoys.of_user(SHA_256, &name.to_string())).collect();
+        let seen: BTreeSet<_> =
+            all.iter().map(|decoy| (decoy.iterations, decoy.salt.len().max(25), decoy.salt.is_ascii())).collect();
+        assert_eq!(seen, BTreeSet::from([(4096, 25, true), (4096, 26, true), (8192, 70, false)]));
+        assert!(all.iter().all(|decoy| decoy.salt.len() != 26 || decoy.salt[0] == b'1'), "as 130 bits in base 36");
+    }
+
+    #[test]
+    fn the_shapes_are_bounded() {
+        assert_eq!(decoys(1, (4096..5000).map(|iterations| (vec![0], iterations))).shapes[&SHA_256].len(), SCRAM_SHAPES_MAX);
+    }
+}
