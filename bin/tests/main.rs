@@ -24,5 +24,8 @@ mod log_dirs;
 mod logs;
 mod manual;
 mod metrics;
+mod network_threads;
+mod tls;
+mod tls_client;
 mod tools;
 mod transactions;

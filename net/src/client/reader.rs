@@ -85,7 +85,7 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
 }
 
 /// Runs the TLS handshake within its bounds, and takes the client's identity from it. Returns whether the session stands.
-async fn shake_hands<H: Host>(clients: &Clients, host: &H, reader: &mut H::Reader, client: &Client) -> bool {
+pub(super) async fn shake_hands<H: Host>(clients: &Clients, host: &H, reader: &mut impl Reader, client: &Client) -> bool {
     let place = clients.0.handshakes.enter();
     let handshake = pin!(within(host, TLS_HANDSHAKE_MS_MAX, place.hold(async { Ok(reader.handshake().await) })));
     let gone = poll_fn(|cx| {
