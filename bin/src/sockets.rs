@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 /// An accepted socket on its way to its thread, or the failure to accept one.
 pub type Arrival = io::Result<(std::net::TcpStream, SocketAddr)>;
@@ -70,8 +70,13 @@ impl Listener {
             Listener::Pumped(port, PeerTls(credentials, threads)) => {
                 let (socket, from) = port.accept().await?;
                 let (socket, credentials) = (socket.into_std()?, credentials.clone());
-                let (reader, writer) =
-                    pump::start(threads, async move || stream::accept(TcpStream::from_std(socket)?, &credentials));
+                let (arrived, arrival) = oneshot::channel();
+                let (reader, writer) = pump::start(threads, async move || {
+                    let _ = arrived.send(());
+                    stream::accept(TcpStream::from_std(socket)?, &credentials)
+                });
+                // In a flood, sockets wait in the kernel, where they take no file handle.
+                let _ = arrival.await;
                 Ok(((SocketReader::Pumped(reader), SocketWriter::Pumped(writer)), from))
             }
         }

@@ -24,7 +24,7 @@ fn records_codecs_and_metrics_cross_the_threads() {
 
 #[test]
 fn the_bound_of_connections_holds_for_all_threads_together() {
-    let broker = Broker::start_set("threads-bound", "num.network.threads=3\nmax.connections=4\nqueued.max.request.bytes=10\n");
+    let broker = Broker::start_set("threads-bound", "num.network.threads=3\nmax.connections=4\n");
     let mut stranger = Client::connect(&broker);
     let mut known = Vec::new();
     let is_served = |client: &mut Client| {

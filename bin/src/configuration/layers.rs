@@ -4,6 +4,7 @@
 //! names. On the command line, and for `ottla config check`, they are errors. Settings of Kafka without effect in Ottla are legal everywhere;
 //! the log names them, so that nobody relies on them.
 
+use super::listener_settings::why_prefix_is_idle;
 use super::{Entry, Finding, NodeConfiguration, OWN_SETTINGS, Origin, own_setting, setting_behind_prefix};
 use ottla_core::config::{BrokerSettings, broker_setting, nearest_broker_setting, nearest_setting, topic_setting};
 use std::collections::BTreeMap;
@@ -92,6 +93,10 @@ impl Layers {
             let setting = broker_setting(&entry.name).or_else(|| setting_behind_prefix(&entry.name));
             if counts && setting.is_some_and(|setting| !setting.is_used) {
                 idle.push(entry.clone());
+            }
+            let listeners = counting.get("listeners").map_or("PLAINTEXT://:9092", |entry| &entry.value);
+            if let Some(why) = why_prefix_is_idle(&entry.name, listeners).filter(|_| counts) {
+                remarks.push(say(format!("{} has no effect: {why}.", entry.name)));
             }
             match setting {
                 // The shell gives better messages for the settings that it reads itself. Overridden values are checked here.
@@ -219,7 +224,7 @@ mod tests {
     #[test]
     fn settings_of_kafka_without_effect_are_named() {
         let text = format!(
-            "{ENOUGH}super.users=User:a\nlistener.name.x.ssl.client.auth=required\nsasl.mechanism=PLAIN\nnum.io.threads=8\n\
+            "{ENOUGH}super.users=User:a\nlistener.name.plaintext.ssl.client.auth=required\nsasl.mechanism=PLAIN\nnum.io.threads=8\n\
              log.cleaner.threads=2\nnum.partitions=2\nauthorizer.class.name=\n"
         );
         for how in [Thoroughness::Counting, Thoroughness::Everything] {

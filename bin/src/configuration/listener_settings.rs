@@ -3,6 +3,7 @@
 //! Source: Kafka `AbstractConfig.valuesWithPrefixOverride`. A setting of one SASL mechanism has the mechanism in its key:
 //! `plain.sasl.jaas.config`.
 
+use super::address::Listener;
 use ottla_core::config::{Setting, broker_setting};
 use ottla_core::security::sasl::Mechanism;
 use std::collections::BTreeMap;
@@ -69,6 +70,18 @@ pub fn setting_behind_prefix(name: &str) -> Option<&'static Setting> {
     rest.match_indices('.').find_map(|(dot, _)| broker_setting(&rest[dot + 1..]))
 }
 
+/// The reason why a setting with a listener's prefix has no effect, although the general one has. `listeners` is that setting's value.
+pub(super) fn why_prefix_is_idle(name: &str, listeners: &str) -> Option<&'static str> {
+    let setting = setting_behind_prefix(name).filter(|setting| setting.is_used)?;
+    if !["ssl.", "sasl.", "connections.max.reauth.ms"].iter().any(|start| setting.name.starts_with(start)) {
+        return Some("only the settings of TLS and SASL can differ between listeners");
+    }
+    let names = Listener::parse_all(listeners).ok()?.into_iter().map(|listener| listener.name);
+    // The listener of metrics has the name HTTP.
+    let is_meant = names.chain(["HTTP".to_string()]).any(|listener| ListenerSettings::of(&listener, [(name, "")]).0.len() == 1);
+    (!is_meant).then_some("this broker has no listener of that name")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -87,6 +100,13 @@ mod tests {
         assert_eq!((settings.get("ssl.provider"), settings.given("ssl.provider")), (None, Some("")));
         assert_eq!(settings.name_of("ssl.client.auth"), "listener.name.in.ssl.client.auth");
         assert!(!format!("{settings:?}").contains("hunter2"));
+    }
+
+    #[test]
+    fn a_prefix_that_no_listener_obeys_is_named() {
+        let is_idle = |name| why_prefix_is_idle(name, "SASL_SSL://:1").is_some();
+        assert!(!is_idle("listener.name.sasl_ssl.ssl.client.auth") && !is_idle("ssl.client.auth"));
+        assert!(is_idle("listener.name.sasl.ssl.ssl.client.auth") && is_idle("listener.name.sasl_ssl.max.connections"));
     }
 
     #[test]

@@ -248,8 +248,10 @@ impl Writer for TlsWriter {
     async fn write_all(&mut self, slices: Vec<Bytes>) -> io::Result<()> {
         let mut slices = Slices::from(slices);
         while !slices.is_empty() {
-            let taken = self.0.borrow_mut().tls.writer().write_vectored(&slices.views())?;
-            slices.advance(taken)?;
+            let taken = self.0.borrow_mut().tls.writer().write_vectored(&slices.views());
+            // `rustls` repeats the error that ended the reading.
+            let cause = taken.as_ref().err().and_then(|error| error.get_ref()?.downcast_ref()).map(explain);
+            slices.advance(cause.map_or(taken, |cause| Err(io::Error::other(cause)))?)?;
             poll_fn(|cx| self.0.borrow_mut().poll_flush(cx)).await?;
         }
         Ok(())
@@ -282,7 +284,7 @@ fn explain(error: &Error) -> String {
     let Error::InvalidCertificate(why) = error else { return format!("TLS failed: {error}") };
     if matches!(why, CertificateError::UnknownIssuer | CertificateError::BadSignature) {
         "its certificate is signed by no authority in this broker's trust store".to_string()
-    } else if matches!(why, CertificateError::ExpiredContext { .. }) {
+    } else if matches!(why, CertificateError::Expired | CertificateError::ExpiredContext { .. }) {
         "its certificate has expired".to_string()
     } else if matches!(why, CertificateError::NotValidYetContext { .. }) {
         "its certificate is not valid yet; check the clocks".to_string()

@@ -1,11 +1,20 @@
 //! The registry of clients keeps its bounds, alone and beside those of other threads.
 
-use super::reader::{hand_over, note_bytes};
+use super::reader::{hand_over, note_bytes, shake_hands};
 use super::*;
 use crate::handshake::tests::Streams;
+use crate::host::Reader;
+use crate::limits::TLS_HANDSHAKE_MS_MAX;
 use crate::limits::{CONNECTIONS_MAX, READ_BYTES};
-use bytes::BufMut;
+use bytes::{BufMut, BytesMut};
+use core::future::pending;
+use core::task::Context;
+use futures_util::FutureExt;
+use ottla_core::security::Identity;
+use ottla_core::time::Now;
 use slog::{Discard, o};
+use std::io;
+use std::sync::Arc;
 
 const NOW: Instant = Instant(1_000_000);
 
@@ -184,4 +193,65 @@ fn a_client_is_idle_only_without_open_requests() {
     assert!(clients.wasted(&client, NOW.plus_ms(IDLE_MS_MAX + 1)).is_some());
     client.write.set(Some(NOW));
     assert_eq!(clients.wasted(&client, NOW.plus_ms(WRITE_MS_MAX + 1)), Some("it does not read its replies"));
+}
+
+/// A TLS client that never answers.
+struct Mute;
+
+impl Reader for Mute {
+    fn poll_read(&mut self, _: &mut Context<'_>, _: &mut BytesMut) -> Poll<io::Result<usize>> {
+        Poll::Pending
+    }
+    async fn handshake(&mut self) -> io::Result<Option<Arc<Identity>>> {
+        pending().await
+    }
+}
+
+/// A world in which each sleep of at most so many milliseconds ends at once, and a longer one never.
+#[derive(Clone)]
+struct Hasty(u64);
+
+impl Host for Hasty {
+    type Listener = ();
+    type Reader = Mute;
+    type Writer = <Streams as Host>::Writer;
+    type Disk = ();
+
+    fn now(&self) -> Now {
+        Streams.now()
+    }
+    fn sleep_until(&self, at: Instant) -> impl Future<Output = ()> + 'static {
+        let ends = at <= self.now().monotonic.plus_ms(self.0);
+        poll_fn(move |_| if ends { Poll::Ready(()) } else { Poll::Pending })
+    }
+    fn spawn(&self, _: impl Future<Output = ()> + 'static) {}
+    fn work<T: Send + 'static>(&self, _: impl FnOnce() -> T + Send + 'static) -> impl Future<Output = T> + 'static {
+        pending()
+    }
+    async fn listen(&self, _: &str) -> io::Result<()> {
+        pending().await
+    }
+    async fn accept(&self, (): &mut ()) -> io::Result<(Mute, Self::Writer, String)> {
+        pending().await
+    }
+    async fn connect(&self, _: &str) -> io::Result<(Mute, Self::Writer)> {
+        pending().await
+    }
+    async fn resolve(&self, _: &str) -> io::Result<Vec<core::net::IpAddr>> {
+        pending().await
+    }
+}
+
+#[test]
+fn handshakes_are_bounded_in_time_and_number() {
+    let clients = clients(CONNECTIONS_MAX);
+    let shake = |ms| {
+        let (clients, client) = (clients.clone(), enter(&clients).expect("room"));
+        Box::pin(async move { shake_hands(&clients, &Hasty(ms), &mut Mute, &client).await })
+    };
+    assert_eq!((shake(TLS_HANDSHAKE_MS_MAX - 1).now_or_never(), shake(TLS_HANDSHAKE_MS_MAX).now_or_never()), (None, Some(false)));
+    let mut all: Vec<_> = (0..=TLS_HANDSHAKES_MAX).map(|_| shake(0)).collect();
+    assert!(all.iter_mut().all(|handshake| handshake.now_or_never().is_none()));
+    assert_eq!(((&mut all[0]).now_or_never(), (&mut all[1]).now_or_never()), (Some(false), None), "the oldest made room");
+    assert_eq!(clients.metrics(NOW).handshakes_failed, 2);
 }
