@@ -27,6 +27,7 @@ impl TlsClient {
         TlsClient::speaking(&rustls::version::TLS13, port, own)
     }
 
+    #[expect(deprecated, reason = "the broker has the same provider")]
     pub fn speaking(version: &'static SupportedProtocolVersion, port: u16, own: Option<&str>) -> TlsClient {
         let mut roots = RootCertStore::empty();
         roots.add(certificate("ca.pem")).expect("well-formed");
