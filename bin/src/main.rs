@@ -12,6 +12,7 @@ mod data_folders;
 mod dev;
 mod disk;
 mod entropy;
+mod first_users;
 mod host;
 #[cfg(test)]
 mod host_identity_tests;

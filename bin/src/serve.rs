@@ -206,7 +206,8 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     // Ports before recovery: if a port is taken, the broker fails at once.
     let Ports { clients, peers, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads)).await?;
     let (metrics, metrics_place) = serve_metrics(&node.metrics, Guard::load(&node.http, &credentials)?, log)?.unzip();
-    let config = broker_config(&node, &cluster_id, boot[1]);
+    let mut config = broker_config(&node, &cluster_id, boot[1]);
+    config.security.first_users.extend(crate::first_users::read(&node.data)?);
     let (layout, broker) = recover(&host, &config, &mut folders, log)?;
     let handles = handles_max();
     let disk =

@@ -1,6 +1,7 @@
 //! A walk over all commands of the program: each explains itself with an example, refuses nonsense in one way, and what prints data prints
 //! it as JSON, too.
 
+use crate::access_commands::AUTHORIZER;
 use crate::broker::{self, Broker, OTTLA, folder};
 use crate::command_tree::{self, Command as Described};
 use serde_json::Value;
@@ -32,6 +33,21 @@ const ASKED: &[(&str, &str)] = &[
     ("config explain", "retention.ms log.dirs"),
     ("config check", "FILE"),
     ("config print", "FILE --all --origin"),
+    ("user create", "walker --bootstrap BROKER"),
+    ("user password", "walker --bootstrap BROKER"),
+    ("user list", "--bootstrap BROKER"),
+    ("acl allow", "walker --operation read --topic walk --bootstrap BROKER"),
+    ("acl deny", "walker --operation write --topic walk --bootstrap BROKER"),
+    ("acl list", "--bootstrap BROKER"),
+    ("acl why", "walker read topic:walk --bootstrap BROKER"),
+    ("role grant", "walkers walker --bootstrap BROKER"),
+    ("role list", "--bootstrap BROKER"),
+    ("role revoke", "walkers walker --bootstrap BROKER"),
+    ("user delete", "walker --bootstrap BROKER"),
+    ("acl remove", "walker --all --bootstrap BROKER"),
+    ("quota set", "--user walker --request-percentage 0.5 --bootstrap BROKER"),
+    ("quota list", "--bootstrap BROKER"),
+    ("quota remove", "--user walker --bootstrap BROKER"),
     ("cluster status", "--bootstrap BROKER"),
     ("doctor connect", "BROKER"),
     // With a rate, because `log dump` prints all records.
@@ -50,6 +66,8 @@ const DONE: &[(&str, &str)] = &[
     ("topic delete", r#"{"deleted":[{"topic":"walk-new"}]}"#),
     ("group delete-offsets", r#"{"deleted":[{"topic":"walk","partition":0}]}"#),
     ("group delete", r#"{"deleted":[{"group":"walkers"}]}"#),
+    ("user delete", r#"{"deleted":[{"user":"walker","acls_left":2,"tokens_left":null}]}"#),
+    ("quota set", r#"{"set":[{"user":"walker","client_id":null,"ip":null,"quota":"request_percentage","value":0.5}]}"#),
     ("config set", r#"{"set":[{"set_for":"topic walk","setting":"retention.ms","value":"1000000"}]}"#),
     ("config delete", r#"{"deleted":[{"set_for":"topic walk","setting":"retention.ms","value":null}]}"#),
 ];
@@ -102,7 +120,7 @@ fn every_command_that_prints_data_is_asked_for_json_below() {
 
 #[test]
 fn json_can_be_read_by_programs() {
-    let broker = Broker::start_set("commands", "group.initial.rebalance.delay.ms=0");
+    let broker = Broker::start_set("commands", &format!("group.initial.rebalance.delay.ms=0\n{AUTHORIZER}"));
     broker.print(&["topic", "create", "walk", "--partitions", "1"]);
     let home = folder("commands-files");
     let file = home.join("walk.properties");

@@ -67,6 +67,25 @@ const LAST: [&str; 7] = [
 /// `ottla log repair` refuses the folders of running brokers.
 const NEEDS_STOPPED_BROKERS: &str = "ottla log";
 
+/// These examples need a login or ACLs. They run in this order, as the first user of `ottla dev --secure`.
+const SECURE: [&str; 15] = [
+    "ottla user create",
+    "ottla acl allow",
+    "ottla acl deny",
+    "ottla role grant",
+    "ottla quota set",
+    "ottla kafka-acls",
+    "ottla kafka-delegation-tokens",
+    "ottla user password",
+    "ottla acl why",
+    "ottla acl list",
+    "ottla user list",
+    "ottla role ",
+    "ottla quota ",
+    "ottla acl ",
+    "ottla user ",
+];
+
 fn rank(example: &str) -> usize {
     let place = |list: &[&str]| list.iter().position(|words| example.contains(words));
     place(&FIRST).or_else(|| place(&LAST).map(|place| FIRST.len() + 1 + place)).unwrap_or(FIRST.len())
@@ -120,6 +139,9 @@ impl Place {
         without_settings(&mut shell);
         shell.args(["-o", "pipefail", "-c", text]).current_dir(&self.folder).env("HOME", &self.folder).stdin(Stdio::null());
         shell.env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default()));
+        if SECURE.iter().any(|words| text.contains(words)) {
+            shell.env("OTTLA_CLIENT_CONFIG", "secure/security/admin.properties");
+        }
         if text.contains("kafka-storage") {
             shell.env("KAFKA_LOG_DIRS", self.folder.join("formatted"));
         }
@@ -195,6 +217,9 @@ fn every_example_works_as_typed() {
     examples.sort_by_key(|example| (rank(example), *example));
     examples.dedup();
     assert!(examples.len() >= commands.len(), "{} examples of {} commands", examples.len(), commands.len());
+    let turn = |example: &&str| SECURE.iter().position(|words| example.contains(words));
+    let (mut secure, examples): (Vec<&str>, Vec<&str>) = examples.into_iter().partition(|example| turn(example).is_some());
+    secure.sort_by_key(turn);
     let (place, cluster) = Place::start();
     let mut cluster = Some(cluster);
     std::fs::write(place.folder.join("server.properties"), include_str!("fixtures/server.properties")).expect("writable");
@@ -232,5 +257,9 @@ fn every_example_works_as_typed() {
         place.check(example, commands);
     }
     assert!(apart.is_none(), "some examples did not run");
+    let (cluster, is_ready) = place.start_server("ottla dev --secure --nodes 1 --data secure");
+    assert!(is_ready, "ottla dev --secure does not start");
+    secure.iter().for_each(|example| place.check(example, commands));
+    stop(cluster, "ottla dev --secure");
     let _ = std::fs::remove_dir_all(&place.folder);
 }

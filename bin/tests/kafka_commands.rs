@@ -103,9 +103,9 @@ fn validate_regex_says_what_the_broker_would_say() {
 
 #[test]
 fn a_command_that_ottla_lacks_is_answered_with_the_list_of_those_it_has() {
-    let output = ottla().args(["kafka-acls.sh", "--list"]).output().expect("the program was built for this test");
+    let output = ottla().args(["kafka-features.sh", "--list"]).output().expect("the program was built for this test");
     let error = String::from_utf8(output.stderr).expect("tools print UTF-8");
-    assert!(error.starts_with("error: Ottla has no kafka-acls. It has kafka-") && error.contains("kafka-topics"), "{error}");
+    assert!(error.starts_with("error: Ottla has no kafka-features. It has kafka-") && error.contains("kafka-topics"), "{error}");
     assert_eq!(output.status.code(), Some(2));
 }
 
@@ -135,21 +135,5 @@ fn options_are_read_as_by_kafkas_parser() {
         let error = String::from_utf8(output.stderr).expect("tools print UTF-8");
         assert!(error.starts_with(sentence), "{words:?}: {error}");
         assert_eq!(output.status.code(), Some(1), "{words:?}");
-    }
-}
-
-#[test]
-fn settings_for_quotas_are_refused_with_the_reason() {
-    let cases: [&[&str]; 3] =
-        [&["--entity-type", "users", "--entity-name", "alice"], &["--user", "alice"], &["--client", "alice"]];
-    for entity in cases {
-        let output = ottla().args(["kafka-configs", "--bootstrap-server", "localhost:1", "--describe"]).args(entity).output();
-        let output = output.expect("the program was built for this test");
-        let error = String::from_utf8(output.stderr).expect("tools print UTF-8");
-        assert!(
-            error.lines().next().is_some_and(|line| line.ends_with("no authentication and no quotas yet")),
-            "{entity:?}: {error}"
-        );
-        assert_eq!(output.status.code(), Some(1), "{entity:?}");
     }
 }

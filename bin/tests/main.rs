@@ -2,6 +2,7 @@
 //!
 //! One program of tests, so that those that wait do so side by side.
 
+mod access_commands;
 mod attacks;
 mod broker;
 mod client;

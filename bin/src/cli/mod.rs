@@ -4,6 +4,7 @@
 //! Tools print data on standard output and sentences on standard error. Exit codes: 0 success, 1 failure, 2 wrong usage.
 //! Kafka's flags work everywhere: [`Reach`] and [`names::TopicName`] define them once for all commands.
 
+pub mod acl;
 pub mod bench;
 mod cluster;
 mod config;
@@ -18,10 +19,13 @@ mod names;
 pub mod output;
 mod partitioner;
 pub mod produce;
+mod quota;
 mod reach;
+mod role;
 pub mod security;
 mod topic;
 mod txn;
+mod user;
 
 pub use reach::{Reach, host_and_port};
 pub use topic::setting as key_and_value;
@@ -66,6 +70,18 @@ pub enum Command {
     /// Create the certificates, the first user and the configuration files of a cluster with TLS and ACLs.
     #[command(subcommand, after_help = security::EXAMPLES)]
     Security(security::SecurityCommand),
+    /// Create, list and delete users, and change their passwords.
+    #[command(subcommand, after_help = user::EXAMPLES)]
+    User(user::UserCommand),
+    /// Allow and deny operations, list ACLs, and find out why a user is denied.
+    #[command(subcommand, after_help = acl::EXAMPLES)]
+    Acl(acl::AclCommand),
+    /// Grant, revoke and list roles. A role is a set of ACLs that several users share.
+    #[command(subcommand, after_help = role::EXAMPLES)]
+    Role(role::RoleCommand),
+    /// Limit the rates of users, client ids and IP addresses.
+    #[command(subcommand, after_help = quota::EXAMPLES)]
+    Quota(quota::QuotaCommand),
     /// Find out why clients can't connect.
     #[command(subcommand, after_help = doctor::EXAMPLES)]
     Doctor(doctor::DoctorCommand),
@@ -89,6 +105,10 @@ impl Command {
             Command::Config(command) => command.run(),
             Command::Cluster(command) => command.run(),
             Command::Security(command) => command.run(),
+            Command::User(command) => command.run(),
+            Command::Acl(command) => command.run(),
+            Command::Role(command) => command.run(),
+            Command::Quota(command) => command.run(),
             Command::Doctor(command) => command.run(),
             Command::Bench(command) => command.run(),
             Command::Log(command) => return log::run(&command),

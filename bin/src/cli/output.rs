@@ -20,6 +20,8 @@ pub enum Cell {
     None,
     /// A number.
     Number(i64),
+    /// A finite number that may have a fraction, as its digits.
+    Decimal(String),
     /// A text.
     Text(String),
     /// A flag; `yes` or `no`.
@@ -171,7 +173,7 @@ fn plain(cell: &Cell) -> String {
     match cell {
         Cell::None => "-".to_owned(),
         Cell::Number(number) => number.to_string(),
-        Cell::Text(text) => text.clone(),
+        Cell::Decimal(text) | Cell::Text(text) => text.clone(),
         Cell::Flag(true) => "yes".to_owned(),
         Cell::Flag(false) => "no".to_owned(),
         Cell::Numbers(numbers) if numbers.is_empty() => "-".to_owned(),
@@ -189,6 +191,7 @@ fn json(cell: &Cell) -> String {
     match cell {
         Cell::None => "null".to_owned(),
         Cell::Number(number) => number.to_string(),
+        Cell::Decimal(digits) => digits.clone(),
         Cell::Text(text) => json_text(text),
         Cell::Flag(flag) => flag.to_string(),
         Cell::Numbers(numbers) => format!("[{}]", join(numbers)),

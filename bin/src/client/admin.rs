@@ -173,7 +173,7 @@ fn describe(resources: &[Resource], names: Option<&[String]>) -> DescribeConfigs
 }
 
 /// The only answer to a request about one thing.
-fn only<T>(mut answers: Vec<T>, about: impl Fn() -> String) -> Result<T, Failure> {
+pub(super) fn only<T>(mut answers: Vec<T>, about: impl Fn() -> String) -> Result<T, Failure> {
     if answers.len() == 1 {
         Ok(answers.remove(0))
     } else {

@@ -6,6 +6,7 @@
 //! Reports on standard error that it keeps retrying. Does not know records, data output or exit codes. No pipelining: a tool waits for
 //! each answer.
 
+mod acls;
 mod admin;
 mod classic_member;
 mod cluster;
@@ -22,12 +23,16 @@ mod login;
 mod member;
 mod mistake;
 mod properties;
+mod quotas;
 mod range_assignor;
 mod retries;
 mod security;
+mod spread;
 mod stream;
+mod tokens;
 mod topic_partition;
 mod transactions;
+mod users;
 
 pub use admin::Resource;
 pub use classic_member::ClassicMember;
@@ -43,7 +48,9 @@ pub use properties::{ClientFile, property, scram_login};
 pub use retries::Retries;
 pub use security::{CONFIG_VARIABLE, Security};
 pub use stream::Stream;
+pub use tokens::Token;
 pub use topic_partition::TopicPartition;
+pub use users::Password;
 
 use crate::signals::Stop;
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};

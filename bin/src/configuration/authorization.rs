@@ -42,7 +42,8 @@ pub fn read_authorization(counting: &Counting<'_>) -> (SecuritySettings, Vec<(&'
     (settings, faults)
 }
 
-fn first_user(text: &str) -> Option<(String, ScramMechanism, ScramCredential)> {
+/// Parses `NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY`.
+pub fn first_user(text: &str) -> Option<(String, ScramMechanism, ScramCredential)> {
     let [server_key, stored_key, salt, iterations, mechanism, name] = text.rsplitn(6, ':').collect::<Vec<_>>()[..] else {
         return None;
     };

@@ -28,6 +28,7 @@ mod sources;
 mod toml_file;
 
 pub use address::Address;
+pub use authorization::first_user;
 pub use cluster_id::id_text;
 pub use entry::{Entry, Origin};
 pub use environment::belongs_to_kafka;

@@ -1,14 +1,18 @@
 //! `kafka-configs`: shows and changes the settings of topics, brokers, groups and client metrics at run time.
 //!
-//! Kafka's tool also has users, clients and IP addresses, which have quotas. Ottla has no quotas yet, so this tool refuses them.
+//! Users, client ids and IP addresses have other requests: see `clients.rs`.
 
+mod clients;
+mod entity;
+
+use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
-use super::{KafkaTool, NO_QUOTAS};
 use crate::cli::{Failed, print};
 use crate::client::{Client, Failure, Resource, Target};
 use crate::configuration::parse_pairs;
-use clap::{ArgGroup, Args, Parser, ValueEnum};
+use clap::{ArgGroup, Parser};
+use entity::{Chosen, Entity, Kind, Names};
 use ottla_core::protocol::messages::describe_configs::response::Configs as Described;
 use ottla_core::protocol::messages::list_config_resources::ListConfigResourcesRequest;
 use ottla_core::protocol::messages::list_groups::ListGroupsRequest;
@@ -19,7 +23,9 @@ use std::process::ExitCode;
 const EXAMPLES: &str = "\
 Examples:
   ottla kafka-configs --describe --entity-type topics --entity-name orders --bootstrap-server 127.0.0.1:9092
-  ottla kafka-configs --alter --entity-type topics --entity-name orders --add-config retention.ms=86400000 --bootstrap-server 127.0.0.1:9092";
+  ottla kafka-configs --alter --entity-type topics --entity-name orders --add-config retention.ms=86400000 --bootstrap-server 127.0.0.1:9092
+  ottla kafka-configs --alter --user carol --add-config 'SCRAM-SHA-512=[password=carol-secret]' --bootstrap-server 127.0.0.1:9092
+  ottla kafka-configs --alter --user carol --add-config producer_byte_rate=1048576 --bootstrap-server 127.0.0.1:9092";
 
 /// Kafka's names for the places of values, by their numbers from 1 on.
 const SOURCES: [&str; 8] = [
@@ -33,18 +39,8 @@ const SOURCES: [&str; 8] = [
     "DYNAMIC_GROUP_CONFIG",
 ];
 
-/// Kinds of things that have settings.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Kind {
-    Topics,
-    Brokers,
-    BrokerLoggers,
-    ClientMetrics,
-    Groups,
-}
-
-/// Show and change settings of topics, brokers, groups and client metrics.
-#[derive(Debug, Parser)]
+/// Show and change settings of topics, brokers, groups and client metrics, quotas, and SCRAM credentials.
+#[derive(Parser)]
 #[command(
     after_help = EXAMPLES,
     group = ArgGroup::new("action").required(true),
@@ -77,47 +73,9 @@ pub struct Configs {
     #[command(flatten)]
     entity: Entity,
     #[command(flatten)]
+    names: Names,
+    #[command(flatten)]
     bootstrap: Bootstrap,
-}
-
-/// The topic, broker or other thing to which the settings belong, in Kafka's long and short spelling.
-#[derive(Debug, Args)]
-#[group(required = true, multiple = true)]
-struct Entity {
-    /// What the settings belong to.
-    #[arg(long, value_name = "TYPE")]
-    entity_type: Option<Kind>,
-    /// Its name; for a broker its id. Without it, --describe shows all.
-    #[arg(long, value_name = "NAME", requires = "entity_type")]
-    entity_name: Option<String>,
-    /// The settings that apply to all brokers.
-    #[arg(long, requires = "entity_type", conflicts_with = "entity_name")]
-    entity_default: bool,
-    /// Short for --entity-type topics --entity-name TOPIC.
-    #[arg(long, conflicts_with_all = ["entity_type", "broker", "broker_defaults", "broker_logger", "client_metrics", "group"])]
-    topic: Option<String>,
-    /// Short for --entity-type brokers --entity-name ID.
-    #[arg(long, value_name = "ID", conflicts_with_all = ["entity_type", "broker_defaults", "broker_logger", "client_metrics", "group"])]
-    broker: Option<String>,
-    /// Short for --entity-type brokers --entity-default.
-    #[arg(long, conflicts_with_all = ["entity_type", "broker_logger", "client_metrics", "group"])]
-    broker_defaults: bool,
-    /// Short for --entity-type broker-loggers --entity-name ID.
-    #[arg(long, value_name = "ID", conflicts_with_all = ["entity_type", "client_metrics", "group"])]
-    broker_logger: Option<String>,
-    /// Short for --entity-type client-metrics --entity-name NAME.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["entity_type", "group"])]
-    client_metrics: Option<String>,
-    /// Short for --entity-type groups --entity-name GROUP.
-    #[arg(long, conflicts_with = "entity_type")]
-    group: Option<String>,
-    /// Kafka's option for the quotas of a client. Without it here, `--client` would be short for `--client-metrics`.
-    #[arg(long = "client", hide = true, value_parser = refuse_client)]
-    _client: Option<String>,
-}
-
-fn refuse_client(_: &str) -> Result<String, &'static str> {
-    Err(NO_QUOTAS)
 }
 
 impl Kind {
@@ -133,38 +91,31 @@ impl Kind {
     }
 }
 
-impl Entity {
-    /// The kind and the name: empty for the defaults of all brokers, `None` if there is no name.
-    fn chosen(&self) -> Result<(Kind, Option<String>), Failed> {
-        let default = |is_default: bool| is_default.then(String::new);
-        let short = [
-            (Kind::Topics, self.topic.clone()),
-            (Kind::Brokers, self.broker.clone()),
-            (Kind::Brokers, default(self.broker_defaults)),
-            (Kind::BrokerLoggers, self.broker_logger.clone()),
-            (Kind::ClientMetrics, self.client_metrics.clone()),
-            (Kind::Groups, self.group.clone()),
-        ];
-        let short = short.into_iter().find(|(_, name)| name.is_some());
-        let long = self.entity_type.map(|kind| (kind, self.entity_name.clone().or(default(self.entity_default))));
-        let (kind, name) = short.or(long).expect("clap requires one of them");
-        match name.as_deref() {
-            Some("") if kind != Kind::Brokers => {
-                Err(Failed(format!("--entity-default is not possible for a {}", kind.facts().1)))
-            }
-            Some(id) if matches!(kind, Kind::Brokers | Kind::BrokerLoggers) && !id.is_empty() && id.parse::<i32>().is_err() => {
-                Err(Failed(format!("The entity name for a {} is the id of a broker, a number, but it is: {id}", kind.facts().1)))
-            }
-            Some(_) | None => Ok((kind, name)),
-        }
+/// Fails if no resource of this kind can have this name.
+fn check_name(kind: Kind, name: &str) -> Result<(), Failed> {
+    let word = kind.facts().1;
+    if name.is_empty() && kind != Kind::Brokers {
+        Err(Failed(format!("--entity-default is not possible for a {word}")))
+    } else if matches!(kind, Kind::Brokers | Kind::BrokerLoggers) && !name.is_empty() && name.parse::<i32>().is_err() {
+        Err(Failed(format!("The entity name for a {word} is the id of a broker, a number, but it is: {name}")))
+    } else {
+        Ok(())
     }
 }
 
 impl KafkaTool for Configs {
     fn run(self) -> Result<ExitCode, Failed> {
-        let (kind, name) = self.entity.chosen()?;
-        let mut client = self.bootstrap.client()?;
-        let outcome = if self.describe { self.describe(&mut client, kind, name) } else { self.alter(&mut client, kind, name) };
+        let chosen = self.entity.chosen(&self.names)?;
+        if let Chosen::Resource(kind, Some(name)) = &chosen {
+            check_name(*kind, name)?;
+        }
+        let client = &mut self.bootstrap.client()?;
+        let outcome = match chosen {
+            Chosen::Resource(kind, name) if self.describe => self.describe(client, kind, name),
+            Chosen::Resource(kind, name) => self.with_edits(|edits| alter(client, kind, name, edits)),
+            Chosen::Clients(parts) if self.describe => clients::describe(client, &parts),
+            Chosen::Clients(parts) => self.with_edits(|edits| clients::alter(client, &parts, edits)),
+        };
         outcome.map_err(|exception| Failed(format!("Error while executing config command: {exception}")))?;
         Ok(ExitCode::SUCCESS)
     }
@@ -211,9 +162,8 @@ impl Configs {
         configs.iter().map(line).collect()
     }
 
-    fn alter(&self, client: &mut Client, kind: Kind, name: Option<String>) -> Result<(), Exception> {
-        let (number, word, _) = kind.facts();
-        let name = name.ok_or_else(|| Exception::illegal_argument("an entity name is needed with --alter"))?;
+    /// Calls `alter` with the settings to change: those without a value are to be removed.
+    fn with_edits(&self, alter: impl FnOnce(&[(&str, Option<&str>)]) -> Result<(), Exception>) -> Result<(), Exception> {
         let added = match (&self.add_config, &self.add_config_file) {
             (Some(text), _) => settings(text)?,
             (None, Some(path)) => {
@@ -225,14 +175,20 @@ impl Configs {
         let mut edits: Vec<(&str, Option<&str>)> =
             added.iter().map(|(name, value)| (name.as_str(), Some(value.as_str()))).collect();
         edits.extend(self.delete_config.iter().map(|name| (name.trim(), None)));
-        client.alter_configs(&Resource { kind: number, name: name.clone() }, &edits)?;
-        let about = if name.is_empty() {
-            "default config for brokers in the cluster".to_owned()
-        } else {
-            format!("config for {word} {name}")
-        };
-        Ok(print(&format!("Completed updating {about}.\n"))?)
+        alter(&edits)
     }
+}
+
+fn alter(client: &mut Client, kind: Kind, name: Option<String>, edits: &[(&str, Option<&str>)]) -> Result<(), Exception> {
+    let (number, word, _) = kind.facts();
+    let name = name.ok_or_else(|| Exception::illegal_argument("an entity name is needed with --alter"))?;
+    client.alter_configs(&Resource { kind: number, name: name.clone() }, edits)?;
+    let about = if name.is_empty() {
+        "default config for brokers in the cluster".to_owned()
+    } else {
+        format!("config for {word} {name}")
+    };
+    Ok(print(&format!("Completed updating {about}.\n"))?)
 }
 
 /// The names of all topics or brokers, or of the groups or client metrics that exist or have settings.

@@ -19,6 +19,16 @@ const SENTENCES: &[(ErrorCode, &str)] = &[
         "Deleting offsets of a topic is forbidden while the consumer group is actively subscribed to it.",
     ),
     (ErrorCode::PolicyViolation, "Request parameters do not satisfy the configured policy."),
+    (ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed."),
+    (ErrorCode::DelegationTokenAuthDisabled, "Delegation Token feature is not enabled."),
+    (ErrorCode::DelegationTokenNotFound, "Delegation Token is not found on server."),
+    (ErrorCode::DelegationTokenOwnerMismatch, "Specified Principal is not valid Owner/Renewer."),
+    (
+        ErrorCode::DelegationTokenRequestNotAllowed,
+        "Delegation Token requests are not allowed on PLAINTEXT/1-way SSL channels and on delegation token authenticated channels.",
+    ),
+    (ErrorCode::DelegationTokenAuthorizationFailed, "Delegation Token authorization failed."),
+    (ErrorCode::DelegationTokenExpired, "Delegation Token is expired."),
 ];
 
 /// An error as Kafka's tools print it.
@@ -46,6 +56,11 @@ impl Exception {
     /// The tool itself refuses what the user asks for.
     pub fn illegal_argument(sentence: impl Into<String>) -> Exception {
         Exception { class: "java.lang.IllegalArgumentException".to_owned(), sentence: sentence.into() }
+    }
+
+    /// The three lines that Kafka's tools print when a request of their client has failed with this error.
+    pub fn of_request(&self) -> String {
+        format!("{self}\njava.util.concurrent.ExecutionException: {self}\nCaused by: {self}")
     }
 }
 

@@ -6,6 +6,7 @@
 //! Command lines are read as Kafka's parser (jopt-simple) reads them: `--topic a`, `--topic=a`, `-topic a` and `--top a` mean the same, and
 //! an option takes the next word even if it begins with a dash.
 
+mod acls;
 mod bootstrap;
 mod broker_api_versions;
 mod client_settings;
@@ -15,6 +16,7 @@ mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod consumer_perf_test;
+mod delegation_tokens;
 mod delete_records;
 mod exception;
 mod get_offsets;
@@ -46,32 +48,23 @@ const FAILURE: u8 = 1;
 /// The code of `ottla` for a command that does not exist.
 const UNKNOWN_COMMAND: u8 = 2;
 
-const NO_QUOTAS: &str = "Ottla has no authentication and no quotas yet";
 const NO_METRICS: &str = "only Kafka's Java clients have these metrics; leave the option out";
 
 /// Options of Kafka's tools that no tool has here, and why. Many tutorials use options that Kafka 4 removed.
 const ABSENT: &[(&str, &str)] = &[
-    ("--add-scram", "Ottla has no authentication yet"),
     ("--bootstrap-controller", "the brokers pass requests on to the controller; use --bootstrap-server HOST:PORT"),
     ("--broker-list", "Kafka 4 removed it; use --bootstrap-server HOST:PORT"),
-    ("--client-defaults", NO_QUOTAS),
-    ("--entity-type clients", NO_QUOTAS),
-    ("--entity-type ips", NO_QUOTAS),
-    ("--entity-type users", NO_QUOTAS),
     ("--initial-controllers", "controller.quorum.voters in the configuration lists the brokers"),
-    ("--ip", NO_QUOTAS),
-    ("--ip-defaults", NO_QUOTAS),
     ("--new-consumer", "Kafka removed it, because all consumers are new; leave it out"),
     ("--no-initial-controllers", "controller.quorum.voters in the configuration lists the brokers"),
     ("--print-metrics", NO_METRICS),
-    ("--user", NO_QUOTAS),
-    ("--user-defaults", NO_QUOTAS),
     ("--whitelist", "Kafka 4 removed it; use --include REGEX"),
     ("--zookeeper", "the cluster has no ZooKeeper; use --bootstrap-server HOST:PORT"),
 ];
 
 /// All tools: the name, and the type that reads the command line and runs the tool.
 const TOOLS: &[Tool] = &[
+    Tool::new::<acls::Acls>("kafka-acls"),
     Tool::new::<broker_api_versions::BrokerApiVersions>("kafka-broker-api-versions"),
     Tool::new::<cluster::Cluster>("kafka-cluster"),
     Tool::new::<configs::Configs>("kafka-configs"),
@@ -79,6 +72,7 @@ const TOOLS: &[Tool] = &[
     Tool::new::<console_producer::ConsoleProducer>("kafka-console-producer"),
     Tool::new::<consumer_groups::ConsumerGroups>("kafka-consumer-groups"),
     Tool::new::<consumer_perf_test::ConsumerPerfTest>("kafka-consumer-perf-test"),
+    Tool::new::<delegation_tokens::DelegationTokens>("kafka-delegation-tokens"),
     Tool::new::<delete_records::DeleteRecords>("kafka-delete-records"),
     Tool::new::<get_offsets::GetOffsets>("kafka-get-offsets"),
     Tool::new::<leader_election::LeaderElection>("kafka-leader-election"),
@@ -207,15 +201,10 @@ fn explain(error: &clap::Error) -> ExitCode {
     ExitCode::from(if error.use_stderr() { FAILURE } else { 0 })
 }
 
-/// Looks up an unknown option, or an option with an unknown value, in [`ABSENT`].
+/// Looks up an unknown option in [`ABSENT`].
 fn advice(error: &clap::Error) -> Option<&'static (&'static str, &'static str)> {
     let Some(ContextValue::String(option)) = error.get(ContextKind::InvalidArg) else { return None };
-    let words = match (error.kind(), error.get(ContextKind::InvalidValue)) {
-        (ErrorKind::UnknownArgument, _) => option.clone(),
-        (ErrorKind::InvalidValue, Some(ContextValue::String(value))) => format!("{} {value}", option.split(' ').next()?),
-        _ => return None,
-    };
-    ABSENT.iter().find(|(absent, _)| *absent == words)
+    ABSENT.iter().find(|(absent, _)| absent == option && error.kind() == ErrorKind::UnknownArgument)
 }
 
 #[cfg(test)]

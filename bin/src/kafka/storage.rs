@@ -8,6 +8,7 @@ use crate::cli::{Failed, print};
 use crate::configuration::{Finding, NodeConfiguration, Sources, Thoroughness};
 use crate::data_folder::identity_of;
 use crate::data_folders::{DataFolders, random_id};
+use crate::first_users;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -18,14 +19,14 @@ Examples:
   ottla kafka-storage format --cluster-id 4L6g3nShT-eMCtK--X86sw --config server.properties";
 
 /// Format and show the data folder of a broker. Ottla also formats an empty folder itself when a broker starts.
-#[derive(Debug, Parser)]
+#[derive(Parser)]
 #[command(after_help = EXAMPLES)]
 pub struct Storage {
     #[command(subcommand)]
     action: Action,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 enum Action {
     /// Print a random id for a new cluster.
     #[command(after_help = "Example:\n  ottla kafka-storage random-uuid")]
@@ -44,7 +45,7 @@ enum Action {
     },
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 struct Format {
     /// The broker's configuration.
     #[arg(long, short, value_name = "FILE")]
@@ -58,6 +59,13 @@ struct Format {
     /// This node is the only first controller. Without it, controller.quorum.voters lists them.
     #[arg(long, short)]
     standalone: bool,
+    #[arg(
+        long,
+        short = 'S',
+        value_name = "USER",
+        help = "A SCRAM user with which the cluster begins, such as 'SCRAM-SHA-512=[name=admin,password=secret]'"
+    )]
+    add_scram: Vec<String>,
     /// Has no effect: brokers of one version of Ottla have the same features.
     #[arg(long, short, value_name = "VERSION")]
     release_version: Option<String>,
@@ -88,11 +96,16 @@ impl Format {
                 node.voters.len()
             )));
         }
+        let users: Result<Vec<_>, _> = self.add_scram.iter().map(|user| first_users::parse(user)).collect();
+        let users = users.map_err(|why| Failed(format!("--add-scram: {why}")))?;
         let (formatted, new): (Vec<&PathBuf>, Vec<&PathBuf>) = node.data.iter().partition(|path| identity_of(path).is_some());
         // Existing folders must belong to this broker and cluster, too.
         let folders = DataFolders::open(&node.data, node.broker, Some(&self.cluster_id), &self.cluster_id).map_err(Failed)?;
         folders.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
         for path in new.iter().filter(|path| identity_of(path).is_some()) {
+            if !users.is_empty() {
+                first_users::write(path, &users).map_err(Failed)?;
+            }
             print(&format!("Formatted {} for broker {} of cluster {}.\n", path.display(), node.broker.0, self.cluster_id))?;
         }
         if new.is_empty() && self.ignore_formatted {

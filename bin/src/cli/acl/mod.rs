@@ -1,0 +1,208 @@
+//! `ottla acl`: allows and denies operations, lists and removes ACLs, and explains the broker's decisions.
+
+pub mod resources;
+mod rules;
+mod why;
+
+use super::output::{Format, Report, Section};
+use super::{Failed, Print, Reach};
+use crate::client::Failure;
+use clap::ArgGroup;
+use ottla_core::protocol::ErrorCode;
+use ottla_core::security::{Acl, AclFilter, Operation, Permission, ResourceType};
+use resources::Resources;
+use rules::{Rules, or_none};
+use std::process::ExitCode;
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  ottla acl allow alice --producer --topic orders
+  ottla acl why alice write topic:orders
+  ottla acl list";
+
+const ALLOW_EXAMPLES: &str = "\
+Examples:
+  ottla acl allow alice --producer --topic orders
+  ottla acl allow bob --consumer --topic orders --group billing
+  ottla acl allow Role:readers --operation read --topic sales. --group sales. --prefixed";
+
+const WHY_EXAMPLES: &str = "\
+Examples:
+  ottla acl why alice write topic:orders
+  ottla acl why bob read group:billing --host 10.0.0.7";
+
+/// A verb of `ottla acl`.
+#[derive(Debug, clap::Subcommand)]
+pub enum AclCommand {
+    /// Allow a user, an OAuth group or a role to do operations on resources.
+    #[command(after_help = ALLOW_EXAMPLES)]
+    Allow(Addition),
+    /// Deny operations on resources. A DENY overrides every ALLOW, but does not apply to super users.
+    #[command(after_help = "Example:\n  ottla acl deny bob --operation read --topic sales.salaries")]
+    Deny(Addition),
+    /// List ACLs. If you name resources, the command lists all ACLs that cover them, also those for a prefix or for '*'.
+    #[command(after_help = "Examples:\n  ottla acl list\n  ottla acl list alice\n  ottla acl list --topic orders")]
+    List(Listing),
+    /// Remove ACLs, and list them. The command fails if no ACL matches.
+    ///
+    /// It takes the options of `ottla acl allow`. Without operations or --host, it removes the ACLs for all operations or hosts.
+    #[command(after_help = "Examples:\n  ottla acl remove alice --producer --topic orders\n  ottla acl remove bob --all")]
+    Remove(Removal),
+    /// Ask a broker whether a user may do an operation, and which rule decides. The exit code is 0 if the user may, else 1.
+    #[command(after_help = WHY_EXAMPLES)]
+    Why(why::Why),
+}
+
+/// ACLs to create.
+#[derive(Debug, clap::Args)]
+#[command(group = ArgGroup::new("operations").args(["producer", "consumer", "operation"]).multiple(true).required(true))]
+pub struct Addition {
+    /// A user's name, '*' for all users, Group:NAME for an OAuth group, or Role:NAME.
+    #[arg(value_parser = principal, requires = "resources")]
+    name: String,
+    #[command(flatten)]
+    rules: Rules,
+    #[command(flatten)]
+    reach: Reach,
+    #[command(flatten)]
+    print: Print,
+}
+
+/// ACLs to list.
+#[derive(Debug, clap::Args)]
+pub struct Listing {
+    /// Only ACLs that name this user, Group:NAME or Role:NAME.
+    #[arg(value_parser = any_principal)]
+    name: Option<String>,
+    #[command(flatten)]
+    resources: Resources,
+    /// Only ACLs that name one of these operations, separated by commas.
+    #[arg(long, value_delimiter = ',', value_parser = resources::operation)]
+    operation: Vec<Operation>,
+    #[command(flatten)]
+    reach: Reach,
+    #[command(flatten)]
+    print: Print,
+}
+
+/// ACLs to remove.
+#[derive(Debug, clap::Args)]
+pub struct Removal {
+    /// A user's name, '*', Group:NAME or Role:NAME.
+    #[arg(value_parser = any_principal)]
+    name: String,
+    #[command(flatten)]
+    rules: Rules,
+    /// Remove the ACLs for all resources. This also revokes roles.
+    #[arg(long, conflicts_with_all = ["resources", "producer", "consumer", "prefixed"], required_unless_present = "resources")]
+    all: bool,
+    /// Only ACLs that allow. This is the default with --producer and --consumer.
+    #[arg(long, conflicts_with = "deny")]
+    allow: bool,
+    /// Only ACLs that deny.
+    #[arg(long)]
+    deny: bool,
+    #[command(flatten)]
+    reach: Reach,
+    #[command(flatten)]
+    print: Print,
+}
+
+impl AclCommand {
+    /// Runs it.
+    pub fn run(self) -> Result<ExitCode, Failed> {
+        match self {
+            AclCommand::Allow(addition) => addition.run(Permission::Allow)?,
+            AclCommand::Deny(addition) => addition.run(Permission::Deny)?,
+            AclCommand::List(listing) => listing.run()?,
+            AclCommand::Remove(removal) => removal.run()?,
+            AclCommand::Why(why) => return why.run(),
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+impl Addition {
+    fn run(self, permission: Permission) -> Result<(), Failed> {
+        let acls = self.rules.acls(&self.name, permission)?;
+        self.reach.client().create_acls(&acls).map_err(explain)?;
+        changed(&self.print, "Added these ACLs:", table("added", &acls))?;
+        if permission == Permission::Allow && self.rules.application.consumer && !self.rules.resources.has(ResourceType::Group) {
+            eprintln!("A consumer that joins a group or commits offsets also needs an ACL for that group: add --group.");
+        }
+        Ok(())
+    }
+}
+
+impl Listing {
+    fn run(self) -> Result<(), Failed> {
+        let filters = or_none(&self.resources.named()).into_iter().map(Option::unzip).map(|(resource_type, name)| AclFilter {
+            resource_type,
+            name: name.map(str::to_owned),
+            is_match: name.is_some(),
+            principal: self.name.clone(),
+            ..AclFilter::default()
+        });
+        let mut acls = self.reach.client().acls(&filters.collect::<Vec<_>>()).map_err(explain)?;
+        acls.retain(|acl| self.operation.is_empty() || self.operation.contains(&acl.operation));
+        let mut report = Report::default();
+        report.add(table("acls", &acls));
+        self.print.report(&report)
+    }
+}
+
+impl Removal {
+    fn run(self) -> Result<(), Failed> {
+        let allow = (self.allow || self.rules.application.is_named()).then_some(Permission::Allow);
+        let filters = self.rules.filters(&self.name, self.deny.then_some(Permission::Deny).or(allow))?;
+        let removed = self.reach.client().delete_acls(&filters).map_err(explain)?;
+        if removed.is_empty() {
+            return Err(Failed(format!("no ACL matches; `ottla acl list '{}'` shows those that exist", self.name)));
+        }
+        changed(&self.print, "Removed these ACLs:", table("removed", &removed))
+    }
+}
+
+fn changed(print: &Print, sentence: &str, acls: Section) -> Result<(), Failed> {
+    if print.output == Format::Table {
+        eprintln!("{sentence}");
+    }
+    let mut report = Report::default();
+    report.add(acls);
+    print.report(&report)
+}
+
+/// One row for each ACL.
+pub(super) fn table<'a>(title: &'static str, acls: impl IntoIterator<Item = &'a Acl>) -> Section {
+    let mut section = Section::new(title, &["principal", "permission", "operation", "resource type", "name", "pattern", "host"]);
+    for Acl { resource_type, pattern, name, principal, host, operation, permission } in acls {
+        let cells = [principal, permission.name(), operation.name(), resource_type.name(), name, pattern.name(), host];
+        section.row(cells.map(Into::into).into());
+    }
+    section
+}
+
+/// Says how to turn ACLs on, if they are off.
+pub(super) fn explain(failure: Failure) -> Failed {
+    if !failure.is(ErrorCode::SecurityDisabled) {
+        return failure.into();
+    }
+    let setting = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    Failed(format!("the brokers check no ACLs; set {setting} and super.users, or try `ottla dev --secure`"))
+}
+
+/// `User:alice` for `alice`. Refuses the types of principals that no client has.
+pub(super) fn principal(text: &str) -> Result<String, String> {
+    let principal = any_principal(text)?;
+    let is_known = ["User:", "Group:", "Role:"].iter().any(|kind| principal.starts_with(kind));
+    is_known.then_some(principal).ok_or_else(|| "write NAME, User:NAME, Group:NAME or Role:NAME".to_owned())
+}
+
+/// The same with any type, as Kafka's tools may have stored it.
+pub(super) fn any_principal(text: &str) -> Result<String, String> {
+    match text.split_once(':').map_or(text, |(_, name)| name) {
+        "" => Err("the name is empty".to_owned()),
+        name if name == text => Ok(format!("User:{name}")),
+        _ => Ok(text.to_owned()),
+    }
+}

@@ -1,0 +1,93 @@
+//! [`Resources`]: the options that name the resources of ACLs, for `ottla acl` and `kafka-acls`, and the operations of producers
+//! and consumers on them.
+
+use ottla_core::security::{CLUSTER_NAME, Operation, ResourceType};
+
+/// Resources. Each option may come several times.
+#[derive(Debug, clap::Args)]
+#[group(id = "resources", multiple = true)]
+pub struct Resources {
+    /// A topic. '*' stands for all topics.
+    #[arg(long)]
+    topic: Vec<String>,
+    /// A consumer group. '*' stands for all groups.
+    #[arg(long)]
+    group: Vec<String>,
+    /// The cluster itself.
+    #[arg(long)]
+    cluster: bool,
+    /// A transactional id. '*' stands for all of them.
+    #[arg(long, value_name = "ID")]
+    transactional_id: Vec<String>,
+    /// The id of a delegation token. '*' stands for all tokens.
+    #[arg(long, value_name = "ID")]
+    delegation_token: Vec<String>,
+    /// A user for whom other users create or describe delegation tokens, such as User:alice.
+    #[arg(long, value_name = "PRINCIPAL")]
+    user_principal: Vec<String>,
+}
+
+impl Resources {
+    /// The type and the name of each.
+    pub fn named(&self) -> Vec<(ResourceType, &str)> {
+        let lists = [
+            (ResourceType::Topic, &self.topic),
+            (ResourceType::Group, &self.group),
+            (ResourceType::TransactionalId, &self.transactional_id),
+            (ResourceType::DelegationToken, &self.delegation_token),
+            (ResourceType::User, &self.user_principal),
+        ];
+        let named = lists.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
+        named.chain(self.cluster.then_some((ResourceType::Cluster, CLUSTER_NAME))).collect()
+    }
+
+    /// Whether one of them has this type.
+    pub fn has(&self, kind: ResourceType) -> bool {
+        self.named().iter().any(|(named, _)| *named == kind)
+    }
+}
+
+/// Short names for the operations of applications.
+#[derive(Debug, clap::Args)]
+pub struct Application {
+    /// The operations of a producer: WRITE, DESCRIBE and CREATE on the topics; WRITE and DESCRIBE on the transactional ids.
+    #[arg(long, requires = "topic", conflicts_with = "operation")]
+    pub producer: bool,
+    /// The operations of a consumer: READ and DESCRIBE on the topics; READ on the groups.
+    #[arg(long, requires = "topic", conflicts_with = "operation")]
+    pub consumer: bool,
+}
+
+impl Application {
+    /// Whether the command line has one of the options.
+    pub fn is_named(&self) -> bool {
+        self.producer || self.consumer
+    }
+
+    /// The operations on a resource of this type.
+    pub fn operations(&self, kind: ResourceType) -> Vec<Operation> {
+        use Operation::{Create, Describe, Read, Write};
+        let (producer, consumer): (&[Operation], &[Operation]) = match kind {
+            ResourceType::Topic => (&[Write, Describe, Create], &[Read, Describe]),
+            ResourceType::Group => (&[], &[Read]),
+            ResourceType::TransactionalId => (&[Write, Describe], &[]),
+            ResourceType::Cluster | ResourceType::DelegationToken | ResourceType::User => (&[], &[]),
+        };
+        [self.producer.then_some(producer), self.consumer.then_some(consumer)].into_iter().flatten().flatten().copied().collect()
+    }
+}
+
+/// Parses `read`, `DescribeConfigs` or `describe-configs`.
+pub fn operation(text: &str) -> Result<Operation, String> {
+    Operation::of_name(text.trim()).ok_or_else(|| format!("the operations are {}", list(Operation::ALL)))
+}
+
+/// `read, describe-configs`
+pub fn list(operations: &[Operation]) -> String {
+    operations.iter().map(|operation| word(operation.name())).collect::<Vec<_>>().join(", ")
+}
+
+/// `transactional-id` for `TRANSACTIONAL_ID`.
+pub fn word(name: &str) -> String {
+    name.to_ascii_lowercase().replace('_', "-")
+}

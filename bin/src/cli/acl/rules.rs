@@ -1,0 +1,115 @@
+//! [`Rules`]: the options with which `ottla acl allow`, `deny` and `remove` describe ACLs.
+//!
+//! Refuses ACLs that could never apply. Such a DENY would protect nothing.
+
+use super::resources::{Application, Resources, list, operation, word};
+use crate::cli::Failed;
+use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// ACLs without their principal and permission.
+#[derive(Debug, clap::Args)]
+pub struct Rules {
+    #[command(flatten)]
+    pub application: Application,
+    /// Operations, separated by commas: read, write, create, delete, alter, describe, describe-configs, alter-configs and
+    /// others, or all.
+    #[arg(long, value_delimiter = ',', value_parser = operation)]
+    operation: Vec<Operation>,
+    #[command(flatten)]
+    pub resources: Resources,
+    /// The names are prefixes: an ACL covers each resource whose name begins with one.
+    #[arg(long, requires = "resources")]
+    prefixed: bool,
+    /// Only clients with this IP address.
+    #[arg(long, value_name = "IP")]
+    host: Vec<IpAddr>,
+}
+
+impl Rules {
+    /// The ACLs to create.
+    pub fn acls(&self, principal: &str, permission: Permission) -> Result<BTreeSet<Acl>, Failed> {
+        let mut acls = BTreeSet::new();
+        for (resource_type, name) in self.resources.named() {
+            self.check_name(resource_type, name)?;
+            for operation in self.operations(resource_type)? {
+                acls.extend(or_none(&self.host).into_iter().map(|host| Acl {
+                    resource_type,
+                    pattern: self.pattern(resource_type),
+                    name: name.to_owned(),
+                    principal: principal.to_owned(),
+                    host: host.map_or(WILDCARD.to_owned(), |host| host.to_string()),
+                    operation,
+                    permission,
+                }));
+            }
+        }
+        Ok(acls)
+    }
+
+    /// Filters for the ACLs to remove. An option that is missing selects all.
+    pub fn filters(&self, principal: &str, permission: Option<Permission>) -> Result<Vec<AclFilter>, Failed> {
+        let mut filters = Vec::new();
+        for (kind, name) in or_none(&self.resources.named()).into_iter().map(Option::unzip) {
+            for operation in or_none(&kind.map_or_else(|| Ok(self.operation.clone()), |kind| self.operations(kind))?) {
+                filters.extend(or_none(&self.host).into_iter().map(|host| AclFilter {
+                    resource_type: kind,
+                    pattern: kind.map(|kind| self.pattern(kind)),
+                    name: name.map(str::to_owned),
+                    is_match: false,
+                    principal: Some(principal.to_owned()),
+                    host: host.map(|host| host.to_string()),
+                    operation,
+                    permission,
+                }));
+            }
+        }
+        Ok(filters)
+    }
+
+    fn pattern(&self, kind: ResourceType) -> PatternType {
+        if self.prefixed && kind != ResourceType::Cluster { PatternType::Prefixed } else { PatternType::Literal }
+    }
+
+    fn operations(&self, kind: ResourceType) -> Result<Vec<Operation>, Failed> {
+        if !self.application.is_named() {
+            let mut single = self.operation.iter().filter(|operation| **operation != Operation::All);
+            single.try_for_each(|operation| check_operation(*operation, kind))?;
+            return Ok(self.operation.clone());
+        }
+        let operations = self.application.operations(kind);
+        let unused = "--producer is for topics and transactional ids, and --consumer for topics and groups";
+        if operations.is_empty() {
+            return Err(Failed(format!("{unused}; use --operation in another command for the {}", word(kind.name()))));
+        }
+        Ok(operations)
+    }
+
+    fn check_name(&self, kind: ResourceType, name: &str) -> Result<(), Failed> {
+        if name == WILDCARD && self.prefixed {
+            Err(Failed("'*' stands for all names only without --prefixed".to_owned()))
+        } else if name != WILDCARD && name.ends_with(WILDCARD) {
+            let prefix = name.trim_end_matches(WILDCARD);
+            Err(Failed(format!("ACLs have no patterns such as {name}; write {prefix} with --prefixed")))
+        } else if kind == ResourceType::Topic && name.contains(',') {
+            Err(Failed(format!("no topic can have the name {name}; repeat --topic for each topic")))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// Fails unless the operation means something for this type of resource.
+pub fn check_operation(operation: Operation, kind: ResourceType) -> Result<(), Failed> {
+    if kind.operations().contains(&operation) {
+        return Ok(());
+    }
+    let (kind_word, operation) = (word(kind.name()), word(operation.name()));
+    Err(Failed(format!("a {kind_word} has no operation {operation}; it has {}", list(kind.operations()))))
+}
+
+/// Each of the values, or one `None` if there are none.
+pub fn or_none<T: Copy>(values: &[T]) -> Vec<Option<T>> {
+    if values.is_empty() { vec![None] } else { values.iter().copied().map(Some).collect() }
+}

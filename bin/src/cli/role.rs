@@ -1,0 +1,144 @@
+//! `ottla role`: grants and revokes roles, and lists their rules and members.
+//!
+//! The cluster stores a role as ACLs only. Its rules are the ACLs of the principal `Role:NAME`. Each member has an ACL that allows
+//! ALL on the resource of type USER with the name `Role:NAME`.
+
+use super::acl::{any_principal, explain, principal, table};
+use super::output::{Report, Section};
+use super::{Failed, Print, Reach};
+use crate::client::Client;
+use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ROLE, ResourceType, WILDCARD};
+use std::process::ExitCode;
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  ottla acl allow Role:readers --operation read --topic sales. --group sales. --prefixed
+  ottla role grant readers alice
+  ottla role list";
+
+/// A verb of `ottla role`.
+#[derive(Debug, clap::Subcommand)]
+pub enum RoleCommand {
+    /// Grant a role to a user or an OAuth group. `ottla acl allow Role:NAME` gives the role its rules.
+    #[command(after_help = "Examples:\n  ottla role grant readers alice\n  ottla role grant readers Group:sales")]
+    Grant {
+        /// Name of the role.
+        #[arg(value_parser = role)]
+        role: String,
+        /// A user's name, or Group:NAME for an OAuth group.
+        #[arg(value_parser = member)]
+        name: String,
+        #[command(flatten)]
+        reach: Reach,
+        #[command(flatten)]
+        print: Print,
+    },
+    /// Revoke a role from a user or an OAuth group. The role keeps its rules.
+    #[command(after_help = "Example:\n  ottla role revoke readers alice")]
+    Revoke {
+        /// Name of the role.
+        #[arg(value_parser = role)]
+        role: String,
+        /// A user's name, or Group:NAME for an OAuth group.
+        #[arg(value_parser = any_principal)]
+        name: String,
+        #[command(flatten)]
+        reach: Reach,
+        #[command(flatten)]
+        print: Print,
+    },
+    /// List the rules and the members of roles.
+    #[command(after_help = "Examples:\n  ottla role list\n  ottla role list readers")]
+    List {
+        /// Only this role.
+        #[arg(value_parser = role)]
+        role: Option<String>,
+        #[command(flatten)]
+        reach: Reach,
+        #[command(flatten)]
+        print: Print,
+    },
+}
+
+impl RoleCommand {
+    /// Runs it.
+    pub fn run(self) -> Result<ExitCode, Failed> {
+        match self {
+            RoleCommand::Grant { role, name, reach, print } => grant(&mut reach.client(), &role, &name, &print)?,
+            RoleCommand::Revoke { role, name, reach, print } => {
+                let granted = AclFilter {
+                    name: Some(role.clone()),
+                    principal: Some(name.clone()),
+                    permission: Some(Permission::Allow),
+                    ..memberships()
+                };
+                let revoked = reach.client().delete_acls(&[granted]).map_err(explain)?;
+                if revoked.is_empty() {
+                    return Err(Failed(format!("no ACL grants {role} to {name}; `ottla role list` shows the members")));
+                }
+                print.acknowledge(&format!("Revoked {role} from {name}."), members("revoked", &revoked))?;
+            }
+            RoleCommand::List { role, reach, print } => {
+                let is_asked = |name: &str| role.as_ref().map_or(name.starts_with(ROLE), |role| role == name);
+                let acls = reach.client().acls(&[AclFilter::default()]).map_err(explain)?;
+                let mut rules: Vec<&Acl> = acls.iter().filter(|acl| is_asked(&acl.principal)).collect();
+                rules.sort_by_key(|acl| &acl.principal);
+                let mut report = Report::default();
+                report.add(table("rules", rules));
+                report.add(members("members", acls.iter().filter(|acl| memberships().matches(acl) && is_asked(&acl.name))));
+                print.report(&report)?;
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn grant(client: &mut Client, role: &str, name: &str, print: &Print) -> Result<(), Failed> {
+    let rules = client.acls(&[AclFilter { principal: Some(role.to_owned()), ..AclFilter::default() }]).map_err(explain)?;
+    let membership = Acl {
+        resource_type: ResourceType::User,
+        pattern: PatternType::Literal,
+        name: role.to_owned(),
+        principal: name.to_owned(),
+        host: WILDCARD.to_owned(),
+        operation: Operation::All,
+        permission: Permission::Allow,
+    };
+    client.create_acls(&[membership.clone()].into())?;
+    print.acknowledge(&format!("Granted {role} to {name}."), members("granted", [&membership]))?;
+    if rules.is_empty() {
+        eprintln!("The role has no rules yet. Add some with `ottla acl allow {role}`.");
+    }
+    Ok(())
+}
+
+/// Selects the ACLs that grant or deny roles, if their resource is a role.
+fn memberships() -> AclFilter {
+    AclFilter {
+        resource_type: Some(ResourceType::User),
+        pattern: Some(PatternType::Literal),
+        operation: Some(Operation::All),
+        ..AclFilter::default()
+    }
+}
+
+fn members<'a>(title: &'static str, acls: impl IntoIterator<Item = &'a Acl>) -> Section {
+    let mut section = Section::new(title, &["role", "member", "permission", "host"]);
+    for acl in acls {
+        section.row([&acl.name, &acl.principal, acl.permission.name(), &acl.host].map(Into::into).into());
+    }
+    section
+}
+
+/// `Role:readers` for `readers`.
+fn role(text: &str) -> Result<String, String> {
+    match text.strip_prefix(ROLE).unwrap_or(text) {
+        "" => Err("the name is empty".to_owned()),
+        name if name.starts_with("User:") || name.starts_with("Group:") => Err("name the role first, then its member".to_owned()),
+        name => Ok(format!("{ROLE}{name}")),
+    }
+}
+
+fn member(text: &str) -> Result<String, String> {
+    if text.starts_with(ROLE) { Err("a role can't have roles".to_owned()) } else { principal(text) }
+}

@@ -1,0 +1,213 @@
+//! `ottla user`: creates, lists and deletes SCRAM users, and changes their passwords.
+//!
+//! No option takes a password itself: other users of the machine can read command lines.
+
+use super::output::{Format, Report, Section};
+use super::{Failed, Print, Reach, print};
+use crate::client::{Client, Password, property};
+use crate::entropy::entropy;
+use ottla_core::security::{AclFilter, ScramMechanism};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  ottla user create alice
+  ottla user list
+  ottla user delete alice";
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  ottla user create alice
+  ottla user create bob --write-config bob.properties";
+
+const PASSWORD_EXAMPLES: &str = "\
+Examples:
+  ottla user password alice
+  echo 'correct horse battery staple' | ottla user password alice --password-file -";
+
+/// A verb of `ottla user`.
+#[derive(Debug, clap::Subcommand)]
+pub enum UserCommand {
+    /// Create a user for SCRAM-SHA-256 and SCRAM-SHA-512.
+    ///
+    /// The command prints a random password once. The brokers keep only a hash of it. If they check ACLs, give the user access
+    /// with `ottla acl allow` or `ottla role grant`.
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(Credentials),
+    /// Replace a user's password.
+    #[command(after_help = PASSWORD_EXAMPLES)]
+    Password(Credentials),
+    /// List the SCRAM users with their mechanisms.
+    #[command(after_help = "Example:\n  ottla user list")]
+    List {
+        #[command(flatten)]
+        reach: Reach,
+        #[command(flatten)]
+        print: Print,
+    },
+    /// Delete a user's credentials. Its ACLs and delegation tokens remain, and the command says if there are any.
+    #[command(after_help = "Example:\n  ottla user delete alice")]
+    Delete {
+        /// The user's name.
+        #[arg(value_parser = user_name)]
+        name: String,
+        #[command(flatten)]
+        reach: Reach,
+        #[command(flatten)]
+        print: Print,
+    },
+}
+
+/// A user with a new password.
+#[derive(Debug, clap::Args)]
+pub struct Credentials {
+    /// The user's name.
+    #[arg(value_parser = user_name)]
+    name: String,
+    /// Take the password from the first line of this file; `-` is standard input. By default, the password is random.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Write the password into this new file instead of printing it. The file has the user's client properties, for
+    /// --command-config and for Java clients. Only you can read it.
+    #[arg(long, value_name = "FILE")]
+    write_config: Option<PathBuf>,
+    #[command(flatten)]
+    reach: Reach,
+    #[command(flatten)]
+    print: Print,
+}
+
+impl UserCommand {
+    /// Runs it.
+    pub fn run(self) -> Result<ExitCode, Failed> {
+        match self {
+            UserCommand::Create(user) => {
+                let (mut client, name) = (user.reach.client(), &user.name);
+                if client.users()?.contains_key(name) {
+                    return Err(Failed(format!("user {name} already exists; `ottla user password` replaces its password")));
+                }
+                user.set(&mut client, "created", &format!("Created user {name}."))?;
+            }
+            UserCommand::Password(user) => {
+                let (mut client, name) = (user.reach.client(), &user.name);
+                if !client.users()?.contains_key(name) {
+                    return Err(missing(name));
+                }
+                user.set(&mut client, "changed", &format!("Replaced the password of {name}."))?;
+            }
+            UserCommand::List { reach, print } => {
+                let mut section = Section::new("users", &["user", "mechanism", "iterations"]);
+                for (user, mechanisms) in reach.client().users()? {
+                    for (mechanism, iterations) in mechanisms {
+                        section.row(vec![user.as_str().into(), mechanism.name().into(), iterations.into()]);
+                    }
+                }
+                let mut report = Report::default();
+                report.add(section);
+                print.report(&report)?;
+            }
+            UserCommand::Delete { name, reach, print } => delete(&mut reach.client(), &name, &print)?,
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+impl Credentials {
+    fn set(&self, client: &mut Client, title: &'static str, sentence: &str) -> Result<(), Failed> {
+        let password = self.password_file.as_deref().map_or_else(random_password, read_password)?;
+        // The file comes first: if it can't be written, the cluster must not have a password that is lost.
+        if let Some(path) = &self.write_config {
+            write_new(path, &self.config(&password))
+                .map_err(|error| Failed(format!("{} can't be created: {error}", path.display())))?;
+        }
+        let iterations = *ScramMechanism::ITERATIONS.start();
+        let edits = ScramMechanism::ALL.map(|mechanism| (mechanism, Some(Password { text: &password, iterations })));
+        if let Err(failure) = client.alter_user(&self.name, &edits) {
+            drop(self.write_config.as_ref().map(fs::remove_file));
+            let advice = "; one mechanism may have the new password, so set it again with `ottla user password`";
+            return Err(Failed(format!("{failure}{}", if failure.may_pass() { advice } else { "" })));
+        }
+        let shown = (self.password_file.is_none() && self.write_config.is_none()).then_some(password.as_str());
+        let file = self.write_config.as_ref().map(|path| path.display().to_string());
+        let sentence = match (&file, shown) {
+            (Some(file), _) => format!("{sentence} {file} has its password and client properties."),
+            (None, Some(_)) => format!("{sentence} Store the password now: the brokers keep only a hash of it."),
+            (None, None) => sentence.to_owned(),
+        };
+        let mut done = Section::new(title, &["user", "password", "config"]);
+        done.row(vec![self.name.as_str().into(), shown.into(), file.into()]);
+        self.print.acknowledge(&sentence, done)?;
+        shown.filter(|_| self.print.output == Format::Table).map_or(Ok(()), |password| print(&format!("{password}\n")))
+    }
+
+    /// The user's properties, with the addresses that this command has used and with its mechanism, if that is SCRAM.
+    fn config(&self, password: &str) -> String {
+        const SERVERS: &str = "bootstrap.servers";
+        let own = self.reach.config.file();
+        let mechanism = own.get("sasl.mechanism").or(own.get("sasl.mechanisms")).and_then(ScramMechanism::of_name);
+        let text = own.for_user(&self.name, password, mechanism.unwrap_or(ScramMechanism::Sha512).name());
+        let rest: String = text.split_inclusive('\n').filter(|line| !line.starts_with(SERVERS)).collect();
+        property(SERVERS, &self.reach.servers().join(",")) + &rest
+    }
+}
+
+fn delete(client: &mut Client, name: &str, print: &Print) -> Result<(), Failed> {
+    let mechanisms = client.users()?.remove(name).ok_or_else(|| missing(name))?;
+    let principal = format!("User:{name}");
+    // A cluster may have ACLs and tokens turned off, and answers with an error then.
+    let acls =
+        client.acls(&[AclFilter { principal: Some(principal.clone()), ..AclFilter::default() }]).ok().map(|acls| acls.len());
+    let tokens = client.tokens(std::slice::from_ref(&principal)).ok();
+    let tokens = tokens.map(|tokens| tokens.iter().filter(|token| token.facts.owner == principal).count());
+    client.alter_user(name, &mechanisms.into_keys().map(|mechanism| (mechanism, None)).collect::<Vec<_>>())?;
+    let mut lines = vec![format!("Deleted user {name}.")];
+    if acls.is_some_and(|count| count > 0) {
+        lines.push(format!(
+            "ACLs still name it, and would apply to a new user {name}. `ottla acl remove {name} --all` removes them."
+        ));
+    }
+    if tokens.is_some_and(|count| count > 0) {
+        lines.push(
+            "Clients can still log in with its delegation tokens. `kafka-delegation-tokens --expire` ends a token.".to_owned(),
+        );
+    }
+    let mut deleted = Section::new("deleted", &["user", "acls left", "tokens left"]);
+    deleted.row(vec![name.into(), acls.into(), tokens.into()]);
+    print.acknowledge(&lines.join("\n"), deleted)
+}
+
+fn missing(name: &str) -> Failed {
+    Failed(format!("user {name} does not exist; `ottla user list` shows all users"))
+}
+
+/// `alice` for `alice` and for `User:alice`.
+pub(super) fn user_name(text: &str) -> Result<String, String> {
+    match text.strip_prefix("User:").unwrap_or(text) {
+        "" => Err("the name is empty".to_owned()),
+        name => Ok(name.to_owned()),
+    }
+}
+
+/// 192 random bits as hexadecimal digits, which no file format must escape.
+fn random_password() -> Result<String, Failed> {
+    let words = entropy::<3>().map_err(|error| Failed(format!("there are no random numbers: {error}")))?;
+    Ok(words.map(|word| format!("{word:016x}")).concat())
+}
+
+fn read_password(path: &Path) -> Result<String, Failed> {
+    let text =
+        if path == Path::new("-") { io::stdin().lines().next().unwrap_or(Ok(String::new())) } else { fs::read_to_string(path) };
+    let text = text.map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
+    let password = text.lines().next().filter(|line| !line.is_empty());
+    password.map(str::to_owned).ok_or_else(|| Failed("the password is empty".to_owned()))
+}
+
+fn write_new(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}

@@ -1,0 +1,149 @@
+//! Sends the requests that list, create and delete ACLs, and asks a broker for its decision about an operation.
+
+use super::{Client, Failure, Target};
+use ottla_core::api::{ANY, MATCH, WHY, WHY_ALLOWED};
+use ottla_core::protocol::Text;
+use ottla_core::protocol::messages::create_acls::{self, CreateAclsRequest};
+use ottla_core::protocol::messages::delete_acls::{self, DeleteAclsRequest};
+use ottla_core::protocol::messages::describe_acls::DescribeAclsRequest;
+use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
+use std::collections::BTreeSet;
+
+/// A broker's decision about one operation.
+#[derive(Debug)]
+pub struct Verdict {
+    /// Whether the broker allows the operation.
+    pub is_allowed: bool,
+    /// The decision and its reason, in the broker's words.
+    pub sentence: String,
+    /// The ACL that decides, if one does.
+    pub acl: Option<Acl>,
+}
+
+impl Client {
+    /// The ACLs that at least one of the filters selects.
+    pub fn acls(&mut self, filters: &[AclFilter]) -> Result<BTreeSet<Acl>, Failure> {
+        let mut all = BTreeSet::new();
+        for filter in filters {
+            all.extend(self.persist(|client| client.describe_acls(Target::Any, &describe(filter)))?.0);
+        }
+        Ok(all)
+    }
+
+    /// Creates ACLs. An ACL that exists is no error.
+    pub fn create_acls(&mut self, acls: &BTreeSet<Acl>) -> Result<(), Failure> {
+        let creations = acls.iter().map(|acl| create_acls::request::Creations {
+            resource_type: acl.resource_type as i8,
+            resource_name: Text::from(&acl.name),
+            resource_pattern_type: acl.pattern as i8,
+            principal: Text::from(&acl.principal),
+            host: Text::from(&acl.host),
+            operation: acl.operation as i8,
+            permission_type: acl.permission as i8,
+        });
+        let request = CreateAclsRequest { creations: creations.collect() };
+        self.persist(|client| {
+            let results = client.ask(Target::Any, &request)?.results;
+            let mut results = results.iter().zip(acls);
+            results.try_for_each(|(result, acl)| {
+                Failure::check(result.error_code, result.error_message.as_ref(), || acl.to_string())
+            })
+        })?;
+        self.wait_for_brokers(|client, broker| Ok(client.count_known(broker, acls)? == acls.len()));
+        Ok(())
+    }
+
+    /// Deletes the ACLs that the filters select, and returns them.
+    pub fn delete_acls(&mut self, filters: &[AclFilter]) -> Result<BTreeSet<Acl>, Failure> {
+        let filters = filters.iter().map(describe).map(|filter| delete_acls::request::Filters {
+            resource_type_filter: filter.resource_type_filter,
+            resource_name_filter: filter.resource_name_filter,
+            pattern_type_filter: filter.pattern_type_filter,
+            principal_filter: filter.principal_filter,
+            host_filter: filter.host_filter,
+            operation: filter.operation,
+            permission_type: filter.permission_type,
+        });
+        let request = DeleteAclsRequest { filters: filters.collect() };
+        let mut deleted = BTreeSet::new();
+        self.persist(|client| {
+            for result in client.ask(Target::Any, &request)?.filter_results {
+                Failure::check(result.error_code, result.error_message.as_ref(), about)?;
+                for acl in result.matching_acls {
+                    Failure::check(acl.error_code, acl.error_message.as_ref(), about)?;
+                    let codes = [acl.resource_type, acl.pattern_type, acl.operation, acl.permission_type];
+                    deleted.insert(read(codes, [&acl.resource_name, &acl.principal, &acl.host])?);
+                }
+            }
+            Ok(())
+        })?;
+        self.wait_for_brokers(|client, broker| Ok(client.count_known(broker, &deleted)? == 0));
+        Ok(deleted)
+    }
+
+    /// Asks an Ottla broker to decide the operation, resource and host of `question` for a user and its OAuth groups.
+    pub fn decide(&mut self, user: &str, groups: &[String], question: &AclFilter) -> Result<Verdict, Failure> {
+        let principals: Vec<&str> = [user].into_iter().chain(groups.iter().map(String::as_str)).collect();
+        let principal_filter = Some(principals.join("\n").into());
+        let request = DescribeAclsRequest { pattern_type_filter: WHY, principal_filter, ..describe(question) };
+        let (mut acls, sentence) = self.persist(|client| client.describe_acls(Target::Any, &request))?;
+        if sentence.is_empty() {
+            return Err(Failure::Nonsense("only Ottla's brokers explain their decisions".to_owned()));
+        }
+        Ok(Verdict { is_allowed: sentence.starts_with(WHY_ALLOWED), sentence, acl: acls.pop() })
+    }
+
+    /// The number of these ACLs that a broker has.
+    fn count_known(&mut self, broker: Target, acls: &BTreeSet<Acl>) -> Result<usize, Failure> {
+        let mut count = 0;
+        for principal in acls.iter().map(|acl| &acl.principal).collect::<BTreeSet<_>>() {
+            let filter = AclFilter { principal: Some(principal.clone()), ..AclFilter::default() };
+            count += self.describe_acls(broker, &describe(&filter))?.0.iter().filter(|acl| acls.contains(acl)).count();
+        }
+        Ok(count)
+    }
+
+    /// The ACLs and the message of one answer.
+    fn describe_acls(&mut self, target: Target, request: &DescribeAclsRequest) -> Result<(Vec<Acl>, String), Failure> {
+        let answer = self.ask(target, request)?;
+        Failure::check(answer.error_code, answer.error_message.as_ref(), about)?;
+        let acls = answer.resources.iter().flat_map(|resource| {
+            resource.acls.iter().map(|acl| {
+                let codes = [resource.resource_type, resource.pattern_type, acl.operation, acl.permission_type];
+                read(codes, [&resource.resource_name, &acl.principal, &acl.host])
+            })
+        });
+        Ok((acls.collect::<Result<_, _>>()?, answer.error_message.as_deref().unwrap_or_default().to_owned()))
+    }
+}
+
+fn about() -> String {
+    "ACLs".to_owned()
+}
+
+fn describe(filter: &AclFilter) -> DescribeAclsRequest {
+    DescribeAclsRequest {
+        resource_type_filter: filter.resource_type.map_or(ANY, |kind| kind as i8),
+        resource_name_filter: filter.name.as_ref().map(Text::from),
+        pattern_type_filter: if filter.is_match { MATCH } else { filter.pattern.map_or(ANY, |pattern| pattern as i8) },
+        principal_filter: filter.principal.as_ref().map(Text::from),
+        host_filter: filter.host.as_ref().map(Text::from),
+        operation: filter.operation.map_or(ANY, |operation| operation as i8),
+        permission_type: filter.permission.map_or(ANY, |permission| permission as i8),
+    }
+}
+
+fn read(codes: [i8; 4], [name, principal, host]: [&Text; 3]) -> Result<Acl, Failure> {
+    let [resource_type, pattern, operation, permission] = codes;
+    let unknown =
+        || Failure::Nonsense(format!("an ACL of {principal} for {name} has a type or operation that this program does not know"));
+    Ok(Acl {
+        resource_type: ResourceType::of_code(resource_type).ok_or_else(unknown)?,
+        pattern: PatternType::of_code(pattern).ok_or_else(unknown)?,
+        operation: Operation::of_code(operation).ok_or_else(unknown)?,
+        permission: Permission::of_code(permission).ok_or_else(unknown)?,
+        name: name.to_string(),
+        principal: principal.to_string(),
+        host: host.to_string(),
+    })
+}

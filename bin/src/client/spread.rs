@@ -1,0 +1,25 @@
+//! Waits until all brokers know a change of ACLs, users, quotas or tokens. The next command may ask any of them.
+//!
+//! A broker learns of a change a little later than the controller. The change holds even if a broker does not confirm it in time.
+
+use super::{Client, Failure, Target};
+use std::time::{Duration, Instant};
+
+/// The client asks no further broker after this time, and waits at most this long for one answer.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Pause before the client asks a broker again.
+const PAUSE: Duration = Duration::from_millis(10);
+
+impl Client {
+    /// Asks each broker until `knows` is true or fails.
+    pub(super) fn wait_for_brokers(&mut self, knows: impl Fn(&mut Client, Target) -> Result<bool, Failure>) {
+        let (start, patience) = (Instant::now(), self.patience());
+        self.set_patience(patience.min(WAIT_MAX));
+        for broker in self.metadata(Some(&[])).map(|metadata| metadata.brokers).unwrap_or_default() {
+            while start.elapsed() < WAIT_MAX && matches!(knows(self, Target::Broker(broker.node_id)), Ok(false)) {
+                std::thread::sleep(PAUSE);
+            }
+        }
+        self.set_patience(patience);
+    }
+}

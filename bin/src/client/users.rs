@@ -1,0 +1,73 @@
+//! Sends the requests that list SCRAM users and change their passwords. The broker receives only salted passwords.
+
+use super::admin::only;
+use super::{Client, Failure, Target};
+use crate::entropy::entropy;
+use ottla_core::protocol::Text;
+use ottla_core::protocol::messages::alter_user_scram_credentials::{self as alter, request};
+use ottla_core::protocol::messages::describe_user_scram_credentials as describe;
+use ottla_core::security::ScramMechanism;
+use std::collections::BTreeMap;
+
+/// A user's mechanisms, each with the iterations of its credential.
+pub type Mechanisms = BTreeMap<ScramMechanism, i32>;
+
+/// A new password for one mechanism.
+pub struct Password<'a> {
+    /// The password.
+    pub text: &'a str,
+    /// Rounds of hashing, within [`ScramMechanism::ITERATIONS`].
+    pub iterations: i32,
+}
+
+impl Client {
+    /// All SCRAM users by name.
+    pub fn users(&mut self) -> Result<BTreeMap<String, Mechanisms>, Failure> {
+        self.persist(|client| client.describe_users(Target::Any))
+    }
+
+    /// Sets a user's passwords, and deletes the credentials without one. Each takes a request: a request may name a user only once.
+    pub fn alter_user(&mut self, user: &str, edits: &[(ScramMechanism, Option<Password<'_>>)]) -> Result<(), Failure> {
+        let about = || format!("user {user}");
+        for (mechanism, password) in edits {
+            let mut request = alter::Request::default();
+            match password {
+                Some(password) => request.upsertions.push(upsertion(user, *mechanism, password)?),
+                None => request.deletions.push(request::Deletions { name: Text::from(user), mechanism: *mechanism as i8 }),
+            }
+            self.persist(|client| {
+                let altered = only(client.ask(Target::Any, &request)?.results, about)?;
+                Failure::check(altered.error_code, altered.error_message.as_ref(), about)
+            })?;
+        }
+        self.wait_for_brokers(|client, broker| {
+            let known = client.describe_users(broker)?.remove(user).unwrap_or_default();
+            Ok(edits.iter().all(|(mechanism, new)| known.get(mechanism) == new.as_ref().map(|new| &new.iterations)))
+        });
+        Ok(())
+    }
+
+    fn describe_users(&mut self, target: Target) -> Result<BTreeMap<String, Mechanisms>, Failure> {
+        let answer = self.ask(target, &describe::Request { users: None })?;
+        Failure::check(answer.error_code, answer.error_message.as_ref(), || "users".to_owned())?;
+        let users = answer.results.iter().map(|user| {
+            Failure::check(user.error_code, user.error_message.as_ref(), || format!("user {}", user.user))?;
+            let infos = user.credential_infos.iter();
+            let mechanisms = infos.filter_map(|info| Some((ScramMechanism::of_code(info.mechanism)?, info.iterations)));
+            Ok((user.user.to_string(), mechanisms.collect()))
+        });
+        users.collect()
+    }
+}
+
+fn upsertion(user: &str, mechanism: ScramMechanism, password: &Password<'_>) -> Result<request::Upsertions, Failure> {
+    let salt = entropy::<3>().map_err(|error| Failure::Nonsense(format!("there are no random numbers: {error}")))?;
+    let salt = salt.map(u64::to_le_bytes).concat();
+    Ok(request::Upsertions {
+        name: Text::from(user),
+        mechanism: mechanism as i8,
+        iterations: password.iterations,
+        salted_password: mechanism.salted_password(password.text.as_bytes(), &salt, password.iterations).into(),
+        salt: salt.into(),
+    })
+}
