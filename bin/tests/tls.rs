@@ -5,6 +5,7 @@ use crate::client::{Client, PATIENCE, framed};
 use crate::metrics::{get, value};
 use crate::tls_client::{TlsClient, certificate, fixture};
 use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
+use ottla_core::protocol::messages::describe_quorum::DescribeQuorumRequest;
 use ottla_net::limits::TLS_CHUNK_BYTES;
 use rustls::CipherSuite;
 use rustls::version::TLS12;
@@ -100,6 +101,24 @@ fn a_client_gets_in_with_a_trusted_certificate_that_a_rule_matches() {
     }
 }
 
+const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
+
+#[test]
+fn the_authorizer_sees_the_user_of_a_certificate_on_both_kinds_of_port() {
+    let (plain, clients, peers) = (free_port(), free_port(), free_port());
+    let text = format!(
+        "{}listeners=PLAINTEXT://127.0.0.1:{plain},SSL://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{peers}\n{AUTHORIZER}\
+         super.users=User:ANONYMOUS;User:alice\nssl.principal.mapping.rules=RULE:^CN=([^,]*),OU=Sales.*$/$1/L,DEFAULT\n",
+        member(1, (plain, peers), peers, "broker.pem")
+    );
+    let _broker = Broker::start_with("tls-users", plain, ("broker.properties", &text), &[]);
+    for port in [clients, peers] {
+        let code = |own| TlsClient::to(port, Some(own)).ask(&DescribeQuorumRequest::default(), 0).expect("an answer").error_code;
+        // CLUSTER_AUTHORIZATION_FAILED
+        assert_eq!((code("alice.pem") == 31, code("odd.pem") == 31), (false, true), "port {port}");
+    }
+}
+
 #[test]
 fn a_new_certificate_serves_new_connections_and_a_bad_one_changes_nothing() {
     let file = folder("tls-reload").join("key.pem");
@@ -137,6 +156,10 @@ fn a_store_that_cannot_be_used_stops_the_start_and_fails_the_check() {
     let head = format!("node.id=1\nlog.dirs={}\nlisteners=SSL://127.0.0.1:{}\n", folder.join("data").display(), free_port());
     for (settings, part) in [
         (String::new(), "Listener SSL: TLS needs a key and a certificate; set ssl.keystore.location."),
+        (
+            format!("listeners=A://h:1,CONTROLLER://h:2\n{AUTHORIZER}"),
+            "without a cluster secret a program could pose as a broker",
+        ),
         (stores("real.jks"), "keytool -importkeystore"),
         (stores("broker.pem") + "ssl.client.auth=yes", "is not none, requested or required"),
         (stores("broker.pem") + "ssl.enabled.protocols=TLSv1.1", "must name TLSv1.2 or TLSv1.3"),
