@@ -113,7 +113,11 @@ fn the_authorizer_sees_the_user_of_a_certificate_on_both_kinds_of_port() {
     );
     let _broker = Broker::start_with("tls-users", plain, ("broker.properties", &text), &[]);
     for port in [clients, peers] {
-        let code = |own| TlsClient::to(port, Some(own)).ask(&DescribeQuorumRequest::default(), 0).expect("an answer").error_code;
+        let code = |own| {
+            let mut client = TlsClient::to(port, Some(own));
+            assert!(client.is_served());
+            client.ask(&DescribeQuorumRequest::default(), 0).expect("an answer").error_code
+        };
         // CLUSTER_AUTHORIZATION_FAILED
         assert_eq!((code("alice.pem") == 31, code("odd.pem") == 31), (false, true), "port {port}");
     }

@@ -155,7 +155,7 @@ fn a_configuration_is_checked_and_printed_without_a_broker() {
     let (code, out, err) = run(ottla().args(["config", "check"]).arg(&right));
     let is_note = |line: &str| line.starts_with("note: ") && line.contains(" is known to Kafka, without effect here.");
     assert_eq!((code, out.as_str()), (Some(0), ""));
-    assert!(err.contains("num.network.threads") && err.lines().all(is_note), "{err}");
+    assert!(err.contains("num.io.threads") && err.lines().all(is_note), "{err}");
 
     let wrong = path("wrong.toml", "node.id = 1\n[log]\ndirs = \"x\"\nretention.mss = 1000\nsegment.bytes = true\n");
     let (code, out, err) = run(ottla().args(["config", "check"]).arg(&wrong));

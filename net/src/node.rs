@@ -4,48 +4,31 @@
 //! It decides nothing and knows no runtime: the binary and the simulator run it over different [`Host`]s. A round takes all waiting inputs up
 //! to a bound. So batches grow under load, and an idle broker answers at once.
 
+mod look;
+mod start;
+
+pub use start::NodeSettings;
+
 use crate::bell::yield_once;
 use crate::chronicle::Chronicle;
-use crate::client::{Order, Setup, ShardStarter, Shards};
-use crate::client_limits::ClientLimits;
+use crate::client::{Order, Shards};
 use crate::host::{Disk, Host};
-use crate::inbox::{Fact, Inbox, InboxReceiver};
+use crate::inbox::{Fact, InboxReceiver};
 use crate::limits::ROUND_INPUTS_MAX;
-use crate::metrics::{DiskMetrics, NodeMetrics, Watch};
-use crate::peer::{PeerBook, Peers};
-use crate::reception::{Reception, ReceptionSettings};
+use crate::metrics::Watch;
+use crate::peer::Peers;
+use crate::reception::Reception;
 use core::pin::pin;
 use futures_util::StreamExt;
 use futures_util::future::{Either, select};
-use ottla_core::ids::ListenerId;
 use ottla_core::output::{Output, Outputs};
 use ottla_core::security::SecurityNews;
 use ottla_core::{Broker, disk::DiskOp, error::Fatal, input::Input};
-use slog::{Logger, o};
+use slog::Logger;
 use std::sync::Arc;
 
 /// Milliseconds for writing the last replies after a graceful stop.
 const GOODBYE_MS_MAX: u64 = 500;
-
-/// The parts of a node besides its host and its broker.
-pub struct NodeSettings<H: Host> {
-    /// Clients connect here: one for each of [`ottla_core::BrokerConfig::listeners`], in its order. `None` if network threads serve it.
-    pub clients: Vec<Option<H::Listener>>,
-    /// One starter for each network thread.
-    pub threads: Vec<ShardStarter>,
-    /// Other brokers connect here. A cluster of one broker needs no listener.
-    pub peers: Option<H::Listener>,
-    /// The other brokers.
-    pub book: PeerBook,
-    /// Limits of client connections.
-    pub limits: ClientLimits,
-    /// Settings of logins and new connections.
-    pub reception: ReceptionSettings,
-    /// The broker's log.
-    pub log: Logger,
-    /// The audit log.
-    pub audit: Logger,
-}
 
 /// Why a node ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -73,43 +56,6 @@ pub struct Node<H: Host> {
 }
 
 impl<H: Host> Node<H> {
-    /// Starts the connections of a recovered broker; its first outputs go out in the first round. `disk` reports completions to `inbox`.
-    pub fn start(
-        host: H,
-        (broker, first): (Broker, Outputs),
-        disk: H::Disk,
-        (sender, inbox): (Inbox, InboxReceiver),
-        settings: NodeSettings<H>,
-    ) -> Node<H> {
-        let component = |name: &'static str| settings.log.new(o!("component" => name));
-        let (book, log) = (&settings.book, component("clients"));
-        let reception =
-            Arc::new(Reception::new(settings.reception, book.seed, &book.secret, log.clone(), settings.audit.clone()));
-        let setup = Setup { inbox: sender.clone(), limits: settings.limits, log, reception: reception.clone() };
-        let clients = Shards::start(&host, setup, settings.threads);
-        let peers = Peers::new(settings.book, sender, component("peers"));
-        let chronicle = Chronicle::new(&settings.log);
-        peers.serve_admins(clients.home.clone(), settings.clients.len());
-        let own = (0..).map(ListenerId).zip(settings.clients).filter_map(|(id, listener)| Some((id, listener?)));
-        clients.home.serve(&host, own.collect());
-        peers.serve(&host, settings.peers);
-        let watch = Watch::default();
-        Node {
-            host,
-            broker,
-            disk,
-            inbox,
-            clients,
-            reception,
-            peers,
-            outputs: first,
-            disk_ops: Vec::new(),
-            watch,
-            chronicle,
-            audit: settings.audit,
-        }
-    }
-
     /// Runs rounds until the broker stops or halts.
     pub async fn run(mut self) -> Ended {
         let mut first = None;
@@ -161,21 +107,6 @@ impl<H: Host> Node<H> {
             self.clients.report(&self.host, self.metrics(), look);
         }
         ended
-    }
-
-    fn metrics(&self) -> NodeMetrics {
-        let now = self.host.now();
-        let folders_offline = self.disk.folders().iter().filter(|folder| folder.is_offline).count();
-        let (logins, logins_failed) = self.reception.counts();
-        NodeMetrics {
-            logins,
-            logins_failed,
-            broker: self.broker.metrics(now),
-            clients: self.clients.home.metrics(now.monotonic),
-            peers: self.peers.metrics(),
-            disk: DiskMetrics { folders_offline, ..self.watch.disk(now.monotonic) },
-            rounds: self.watch.rounds,
-        }
     }
 
     fn hand_out(&mut self) -> Option<Ended> {
