@@ -26,6 +26,7 @@ mod logs;
 mod manual;
 mod metrics;
 mod network_threads;
+mod sasl;
 mod tls;
 mod tls_client;
 mod tools;

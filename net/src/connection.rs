@@ -15,7 +15,7 @@
 
 mod login;
 #[cfg(test)]
-mod login_tests;
+pub(crate) mod login_tests;
 
 use crate::frame::{BadSize, FrameBuffer, SIZE_BYTES, SizeOrder};
 use crate::limits::{ANSWER_BYTES_IN_FLIGHT_MAX, REQUEST_BYTES_IN_FLIGHT_MAX, WRITE_BYTES, WRITE_SLICES};

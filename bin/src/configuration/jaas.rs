@@ -56,12 +56,6 @@ impl LoginModule {
     pub fn simple_name(&self) -> &str {
         self.class.rsplit('.').next().unwrap_or_default()
     }
-
-    /// The value of an option.
-    #[must_use]
-    pub fn option(&self, name: &str) -> Option<&str> {
-        self.options.get(name).map(String::as_str)
-    }
 }
 
 impl fmt::Debug for LoginModule {

@@ -255,3 +255,36 @@ fn handshakes_are_bounded_in_time_and_number() {
     assert_eq!(((&mut all[0]).now_or_never(), (&mut all[1]).now_or_never()), (Some(false), None), "the oldest made room");
     assert_eq!(clients.metrics(NOW).handshakes_failed, 2);
 }
+
+#[test]
+fn a_client_of_a_sasl_listener_is_a_stranger_until_it_has_logged_in() {
+    use crate::connection::login_tests::{login, reception};
+    let (limits, log) = (ClientLimits { connections_max: 2, ..ClientLimits::default() }, Logger::root(Discard, o!()));
+    let setup = Setup { inbox: Inbox::new().0, limits, log, reception: reception(1, &crate::Secret::default()) };
+    let clients = Clients::new(setup, Neighbours::of(1).remove(0).0);
+    let (member, stranger) = (enter(&clients).expect("room"), enter(&clients).expect("room"));
+    member.connection.borrow_mut().space().put_slice(&login("PLAIN", "\0alice\0secret"));
+    assert!(matches!(hand_over(&clients, &member), Ok(None)));
+    clients.follow_login(&member, &mut member.connection.borrow_mut());
+    ask(&clients, &stranger);
+    let late = NOW.plus_ms(FRAME_MS_MAX + 1);
+    assert_eq!((clients.wasted(&member, late), clients.wasted(&stranger, late)), (None, Some("its SASL login takes too long")));
+    assert!(enter(&clients).is_some() && stranger.gone.get() && !member.gone.get());
+}
+
+#[test]
+fn a_paused_client_is_neither_idle_nor_late() {
+    use futures_util::FutureExt;
+    let clients = clients(1);
+    let client = enter(&clients).expect("room");
+    clients.obey(&Streams, Order::Pause { connection: client.id, ms: 500 }, NOW);
+    clients.obey(&Streams, Order::Pause { connection: client.id, ms: 100 }, NOW);
+    assert_eq!(client.pause.get(), Some(NOW.plus_ms(500)), "a shorter pause does not end a longer one");
+    let (ours, _theirs) = crate::handshake::tests::ends();
+    client.connection.borrow_mut().space().put_slice(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff");
+    let mut reading = pin!(read(clients.clone(), Streams, ours.reader, client.clone()));
+    assert!(reading.as_mut().now_or_never().is_none() && client.connection.borrow().is_idle(), "its request waits");
+    assert_eq!(clients.wasted(&client, NOW.plus_ms(IDLE_MS_MAX + 1)), None);
+    clients.leave(&client, "test");
+    assert!(reading.now_or_never().is_some(), "its task ends with the connection");
+}

@@ -10,9 +10,14 @@
 #[allow(dead_code, reason = "the tests of the codec use the rest")]
 mod layout;
 
+mod conversations;
 mod frames;
+mod hello_target;
 mod memory;
+mod peer_target;
 mod peers;
+mod sasl_target;
+mod script;
 mod target;
 mod world;
 
@@ -20,6 +25,7 @@ use frames::{Frames, TOPIC};
 use ottla_core::api::{Refusal, served};
 use ottla_core::limits::{DECOMPRESSED_BYTES_MAX, DESCRIBED_SETTINGS_MAX, PARTITIONS_PER_REQUEST_MAX};
 use ottla_core::protocol::{ApiKey, DECODED_BYTES_MAX};
+use ottla_tests::bare;
 use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};

@@ -14,10 +14,20 @@ struct Shape {
     iterations: i32,
     /// The bytes of a random salt; `None` for the salts of Java's tools, which are 130 bits in base 36.
     salt_bytes: Option<usize>,
+    /// The place of the salt's characters in [`ALPHABETS`]; `None` if it may have any byte.
+    alphabet: Option<usize>,
 }
 
+/// The characters of salts that are random text, the smallest set first.
+const ALPHABETS: [&[u8]; 4] = [
+    b"0123456789abcdef",
+    b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ",
+    b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_",
+    b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ+/",
+];
+
 /// The shape of Kafka's tools, and of delegation tokens.
-const USUAL: Shape = Shape { iterations: *ScramMechanism::ITERATIONS.start(), salt_bytes: None };
+const USUAL: Shape = Shape { iterations: *ScramMechanism::ITERATIONS.start(), salt_bytes: None, alphabet: None };
 
 /// The source of decoys.
 pub(super) struct Decoys {
@@ -32,7 +42,9 @@ impl Decoys {
             let is_javas = (20..=26).contains(&salt.len()) && salt.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'z'));
             let known = shapes.entry(*mechanism).or_default();
             if known.len() < SCRAM_SHAPES_MAX {
-                known.insert(Shape { iterations: *iterations, salt_bytes: (!is_javas).then_some(salt.len()) });
+                let alphabet = ALPHABETS.iter().position(|alphabet| salt.iter().all(|byte| alphabet.contains(byte)));
+                let (salt_bytes, alphabet) = if is_javas { (None, None) } else { (Some(salt.len()), alphabet) };
+                known.insert(Shape { iterations: *iterations, salt_bytes, alphabet });
             }
         }
         Decoys { key, shapes }
@@ -43,7 +55,10 @@ impl Decoys {
         let seed = self.seed(mechanism, b'u', name);
         // The shape with the lowest rank wins, so a new shape changes only the decoys that take it.
         let dice = seed.iter().take(8).fold(0, |dice, byte| dice << 8 | u64::from(*byte));
-        let rank = |shape: &&Shape| keyed(dice, &[shape.iterations.unsigned_abs().into(), shape.salt_bytes.unwrap_or(0) as u64]);
+        let rank = |shape: &&Shape| {
+            let [bytes, alphabet] = [shape.salt_bytes, shape.alphabet].map(|part| part.map_or(u64::MAX, |part| part as u64));
+            keyed(dice, &[shape.iterations.unsigned_abs().into(), bytes, alphabet])
+        };
         credential(&seed, *self.shapes.get(&mechanism).into_iter().flatten().min_by_key(rank).unwrap_or(&USUAL))
     }
 
@@ -59,9 +74,12 @@ impl Decoys {
 
 fn credential(seed: &[u8], shape: Shape) -> ScramCredential {
     let random = (0u64..).flat_map(|block| ScramMechanism::Sha512.hmac(seed, &block.to_be_bytes()));
-    let salt = match shape.salt_bytes {
-        Some(bytes) => random.take(bytes).collect(),
-        None => base_36(random.take(17).collect()),
+    let salt = match (shape.salt_bytes, shape.alphabet.map(|place| ALPHABETS[place])) {
+        (Some(bytes), Some(alphabet)) => {
+            random.filter_map(|byte| alphabet.get(usize::from(byte % 64)).copied()).take(bytes).collect()
+        }
+        (Some(bytes), None) => random.take(bytes).collect(),
+        (None, _) => base_36(random.take(17).collect()),
     };
     // A hash has the length of the seed, and none is known to be zero.
     ScramCredential { salt, iterations: shape.iterations, stored_key: vec![0; seed.len()], server_key: vec![0; seed.len()] }
@@ -105,11 +123,11 @@ mod tests {
 
     #[test]
     fn decoys_have_the_shapes_of_the_real_credentials() {
-        let decoys = decoys(1, [(vec![200; 70], 8192), (b"1kx9v0c3m2l5z8q7w4e6r1t0yu".to_vec(), 4096)]);
+        let decoys = decoys(1, [(vec![200; 70], 8192), (vec![b'X'; 30], 5000), (b"1kx9v0c3m2l5z8q7w4e6r1t0yu".to_vec(), 4096)]);
         let all: Vec<_> = (0..100).map(|name| decoys.of_user(SHA_256, &name.to_string())).collect();
         let seen: BTreeSet<_> =
             all.iter().map(|decoy| (decoy.iterations, decoy.salt.len().max(25), decoy.salt.is_ascii())).collect();
-        assert_eq!(seen, BTreeSet::from([(4096, 25, true), (4096, 26, true), (8192, 70, false)]));
+        assert_eq!(seen, BTreeSet::from([(4096, 25, true), (4096, 26, true), (5000, 30, true), (8192, 70, false)]));
         assert!(all.iter().all(|decoy| decoy.salt.len() != 26 || decoy.salt[0] == b'1'), "as 130 bits in base 36");
     }
 

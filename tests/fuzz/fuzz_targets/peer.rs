@@ -1,0 +1,13 @@
+//! Fuzzes the frames that the core gets from another broker, with the same function as the test `hostile`.
+
+#![no_main]
+
+#[path = "../../src/bare.rs"]
+#[allow(dead_code, reason = "other tests use the rest")]
+mod bare;
+#[path = "../../tests/hostile/script.rs"]
+mod script;
+#[path = "../../tests/hostile/peer_target.rs"]
+mod target;
+
+libfuzzer_sys::fuzz_target!(|script: &[u8]| target::converse(script));

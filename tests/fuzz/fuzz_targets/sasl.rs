@@ -1,0 +1,10 @@
+//! Fuzzes the SASL logins of a connection, with the same function as the test `hostile`.
+
+#![no_main]
+
+#[path = "../../tests/hostile/script.rs"]
+mod script;
+#[path = "../../tests/hostile/sasl_target.rs"]
+mod target;
+
+libfuzzer_sys::fuzz_target!(|script: &[u8]| target::converse(script));
