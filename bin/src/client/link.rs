@@ -4,6 +4,7 @@
 
 use super::{Failure, Mistake, Security, Stream};
 use crate::signals::Stop;
+use ottla_core::limits::SASL_LOGIN_INTERVAL_MS_MIN;
 use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_core::protocol::{ApiKey, Bytes, ErrorCode, Message, Request, Text, decode_response, encode_request};
@@ -22,6 +23,8 @@ const STOP_CHECK: Duration = Duration::from_millis(100);
 const PROBE_PATIENCE: Duration = Duration::from_secs(2);
 /// Patience of a login on a connection that is in use.
 const LOGIN_PATIENCE: Duration = Duration::from_secs(30);
+/// Brokers refuse a further login on a connection within this time.
+const LOGIN_PAUSE_MIN: Duration = Duration::from_millis(SASL_LOGIN_INTERVAL_MS_MIN);
 /// The id of clients that have no other.
 pub(super) const CLIENT_ID: &str = "ottla";
 
@@ -95,7 +98,8 @@ impl Link {
         let start = Instant::now();
         let session = login.perform(self, patience)?;
         // As early as Kafka's client, so that no request meets the end of the session.
-        self.login_due = session.and_then(|session| start.checked_add(session / 100 * 85));
+        let due = session.and_then(|session| start.checked_add(session / 100 * 85));
+        self.login_due = due.map(|due| due.max(Instant::now() + LOGIN_PAUSE_MIN));
         Ok(())
     }
 
