@@ -31,6 +31,7 @@ mod network_threads;
 mod sasl;
 mod secure_client;
 mod secured;
+mod security_init;
 mod tls;
 mod tls_client;
 mod tools;
