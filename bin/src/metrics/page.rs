@@ -147,10 +147,14 @@ fn requests(clients: &ClientMetrics, page: &mut Exposition) {
 }
 
 fn logins(node: &NodeMetrics, page: &mut Exposition) {
-    const OF_KAFKA: &str = "kafka_server_socket_server_metrics";
     let help = "Successful SASL logins, re-authentications included.";
-    page.single(&format!("{OF_KAFKA}_successful_authentication_total"), Kind::Counter, help, node.logins);
-    page.single(&format!("{OF_KAFKA}_failed_authentication_total"), Kind::Counter, "Failed SASL logins.", node.logins_failed);
+    page.single("kafka_server_socket_server_metrics_successful_authentication_total", Kind::Counter, help, node.logins);
+    page.single(
+        "kafka_server_socket_server_metrics_failed_authentication_total",
+        Kind::Counter,
+        "Failed SASL logins.",
+        node.logins_failed,
+    );
 }
 
 fn connections(clients: &ClientMetrics, page: &mut Exposition) {
