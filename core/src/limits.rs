@@ -260,7 +260,17 @@ pub const ACCESS_REQUESTS_REMEMBERED: usize = 4096;
 /// Bytes of the authorizer's decisions that a broker keeps for all its connections. At the limit, it forgets all and decides
 /// again.
 pub const DECISIONS_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Events for the audit log in one round. The broker counts further ones, and the audit log says how many it has lost.
-pub const AUDIT_EVENTS_MAX: usize = 20_000;
+/// Events for the audit log in one round, and as many again for changes. The audit log says how many further ones it has lost. The
+/// broker refuses a change that it can't write there.
+pub const AUDIT_EVENTS_MAX: usize = 50_000;
+/// Denials of one user that the audit log takes in ten seconds, and ten times as many allowed reads and writes. It counts further
+/// ones. So a client without rights can't make the log roll its files away.
+pub const AUDIT_DENIALS_MAX: u32 = 1_000;
+/// Bytes of a request whose denial lists each of its items. The broker closes the connection of a larger request that lacks an ACL on
+/// the cluster.
+pub const DENIED_REQUEST_BYTES_MAX: usize = 1024 * 1024;
+/// Denied partitions in a Fetch response that keeps its session. With more, the session ends, so that a client without rights takes no
+/// room from others.
+pub const DENIED_SESSION_PARTITIONS_MAX: usize = 1_000;
 /// Users and client ids whose use of a quota a broker measures at once. Further ones share one quota.
 pub const QUOTA_METERS_MAX: usize = 100_000;

@@ -1,6 +1,6 @@
 //! Writes the core's events to the audit log.
 
-use ottla_core::api::AuditEvents;
+use ottla_core::security::AuditEvents;
 use ottla_core::security::{AuditEvent, Audited};
 use slog::{Logger, info, warn};
 
@@ -20,6 +20,6 @@ pub(crate) fn write(log: &Logger, audit: AuditEvents) {
         }
     }
     if audit.lost > 0 {
-        warn!(log, "the audit log dropped lines here, because one round had too many"; "dropped" => audit.lost);
+        warn!(log, "the audit log dropped lines here, because clients caused too many"; "dropped" => audit.lost);
     }
 }

@@ -100,7 +100,7 @@ impl<H: Host> Node<H> {
             let after = self.host.now();
             self.broker.round_took(after, after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
         }
-        crate::audit::write(&self.audit, self.broker.take_audit());
+        crate::audit::write(&self.audit, self.broker.take_audit(now));
         self.chronicle.round(&mut self.broker, now.monotonic);
         let ended = self.hand_out();
         for look in self.watch.end_round() {

@@ -49,13 +49,12 @@ pub struct Reception {
 }
 
 impl Reception {
-    /// Nobody must be able to guess `seed`. With a cluster secret, all brokers give an unknown SCRAM user the same salt, also after
-    /// a restart.
+    /// Nobody must be able to guess `seed`.
     #[must_use]
-    pub fn new(settings: ReceptionSettings, seed: [u64; 4], secret: &Secret, log: Logger, audit: Logger) -> Reception {
+    pub fn new(settings: ReceptionSettings, seed: [u64; 4], log: Logger, audit: Logger) -> Reception {
         let random = Secret::of_seed(seed);
         Reception {
-            decoy_key: if secret.is_none() { &random } else { secret }.proof(Purpose::Decoy, &[]),
+            decoy_key: random.proof(Purpose::Decoy, &[]),
             arrivals: Mutex::new(Arrivals::new(settings.rate, &settings.listener_rates)),
             settings,
             random,
@@ -135,7 +134,7 @@ impl Default for Reception {
     /// For listeners without SASL and quotas.
     fn default() -> Reception {
         let nowhere = || Logger::root(slog::Discard, slog::o!());
-        Reception::new(ReceptionSettings::default(), [0; 4], &Secret::default(), nowhere(), nowhere())
+        Reception::new(ReceptionSettings::default(), [0; 4], nowhere(), nowhere())
     }
 }
 

@@ -35,12 +35,19 @@ def fill(cluster, level):
         ottla("kafka-configs --alter --entity-type brokers --entity-name 1 --delete-config cordoned.log.dirs")
         ottla("cluster drain 2")
         ottla("cluster unregister 2")
+    if level >= 2:
+        ottla("user create alice")
+        ottla("acl allow alice --producer --topic orders")
+        ottla("quota set --user alice --producer-byte-rate 1000")
     time.sleep(2)
 
 
 def write():
     level = int(sys.argv[1])
     settings = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "log.retention.ms=-1", "log.cleaner.backoff.ms=500"]
+    if level >= 2:
+        settings += ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+                     "ottla.cluster.secret=the secret of a golden folder"]
     with Cluster(1, settings) as cluster:
         fill(cluster, level)
         cluster.brokers[0].kill()

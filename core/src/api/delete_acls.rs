@@ -30,7 +30,7 @@ pub fn respond(view: &View<'_>, request: &DeleteAclsRequest, response: Controlle
             (None, Err(failure)) => (Some(failure.clone()), Vec::new()),
             (None, Ok(removed)) => (None, removed.next().unwrap_or_default()),
         };
-        acls.iter().for_each(|acl| view.audit(|| Audited::Change(AccessEdit::RemoveAcl(acl.clone()).to_string())));
+        acls.iter().for_each(|acl| _ = view.audit(|| Audited::Change(AccessEdit::RemoveAcl(acl.clone()).to_string())));
         let (error_code, error_message) = tell(refusal);
         FilterResults { error_code, error_message, matching_acls: acls.into_iter().map(entry).collect() }
     });

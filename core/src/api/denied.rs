@@ -3,6 +3,7 @@
 use super::gate::denied;
 use super::{Ask, AtOnce, ReplyTo, View};
 use crate::controller::ControllerResponse;
+use crate::limits::DENIED_REQUEST_BYTES_MAX;
 use crate::output::{Output, Outputs};
 use crate::protocol::messages::{
     alter_replica_log_dirs, describe_acls, describe_client_quotas, describe_log_dirs, describe_user_scram_credentials,
@@ -11,11 +12,18 @@ use crate::protocol::messages::{
 use crate::protocol::{ErrorCode, Text};
 
 impl Ask {
-    /// Answers with CLUSTER_AUTHORIZATION_FAILED. Closes the connection for an API that has no such answer here.
-    pub(crate) fn deny(&self, view: &View<'_>, reply: ReplyTo, out: &mut Outputs) {
+    /// Answers with CLUSTER_AUTHORIZATION_FAILED. Closes the connection for a large request, and for an API that has no such
+    /// answer here.
+    pub(crate) fn deny(&self, view: &View<'_>, bytes: usize, reply: ReplyTo, out: &mut Outputs) {
         const ERROR: ErrorCode = ErrorCode::ClusterAuthorizationFailed;
         let (error_code, error_message) = (ERROR.code(), Some(Text::from(denied(ERROR).message)));
+        let close = Output::Close {
+            connection: reply.connection,
+            number: reply.number,
+            reason: "the client lacks an ACL on the cluster",
+        };
         match self {
+            _ if bytes > DENIED_REQUEST_BYTES_MAX => out.push(close),
             Ask::Controller(job) => job.respond(view, ControllerResponse::Failed(ERROR), reply, out),
             Ask::AtOnce(AtOnce::DescribeAcls(_)) => {
                 reply.answer(&describe_acls::Response { error_code, error_message, ..Default::default() }, out);
@@ -94,13 +102,7 @@ impl Ask {
             | Ask::Metadata(_)
             | Ask::ApiVersions(_)
             | Ask::DeleteRecords(_)
-            | Ask::FindCoordinator(_) => {
-                out.push(Output::Close {
-                    connection: reply.connection,
-                    number: reply.number,
-                    reason: "the client lacks an ACL on the cluster",
-                });
-            }
+            | Ask::FindCoordinator(_) => out.push(close),
         }
     }
 }

@@ -12,7 +12,8 @@
 //! KIP-227, Kafka `FetchManager`, `FetchSessionCache`, `IncrementalFetchContext`; golden README 23. One difference: there is a
 //! bound for the partitions of all sessions together.
 
-use crate::limits::FETCH_SESSION_PARTITIONS_MAX;
+use crate::controller::TOPIC_NAME_BYTES_MAX;
+use crate::limits::{DENIED_SESSION_PARTITIONS_MAX, FETCH_SESSION_PARTITIONS_MAX};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
 use crate::random::keyed;
@@ -125,6 +126,15 @@ impl FetchSessions {
         version: i16,
         mut request: FetchRequest,
     ) -> Result<(FetchRequest, SessionUse), ErrorCode> {
+        // No topic has a longer name, and a session compares the name for each of its partitions.
+        let names = request
+            .topics
+            .iter_mut()
+            .map(|one| &mut one.topic)
+            .chain(request.forgotten_topics_data.iter_mut().map(|one| &mut one.topic));
+        for name in names.filter(|name| name.len() > TOPIC_NAME_BYTES_MAX) {
+            *name = name[..name.ceil_char_boundary(TOPIC_NAME_BYTES_MAX + 1)].into();
+        }
         let (id, epoch, is_by_id) = (request.session_id, request.session_epoch, version >= BY_ID_FROM);
         if epoch == EPOCH_INITIAL || epoch == EPOCH_FINAL {
             self.remove(id);
@@ -171,6 +181,12 @@ impl FetchSessions {
 
     /// Removes the partitions without news from an incremental answer.
     pub fn end(&mut self, now: Instant, used: SessionUse, mut response: FetchResponse) -> FetchResponse {
+        let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let denied = partitions.filter(|part| part.error_code == ErrorCode::TopicAuthorizationFailed.code()).count();
+        if denied > DENIED_SESSION_PARTITIONS_MAX {
+            self.remove(used.going());
+            return response;
+        }
         match used {
             SessionUse::None => response,
             SessionUse::New { topics, is_by_id } => {

@@ -13,9 +13,12 @@
 use super::{View, served};
 use crate::controller::{ClusterState, Refusal};
 use crate::ids::ConnectionId;
-use crate::limits::{ACCESS_NAME_BYTES_MAX, AUDIT_EVENTS_MAX, DECISIONS_BYTES_MAX};
+use crate::limits::{ACCESS_NAME_BYTES_MAX, DECISIONS_BYTES_MAX};
 use crate::protocol::{ApiKey, ErrorCode};
-use crate::security::{AuditEvent, Audited, CLUSTER_NAME, Identity, Operation, Requester, ResourceType, SecuritySettings};
+use crate::security::{
+    AuditEvent, AuditEvents, AuditQueue, Audited, CLUSTER_NAME, Decision, Identity, Operation, Requester, ResourceType,
+    SecuritySettings,
+};
 use core::cell::RefCell;
 use core::net::IpAddr;
 use std::collections::BTreeMap;
@@ -42,7 +45,7 @@ struct Memory {
     /// The revision of the ACLs from which the decisions follow.
     revision: u64,
     bytes: usize,
-    audit: AuditEvents,
+    audit: AuditQueue,
 }
 
 #[derive(Debug)]
@@ -52,15 +55,6 @@ struct Known {
     requester: Option<Arc<Requester>>,
     decisions: BTreeMap<Need, BTreeMap<String, bool>>,
     bytes: usize,
-}
-
-/// Events for the audit log.
-#[derive(Debug, Default)]
-pub struct AuditEvents {
-    /// In order.
-    pub events: Vec<AuditEvent>,
-    /// Further events that had no room.
-    pub lost: u64,
 }
 
 impl Gate {
@@ -96,17 +90,16 @@ impl Gate {
     }
 
     /// Takes out the events for the audit log.
-    pub(crate) fn take_audit(&mut self) -> AuditEvents {
-        core::mem::take(&mut self.memory.get_mut().audit)
+    pub(crate) fn take_audit(&mut self, now: crate::time::Instant) -> AuditEvents {
+        self.memory.get_mut().audit.take(now)
     }
 }
 
 impl Memory {
     /// The client of a connection, without decisions that may be wrong by now.
     fn client(&mut self, connection: ConnectionId, cluster: &ClusterState) -> Option<&mut Known> {
-        if self.revision != cluster.access_revision() || self.bytes + DECISION_BYTES + ACCESS_NAME_BYTES_MAX > DECISIONS_BYTES_MAX
-        {
-            (self.revision, self.bytes) = (cluster.access_revision(), 0);
+        if self.revision != cluster.acl_revision() || self.bytes + DECISION_BYTES + ACCESS_NAME_BYTES_MAX > DECISIONS_BYTES_MAX {
+            (self.revision, self.bytes) = (cluster.acl_revision(), 0);
             for known in self.clients.values_mut() {
                 (known.requester, known.decisions, known.bytes) = (None, BTreeMap::new(), 0);
             }
@@ -180,8 +173,7 @@ impl View<'_> {
         let acls = self.cluster.access().acls();
         match requester.map(|requester| requester.decide(acls, operation, ResourceType::Cluster, CLUSTER_NAME)) {
             Some(decision) if decision.is_allowed() => {
-                self.audit_decision(operation, kind, name, decision);
-                Ok(())
+                self.audit_decision(operation, kind, name, decision).then_some(()).ok_or(denial(kind))
             }
             Some(_) | None => self.allow(operation, kind, name),
         }
@@ -205,30 +197,30 @@ impl View<'_> {
             .sum()
     }
 
-    /// Tells the audit log.
-    pub(crate) fn audit(&self, what: impl FnOnce() -> Audited) {
-        let Some((connection, api)) = self.client.filter(|_| self.gate.settings.audits) else { return };
+    /// Tells the audit log. Returns `false` for a change that it has no room for: the broker must not make that change.
+    pub(crate) fn audit(&self, what: impl FnOnce() -> Audited) -> bool {
+        let Some((connection, api)) = self.client.filter(|_| self.gate.settings.audits) else { return true };
         let Memory { clients, audit, .. } = &mut *self.gate.memory.borrow_mut();
-        match clients.get(&connection) {
-            Some(known) if audit.events.len() < AUDIT_EVENTS_MAX => {
-                let principal = Identity::principal_of(known.identity.as_deref()).to_owned();
-                audit.events.push(AuditEvent { principal, address: known.address, api, what: what() });
-            }
-            Some(_) | None => audit.lost += 1,
-        }
+        clients.get(&connection).is_some_and(|known| {
+            let principal = Identity::principal_of(known.identity.as_deref()).to_owned();
+            audit.push(self.now.monotonic, AuditEvent { principal, address: known.address, api, what: what() })
+        })
     }
 
     fn decide(&self, connection: ConnectionId, operation: Operation, kind: ResourceType, name: &str) -> bool {
-        use Operation::{Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, IdempotentWrite, Write};
+        use Operation::{IdempotentWrite, Write};
         let (Some(requester), acls) = (self.requester(), self.cluster.access().acls()) else { return false };
         let mut decision = requester.decide(acls, operation, kind, name);
         if operation == IdempotentWrite && !decision.is_allowed() {
             decision = requester.decide_any_topic(acls, Write);
         }
-        self.audit_decision(operation, kind, name, decision);
-        let is_change = [Create, Delete, Alter, AlterConfigs, ClusterAction, CreateTokens].contains(&operation);
+        if !self.audit_decision(operation, kind, name, decision) {
+            return false;
+        }
         let Memory { clients, bytes, .. } = &mut *self.gate.memory.borrow_mut();
-        if let Some(known) = clients.get_mut(&connection).filter(|_| !is_change && name.len() <= ACCESS_NAME_BYTES_MAX) {
+        if let Some(known) =
+            clients.get_mut(&connection).filter(|_| !operation.is_change() && name.len() <= ACCESS_NAME_BYTES_MAX)
+        {
             known.decisions.entry((operation, kind)).or_default().insert(name.to_owned(), decision.is_allowed());
             known.bytes += DECISION_BYTES + name.len();
             *bytes += DECISION_BYTES + name.len();
@@ -236,20 +228,14 @@ impl View<'_> {
         decision.is_allowed()
     }
 
-    fn audit_decision(
-        &self,
-        operation: Operation,
-        resource_type: ResourceType,
-        name: &str,
-        decision: crate::security::Decision<'_>,
-    ) {
+    fn audit_decision(&self, operation: Operation, resource_type: ResourceType, name: &str, decision: Decision<'_>) -> bool {
         self.audit(|| Audited::Decision {
             operation,
             resource_type,
             resource: name[..name.floor_char_boundary(ACCESS_NAME_BYTES_MAX)].to_owned(),
             is_allowed: decision.is_allowed(),
             rule: decision.to_string(),
-        });
+        })
     }
 }
 

@@ -1,9 +1,12 @@
+//! Tests of authorization and the audit log, through a whole broker.
+
 use super::*;
 use crate::api::SERVED;
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::{hello, to};
 use crate::broker::rig::Rig;
 use crate::controller::{AccessChange, ControllerRequest};
+use crate::limits::{AUDIT_DENIALS_MAX, AUDIT_EVENTS_MAX, DENIED_REQUEST_BYTES_MAX, DENIED_SESSION_PARTITIONS_MAX};
 use crate::protocol::messages::*;
 use crate::protocol::{Request, Text};
 use crate::security::testing::acl;
@@ -49,6 +52,15 @@ fn grant(rig: &mut Rig, rules: &[&str]) {
         rig.broker.local.controller.submit(rig.now, ControllerRequest::EditAccess(change), None);
         rig.advance(10);
     }
+}
+
+fn edit(rig: &mut Rig, edits: Vec<AccessEdit>) {
+    rig.broker.local.controller.submit(
+        rig.now,
+        ControllerRequest::EditAccess(AccessChange { edits, ..Default::default() }),
+        None,
+    );
+    rig.advance(10);
 }
 
 fn ask_as<R: Request>(rig: &mut Rig, identity: Identity, request: &R, version: i16) -> R::Response {
@@ -400,6 +412,63 @@ fn a_regular_expression_matches_only_topics_that_the_member_may_describe() {
 }
 
 #[test]
+fn an_open_connection_loses_a_revoked_role_and_the_groups_of_its_earlier_login() {
+    let mut rig = rig();
+    let member = Identity { groups: vec!["Group:sales".into()], ..Identity::user("alice", Proof::Sasl) };
+    let write = |rig: &mut Rig, identity: &Identity| {
+        ask_as(rig, identity.clone(), &to("t", 1, &[(0, Some(hello()))]), 9).responses[0].partition_responses[0].error_code
+    };
+    let membership = acl("allow Group:sales all user Role:writers");
+    edit(&mut rig, vec![AccessEdit::AddAcl(acl("allow Role:writers write topic t")), AccessEdit::AddAcl(membership.clone())]);
+    assert_eq!(
+        [write(&mut rig, &member), write(&mut rig, &Identity::user("alice", Proof::Sasl)), write(&mut rig, &member)],
+        [0, 29, 0]
+    );
+    edit(&mut rig, vec![AccessEdit::RemoveAcl(membership)]);
+    assert_eq!(write(&mut rig, &member), 29);
+}
+
+#[test]
+fn a_request_with_an_allowed_and_a_denied_topic_reveals_and_changes_nothing_of_the_denied_one() {
+    let mut rig = rig();
+    rig.topic("u", 1, &[]);
+    let partitions = vec![with!(offset_commit::request::Partitions { committed_offset: 42 })];
+    let topics = vec![with!(offset_commit::request::Topics { name: "u", partitions: partitions })];
+    ask(&mut rig, "root", &with!(offset_commit::Request { group_id: "g", topics: topics }), 8);
+    let join = with!(consumer_group_heartbeat::Request {
+        group_id: "g",
+        member_id: "m",
+        rebalance_timeout_ms: 1000,
+        subscribed_topic_names: vec![Text::from("u")],
+        topic_partitions: vec![]
+    });
+    ask(&mut rig, "root", &join, 1);
+    grant(&mut rig, &["all topic t", "all group g", "all transactional_id x"]);
+    let topics = vec![with!(offset_fetch::request::Topics { name: "u", partition_indexes: vec![0] })];
+    let fetched = ask(&mut rig, "alice", &with!(offset_fetch::Request { group_id: "g", topics: topics }), 7);
+    assert_eq!(fetched.topics[0].partitions[0].committed_offset, -1);
+    let group =
+        ask(&mut rig, "alice", &with!(consumer_group_describe::Request { group_ids: vec![Text::from("g")] }), 1).groups.remove(0);
+    assert_eq!((group.error_code, group.members.len()), (29, 0));
+    let topics =
+        ["t", "u"].map(|name| with!(add_partitions_to_txn::request::V3AndBelowTopics { name: name, partitions: vec![0] }));
+    let added = ask(
+        &mut rig,
+        "alice",
+        &with!(add_partitions_to_txn::Request { v3_and_below_transactional_id: "x", v3_and_below_topics: topics }),
+        3,
+    );
+    let errors = added.results_by_topic_v3_and_below.iter().map(|topic| topic.results_by_partition[0].partition_error_code);
+    assert_eq!(errors.collect::<Vec<_>>(), [55, 29]);
+    // The controller may know an id that this broker does not know yet.
+    let unknown = with!(delete_topics::Request {
+        topics: vec![with!(delete_topics::request::Topics { topic_id: crate::protocol::Uuid(77) })]
+    });
+    let view = View { client: Some((ConnectionId(1), ApiKey::DeleteTopics)), version: 6, ..rig.view() };
+    assert!(matches!(crate::api::delete_topics::plan(&view, &unknown), crate::api::Plan::AskNoting(None, _)));
+}
+
+#[test]
 fn a_token_belongs_to_its_owner_and_its_renewers_and_makes_no_further_tokens() {
     let mut rig = rig();
     let renewers =
@@ -417,9 +486,14 @@ fn a_token_belongs_to_its_owner_and_its_renewers_and_makes_no_further_tokens() {
         (0, 63, 63)
     );
     assert_eq!((seen(&mut rig, "bob"), ask(&mut rig, "bob", &renew, 2).expiry_timestamp_ms), (1, token.max_timestamp_ms));
+    for (owner, count) in [("eve", 0), ("alice", 1)] {
+        edit(&mut rig, vec![AccessEdit::AddAcl(acl(&format!("allow User:eve describe_tokens user User:{owner}")))]);
+        assert_eq!(seen(&mut rig, "eve"), count);
+    }
     rig.advance(61_000);
     assert_eq!((seen(&mut rig, "alice"), ask(&mut rig, "bob", &renew, 2).error_code), (0, 66));
     assert_eq!((ask(&mut rig, "alice", &expire, 2).error_code, ask(&mut rig, "alice", &expire, 2).error_code), (0, 62));
+    assert_eq!(rig.view().cluster.access().bytes(crate::security::AccessPart::Tokens), 0);
 }
 
 #[test]
@@ -427,30 +501,29 @@ fn a_client_does_not_escape_a_deny_of_its_oauth_group_with_a_token() {
     let mut rig = rig();
     let alice = Identity { groups: vec!["Group:interns".into()], ..Identity::user("alice", Proof::Sasl) };
     assert_eq!(ask_as(&mut rig, alice.clone(), &create_delegation_token::Request::default(), 3).error_code, 0);
-    let edits = vec![AccessEdit::AddAcl(acl("deny Group:interns all topic t"))];
-    rig.broker.local.controller.submit(
-        rig.now,
-        ControllerRequest::EditAccess(AccessChange { edits, ..Default::default() }),
-        None,
-    );
-    rig.advance(10);
-    assert_eq!(ask_as(&mut rig, alice, &create_delegation_token::Request::default(), 3).error_code, 64);
+    for deny in ["deny Group:interns all topic t", "deny Role:temps all topic t"].map(acl) {
+        edit(&mut rig, vec![AccessEdit::AddAcl(deny.clone())]);
+        assert_eq!(ask_as(&mut rig, alice.clone(), &create_delegation_token::Request::default(), 3).error_code, 64);
+        edit(&mut rig, vec![AccessEdit::RemoveAcl(deny)]);
+    }
 }
 
 #[test]
 fn the_audit_log_gets_each_change_and_a_connections_first_use_of_a_topic() {
     let mut rig = rig();
     grant(&mut rig, &["all topic t"]);
-    rig.broker.take_audit();
-    let deleted = with!(delete_records::request::Topics { name: "t", partitions: vec![Default::default()] });
+    rig.broker.take_audit(rig.now);
+    let deleted = with!(delete_records::request::Topics { name: "t", partitions: vec![Default::default(); 3] });
+    let mut events = Vec::new();
     for _ in 0..2 {
         ask(&mut rig, "alice", &to("t", 1, &[(0, Some(hello()))]), 9);
         ask(&mut rig, "alice", &with!(delete_records::Request { topics: vec![deleted.clone()] }), 2);
+        ask(&mut rig, "alice", &unregister_broker::Request::default(), 0);
+        events.extend(rig.broker.take_audit(rig.now).events);
     }
-    let events = rig.broker.take_audit().events;
     assert_eq!(
         events.iter().map(|event| event.api).collect::<Vec<_>>(),
-        [ApiKey::Produce, ApiKey::DeleteRecords, ApiKey::DeleteRecords]
+        [ApiKey::Produce, ApiKey::DeleteRecords, ApiKey::UnregisterBroker, ApiKey::DeleteRecords, ApiKey::UnregisterBroker]
     );
     let (resource, rule) = ("t".into(), "ALLOW User:alice ALL on TOPIC t".into());
     let decision =
@@ -459,20 +532,50 @@ fn the_audit_log_gets_each_change_and_a_connections_first_use_of_a_topic() {
 }
 
 #[test]
-fn decisions_and_audit_events_are_bounded() {
+fn a_client_without_rights_fills_neither_the_memory_nor_the_audit_log() {
     let mut rig = rig();
-    rig.broker.take_audit();
-    let count = AUDIT_EVENTS_MAX + 5;
-    assert!(count * ACCESS_NAME_BYTES_MAX > DECISIONS_BYTES_MAX);
-    let topics = (0..count)
-        .map(|number| with!(metadata::request::Topics { name: Text::from(format!("{number:0ACCESS_NAME_BYTES_MAX$}")) }));
-    let answer = ask(&mut rig, "alice", &with!(metadata::Request { topics: topics.collect::<Vec<_>>() }), 12);
-    assert!(answer.topics.len() == count && answer.topics.iter().all(|topic| topic.error_code == 29));
+    rig.broker.take_audit(rig.now);
+    let count = DECISIONS_BYTES_MAX / ACCESS_NAME_BYTES_MAX;
+    let coordinator_keys: Vec<Text> = (0..count).map(|number| format!("{number:0ACCESS_NAME_BYTES_MAX$}").into()).collect();
+    for keys in coordinator_keys.chunks(count / 2) {
+        let answer = ask(&mut rig, "alice", &with!(find_coordinator::Request { coordinator_keys: keys.to_vec() }), 4);
+        assert!(answer.coordinators.iter().all(|one| one.error_code == 30));
+    }
     assert!((1..=DECISIONS_BYTES_MAX).contains(&rig.broker.local.gate.memory.borrow().bytes));
-    let audit = rig.broker.take_audit();
-    assert_eq!((audit.events.len(), audit.lost), (AUDIT_EVENTS_MAX, 5));
+    rig.advance(10_000);
+    let audit = rig.broker.take_audit(rig.now);
+    assert_eq!((audit.events.len() as u64, audit.lost), (AUDIT_DENIALS_MAX.into(), count as u64 - u64::from(AUDIT_DENIALS_MAX)));
+    let mut session = |count: usize| {
+        let places: Vec<_> = (0..).take(count).map(|partition| (partition, 0)).collect();
+        ask(&mut rig, "alice", &fetch::Request { session_epoch: 0, ..from("t", &places) }, 12).session_id
+    };
+    assert!(session(DENIED_SESSION_PARTITIONS_MAX) != 0 && session(DENIED_SESSION_PARTITIONS_MAX + 1) == 0);
+    assert_eq!(ask(&mut rig, "alice", &from(&"x".repeat(30_000), &[(0, 0)]), 12).responses[0].topic.len(), 250);
+    let topic = elect_leaders::request::TopicPartitions { topic: "t".into(), partitions: vec![0; DENIED_REQUEST_BYTES_MAX / 4] };
+    let number = rig.send(&with!(elect_leaders::Request { topic_partitions: vec![topic] }), 2);
+    assert!(rig.closed.contains(&number));
     rig.close();
     assert_eq!(rig.broker.local.gate.memory.borrow().bytes, 0);
+}
+
+#[test]
+fn the_broker_makes_no_change_that_the_audit_log_does_not_get() {
+    let mut rig = rig();
+    rig.broker.take_audit(rig.now);
+    let filter = |number: usize| delete_acls::request::Filters {
+        resource_name_filter: Some(number.to_string().into()),
+        ..with!(delete_acls::request::Filters { resource_type_filter: 1i8, operation: 1i8, permission_type: 1i8 })
+    };
+    for (count, error_code) in [(AUDIT_EVENTS_MAX, 44), (1, 0)] {
+        let answer = ask(&mut rig, "root", &delete_acls::Request { filters: (0..count).map(filter).collect() }, 3);
+        assert_eq!(answer.filter_results[0].error_code, error_code);
+        let events = rig.broker.take_audit(rig.now).events;
+        assert!(
+            matches!(&events[1].what, Audited::Change(text) if text.starts_with("remove ACLs that match")),
+            "{:?}",
+            events[1]
+        );
+    }
 }
 
 #[test]

@@ -115,7 +115,7 @@ pub(crate) mod write_txn_markers;
 
 pub use acl_filter::{ANY, MATCH};
 pub use describe_acls::{WHY, WHY_ALLOWED};
-pub use gate::{AuditEvents, Gate, Need};
+pub use gate::{Gate, Need};
 pub use plan::{Notes, Plan};
 pub use recode::RecodePlan;
 pub use served::{Api, Ask, AtOnce, ControllerJob, CoordinatorJob, SERVED, Served, served};

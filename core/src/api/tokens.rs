@@ -9,6 +9,9 @@ use crate::security::{AccessEdit, DelegationToken, Identity, Proof, TokenKey};
 use std::sync::Arc;
 use subtle::ConstantTimeEq;
 
+/// Each try costs an HMAC, and other users' tokens only choose between two errors.
+const FOREIGN_TOKENS_TRIED: usize = 100;
+
 /// The client and the key of tokens, if that client may use these APIs.
 pub(super) fn begin(view: &View<'_>) -> Result<(Arc<Identity>, TokenKey), ErrorCode> {
     let is_proved = |identity: &Arc<Identity>| [Proof::Sasl, Proof::Certificate].contains(&identity.proof);
@@ -25,13 +28,13 @@ pub(super) fn belongs_to(token: &DelegationToken, principal: &str) -> bool {
 /// The token with this HMAC, if the client may renew and expire it.
 pub(super) fn find<'a>(view: &View<'a>, hmac: &[u8]) -> Result<&'a DelegationToken, ErrorCode> {
     let (identity, key) = begin(view)?;
-    let mut tokens = view.cluster.access().logins().tokens.values();
-    let token = tokens.find(|token| key.hmac(&token.id).ct_eq(hmac).into()).ok_or(ErrorCode::DelegationTokenNotFound)?;
-    if token.owner == identity.principal || token.renewers.contains(&identity.principal) {
-        Ok(token)
-    } else {
-        Err(ErrorCode::DelegationTokenOwnerMismatch)
-    }
+    let tokens = view.cluster.access().logins().tokens.values();
+    let is_own = |token: &&DelegationToken| token.owner == identity.principal || token.renewers.contains(&identity.principal);
+    let is_it = |token: &&DelegationToken| bool::from(key.hmac(&token.id).ct_eq(hmac));
+    tokens.clone().filter(is_own).find(is_it).ok_or_else(|| {
+        let is_foreign = tokens.take(FOREIGN_TOKENS_TRIED).any(|token| is_it(&token));
+        if is_foreign { ErrorCode::DelegationTokenOwnerMismatch } else { ErrorCode::DelegationTokenNotFound }
+    })
 }
 
 /// A token with an expiry in so many milliseconds, but not after its end.

@@ -4,6 +4,7 @@
 
 use super::{Gate, Notes};
 use crate::config::{BrokerLayers, BrokerSettings};
+use crate::controller::TOPIC_NAME_BYTES_MAX;
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::partition_for;
 use crate::disk::Folder;
@@ -138,6 +139,8 @@ impl<'a> View<'a> {
     /// ACL does not learn whether a name exists.
     pub fn topic(&self, key: TopicKey<'_>) -> Result<&'a TopicState, ErrorCode> {
         match key {
+            // No topic has such a name, and a request may ask about it for a million partitions.
+            TopicKey::Name(name) if name.len() > TOPIC_NAME_BYTES_MAX => Err(ErrorCode::UnknownTopicOrPartition),
             TopicKey::Name(name) => {
                 self.require(ResourceType::Topic, name)?;
                 self.cluster.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)

@@ -5,8 +5,8 @@ use super::parking::Parked;
 use super::work::Work;
 use crate::api::View;
 use crate::api::{ControllerJob, ReplyTo, find_coordinator, metadata};
-use crate::controller::ControllerResponse;
 use crate::controller::{ControllerRequest, auto_created_topic};
+use crate::controller::{ControllerResponse, Refusal};
 use crate::output::Outputs;
 use crate::partition::Asker;
 use crate::protocol::ErrorCode;
@@ -22,13 +22,20 @@ impl Broker {
     /// Asks the controller and parks the request until the response comes. The controller keeps the client's deadline.
     pub(super) fn ask_controller(&mut self, now: Now, mut reply: ReplyTo, job: ControllerJob, out: &mut Outputs) {
         let Some((asked, notes)) = job.plan(&self.local.view_for(now, reply), reply, out) else { return };
-        if !self.charge_mutations(now, &mut reply, &asked, out) {
-            let throttled = ControllerResponse::Failed(ErrorCode::ThrottlingQuotaExceeded);
-            return job.respond(&View { notes: Some(&notes), ..self.local.view_for(now, reply) }, throttled, reply, out);
-        }
-        if let ControllerRequest::EditAccess(change) = &asked {
-            let view = self.local.view_of(now, reply);
-            change.edits.iter().for_each(|edit| view.audit(|| Audited::Change(edit.to_string())));
+        let is_audited = |view: View<'_>| {
+            let ControllerRequest::EditAccess(change) = &asked else { return true };
+            change.edits.iter().all(|edit| view.audit(|| Audited::Change(edit.to_string())))
+                && change.filters.iter().all(|filter| view.audit(|| Audited::Change(format!("remove ACLs that match {filter}"))))
+        };
+        let refusal = if !is_audited(self.local.view_of(now, reply)) {
+            let message = "The audit log can't take so many changes at once. Send fewer.";
+            Some(ControllerResponse::Verdict(Some(Refusal::new(ErrorCode::PolicyViolation, message))))
+        } else {
+            let is_throttled = !self.charge_mutations(now, &mut reply, &asked, out);
+            is_throttled.then_some(ControllerResponse::Failed(ErrorCode::ThrottlingQuotaExceeded))
+        };
+        if let Some(refusal) = refusal {
+            return job.respond(&View { notes: Some(&notes), ..self.local.view_for(now, reply) }, refusal, reply, out);
         }
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::Admin(Box::new((job, notes))) });
         self.local.controller.submit(now, asked, Some(Asker::Request { number, part: 0 }));
@@ -38,7 +45,9 @@ impl Broker {
     pub(super) fn answer_metadata(&mut self, now: Now, reply: ReplyTo, request: &MetadataRequest, out: &mut Outputs) {
         let metadata::Answer { response, create } = metadata::respond(&self.local.view_for(now, reply), request);
         reply.answer(&response, out);
-        self.create_topics(now, create.iter().map(|name| &**name));
+        if !create.is_empty() && self.charge_auto_creation(now, reply.connection, create.len()) {
+            self.create_topics(now, create.iter().map(|name| &**name));
+        }
     }
 
     /// Answers a FindCoordinator request, and creates the topic of the coordinators if there is none.

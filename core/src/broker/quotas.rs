@@ -129,6 +129,15 @@ impl Broker {
         !is_refused
     }
 
+    /// Counts the partitions of topics that a Metadata request creates. Returns whether it may create them: the client asks again.
+    pub(super) fn charge_auto_creation(&mut self, now: Now, connection: ConnectionId, topics: usize) -> bool {
+        let is_within = self.throttling.charge(now, connection, QuotaKind::Mutations, 0) == 0;
+        let partitions =
+            (topics as u64 * u64::from(self.settings.num_partitions.unsigned_abs())).min(PARTITIONS_PER_REQUEST_MAX as u64);
+        self.throttling.charge(now, connection, QuotaKind::Mutations, if is_within { partitions } else { 0 });
+        is_within
+    }
+
     /// Whether the host must call [`Broker::round_took`] after this round.
     #[must_use]
     pub fn needs_round_time(&self) -> bool {

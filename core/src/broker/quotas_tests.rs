@@ -1,3 +1,5 @@
+//! Tests of throttling, through a whole broker.
+
 use super::*;
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::{batch, to};
@@ -31,6 +33,10 @@ fn a_producer_above_its_quota_gets_its_answer_at_once_and_then_a_pause() {
     let throttle_ms = produce(&mut rig, 30_000);
     assert!((2_000..2_050).contains(&throttle_ms), "{throttle_ms}");
     assert_eq!(last_pause(&mut rig), u64::from(throttle_ms.unsigned_abs()));
+    let request = to("t", 1, &[]);
+    let number = rig.send_with(&request, 9, |request| request.header.client_id = Some("other".into()));
+    let answer = rig.answer::<crate::protocol::messages::produce::Request>(number, 9).expect("at once");
+    assert!(answer.throttle_time_ms > 0, "another client id shares the user's quota");
     set(&mut rig, "user", "producer_byte_rate", 20_000.0);
     assert_eq!(produce(&mut rig, 30_000), 0, "a higher quota applies at once");
 }
@@ -72,6 +78,12 @@ fn after_too_many_new_partitions_new_clients_get_an_error_and_old_ones_a_pause()
         (answer.topics[0].error_code, answer.throttle_time_ms, rig.view().cluster.topic(name).is_some())
     };
     assert_eq!([create("a", 7), create("b", 7), create("c", 5)], [(0, 0, true), (89, 9_000, false), (0, 29_000, true)]);
+    let topics = Some(vec![metadata::request::Topics { name: Some("auto".into()), ..Default::default() }]);
+    for (ms, is_created) in [(0, false), (30_000, true)] {
+        rig.advance(ms);
+        rig.ask(&metadata::Request { topics: topics.clone(), ..Default::default() }, 12);
+        assert_eq!(rig.view().cluster.topic("auto").is_some(), is_created);
+    }
 }
 
 #[test]

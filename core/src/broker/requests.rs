@@ -38,7 +38,7 @@ impl Broker {
         out: &mut Outputs,
     ) {
         let throttle_ms = self.throttle(now, connection, &request, out);
-        let ClientRequest { header, listener, address, identity, folders, bytes: _, mut ask } = request;
+        let ClientRequest { header, listener, address, identity, folders, bytes, mut ask } = request;
         self.local.gate.meet(connection, identity, address);
         let (version, correlation_id) = (header.api_version, header.correlation_id);
         let reply = ReplyTo { connection, number, api: header.api_key, throttle_ms, version, correlation_id, listener };
@@ -47,7 +47,7 @@ impl Broker {
             let reason = "this is a controller's listener; producers and consumers use the addresses in advertised.listeners";
             return out.push(crate::output::Output::Close { connection, number, reason });
         }
-        if self.config.security.has_authorizer && !self.authorize(now, reply, &mut ask, out) {
+        if self.config.security.has_authorizer && !self.authorize(now, reply, &mut ask, bytes, out) {
             return;
         }
         match ask {
@@ -82,10 +82,10 @@ impl Broker {
     }
 
     /// Checks the ACLs that a request needs as a whole. If the client lacks one, answers it and returns `false`.
-    fn authorize(&self, now: Now, reply: ReplyTo, ask: &mut Ask, out: &mut Outputs) -> bool {
+    fn authorize(&self, now: Now, reply: ReplyTo, ask: &mut Ask, bytes: usize, out: &mut Outputs) -> bool {
         let view = self.local.view_of(now, reply);
         if view.require(ResourceType::Cluster, CLUSTER_NAME).is_err() {
-            ask.deny(&view, reply, out);
+            ask.deny(&view, bytes, reply, out);
             return false;
         }
         if let Ask::Produce { request, .. } = ask {

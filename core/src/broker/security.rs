@@ -4,9 +4,9 @@
 //! not fail: clients give up after a wrong password.
 
 use super::Broker;
-use crate::api::AuditEvents;
 use crate::controller::{ACCESS_LEVEL, AccessChange, ControllerRequest};
 use crate::output::{Output, Outputs};
+use crate::security::AuditEvents;
 use crate::security::{AccessEdit, ConnectionRates, Logins, SecurityNews};
 use crate::time::{Instant, Now};
 use std::sync::Arc;
@@ -25,8 +25,8 @@ pub(super) struct SecurityTold {
 
 impl Broker {
     /// Takes out the events for the audit log.
-    pub fn take_audit(&mut self) -> AuditEvents {
-        self.local.gate.take_audit()
+    pub fn take_audit(&mut self, now: Now) -> AuditEvents {
+        self.local.gate.take_audit(now.monotonic)
     }
 
     /// Tells the host what has changed in this round.

@@ -72,7 +72,7 @@ impl ByteWriter {
 pub(super) struct ByteReader<'a>(pub(super) &'a [u8]);
 
 impl ByteReader<'_> {
-    fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
+    pub(super) fn take<const N: usize>(&mut self) -> Option<[u8; N]> {
         let (head, rest) = self.0.split_first_chunk::<N>()?;
         self.0 = rest;
         Some(*head)

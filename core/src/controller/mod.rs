@@ -66,4 +66,4 @@ pub use request::{
     TopicCreation, TopicDeletion, TopicGrowth, TopicRef,
 };
 pub use state::{BrokerState, ClusterState, DeletedTopic, PartitionState, TopicState};
-pub use topic_name::check_topic_name;
+pub use topic_name::{TOPIC_NAME_BYTES_MAX, check_topic_name};

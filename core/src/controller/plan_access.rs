@@ -62,23 +62,25 @@ fn select(access: &Access, filters: &[AclFilter]) -> Result<Vec<Vec<Acl>>, Refus
 
 /// An edit that replaces an entry needs no room, so that users can change their passwords in a full cluster.
 fn check_room(access: &Access, edits: &[AccessEdit]) -> Result<(), Refusal> {
+    let expired = edits.iter().filter_map(|edit| if let AccessEdit::ExpireToken(id, None) = edit { Some(id) } else { None });
+    let expired: BTreeSet<&String> = expired.collect();
+    let tokens = || access.logins().tokens.values().filter(|token| !expired.contains(&token.id));
     let mut added = [0; 4];
     for edit in edits.iter().filter(|edit| edit.bytes() > 0 && !access.has_entry(edit)) {
-        let part = edit.part();
-        added[part as usize] += edit.bytes();
-        let (bytes_max, name) = part.limit();
-        if access.bytes(part) + added[part as usize] > bytes_max {
-            let message = format!("The cluster's {name} have reached their limit of {bytes_max} bytes. Delete some first.");
-            return Err(Refusal::new(ErrorCode::PolicyViolation, message));
-        }
+        let (part, mut present) = (edit.part(), access.bytes(edit.part()));
         if let AccessEdit::AddToken(new) = edit {
-            let own = access.logins().tokens.values().filter(|token| token.requester == new.requester);
-            if own.filter(|token| token.expiry_ms >= new.issued_ms).map(token_bytes).sum::<usize>() + edit.bytes()
-                > TOKENS_BYTES_MAX / 10
-            {
+            present = tokens().map(token_bytes).sum();
+            let own: usize = tokens().filter(|token| token.requester == new.requester).map(token_bytes).sum();
+            if own + edit.bytes() > TOKENS_BYTES_MAX / 10 {
                 let message = format!("{} has too many delegation tokens. Expire some first.", new.requester);
                 return Err(Refusal::new(ErrorCode::PolicyViolation, message));
             }
+        }
+        added[part as usize] += edit.bytes();
+        let (bytes_max, name) = part.limit();
+        if present + added[part as usize] > bytes_max {
+            let message = format!("The cluster's {name} have reached their limit of {bytes_max} bytes. Delete some first.");
+            return Err(Refusal::new(ErrorCode::PolicyViolation, message));
         }
     }
     Ok(())

@@ -1,3 +1,5 @@
+//! Tests of the limits and formats of ACLs, users, tokens and quotas.
+
 use super::*;
 use crate::ids::BrokerId;
 use crate::limits::{ACCESS_REQUESTS_REMEMBERED, ACLS_BYTES_MAX, QUOTAS_BYTES_MAX, USERS_BYTES_MAX};
@@ -73,6 +75,29 @@ fn a_snapshot_has_all_four_parts() {
 }
 
 #[test]
+fn the_formats_of_access_keep_their_bytes() {
+    use crate::controller::message::Message;
+    use crate::controller::{ControllerRequest, ControllerResponse, ProposalId};
+    let id = RequestId { incarnation: 1, number: 2 };
+    let filter = AclFilter {
+        name: Some("a".into()),
+        is_match: true,
+        operation: Some(crate::security::Operation::Read),
+        ..Default::default()
+    };
+    let request = ControllerRequest::EditAccess(AccessChange { filters: vec![filter], ..edit(each_edit()) });
+    let response = ControllerResponse::AccessEdited(vec![vec![acl("deny User:a all group g+")]]);
+    for message in [Message::Request { id, request }, Message::Response { id, index: crate::ids::Index(9), response }] {
+        crate::golden::check("controller", &message.encode(), |bytes| Message::decode(&bytes).is_some());
+        assert_eq!(Message::decode(&message.encode()), Some(message));
+    }
+    let (command, mut state) = (Command::EditAccess { edits: each_edit(), origin: id }, state_at(ACCESS_LEVEL));
+    crate::golden::check("command", &command.encode(ProposalId::default()), |bytes| Command::decode(&bytes).is_some());
+    state.apply(&command);
+    crate::golden::check("state", &state.encode(), |bytes| ClusterState::decode(&bytes).is_some());
+}
+
+#[test]
 fn each_part_has_its_own_limit_and_a_full_one_still_takes_replacements() {
     let name = |number: usize| format!("{number:01000}");
     let credential = ScramCredential::new(ScramMechanism::Sha256, b"a", b"b", 4096);
@@ -101,4 +126,6 @@ fn one_user_may_ask_for_a_tenth_of_all_tokens() {
     assert_eq!((create(0, 0), create(100, 0)), (Ok(vec![]), Err(ErrorCode::PolicyViolation)));
     assert!((1..10).all(|user| create(user, user).is_ok()));
     assert_eq!(create(10, 10), Err(ErrorCode::PolicyViolation));
+    let replacing = edit(vec![AccessEdit::ExpireToken("0".into(), None), token(11, "0", bytes)]);
+    assert_eq!(run(&mut state, 11, &replacing), Ok(vec![]), "expired tokens make room in the same change");
 }

@@ -151,6 +151,11 @@ impl Access {
         }
     }
 
+    /// Sets [`Logins::decoy_key`].
+    pub fn set_decoy_key(&mut self, key: [u8; 32]) {
+        Arc::make_mut(&mut self.logins).decoy_key = Some(key);
+    }
+
     /// Applies one edit.
     pub fn apply(&mut self, edit: &AccessEdit) {
         let replaced = match edit {

@@ -90,6 +90,15 @@ coded! {
     }
 }
 
+impl Operation {
+    /// Whether it changes topics, settings or the cluster, and does not only use them.
+    #[must_use]
+    pub fn is_change(self) -> bool {
+        use Operation::{Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete};
+        [Create, Delete, Alter, AlterConfigs, ClusterAction, CreateTokens].contains(&self)
+    }
+}
+
 impl ResourceType {
     /// The operations that mean something for this type.
     #[must_use]
@@ -190,5 +199,23 @@ impl fmt::Display for Acl {
         let prefix = if *pattern == PatternType::Prefixed { "prefix " } else { "" };
         write!(out, "{} {principal} {} on {} {prefix}{name}", permission.name(), operation.name(), resource_type.name())?;
         if host == WILDCARD { Ok(()) } else { write!(out, " from {host}") }
+    }
+}
+
+/// `ALLOW any READ on TOPIC orders from any`
+impl fmt::Display for AclFilter {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = [
+            self.permission.map(Permission::name),
+            self.principal.as_deref(),
+            self.operation.map(Operation::name),
+            Some("on"),
+            self.resource_type.map(ResourceType::name),
+            if self.is_match { Some("MATCH") } else { self.pattern.map(PatternType::name) },
+            self.name.as_deref(),
+            Some("from"),
+            self.host.as_deref(),
+        ];
+        out.write_str(&words.map(|word| word.unwrap_or("any")).join(" "))
     }
 }

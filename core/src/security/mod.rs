@@ -22,7 +22,7 @@ mod token;
 pub use access::{Access, AccessEdit, AccessPart, token_bytes};
 pub use acl::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 pub use acls::Acls;
-pub use audit::{AuditEvent, Audited};
+pub use audit::{AuditEvent, AuditEvents, AuditQueue, Audited};
 pub use identity::{Identity, Proof};
 pub use meters::{Meters, Share};
 pub use news::{ConnectionRates, Logins, SecurityNews};

@@ -29,6 +29,9 @@ pub struct Logins {
     pub users: BTreeMap<String, BTreeMap<ScramMechanism, ScramCredential>>,
     /// Delegation tokens by id. Some may have expired.
     pub tokens: BTreeMap<String, DelegationToken>,
+    /// Determines the salts of unknown users, so that all brokers invent the same ones. It comes with the first user. It is not the
+    /// cluster's secret: a stranger could test guesses of that against a salt.
+    pub decoy_key: Option<[u8; 32]>,
 }
 
 /// `connection_creation_rate`: new connections per second from one address.

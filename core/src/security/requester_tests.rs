@@ -1,3 +1,5 @@
+//! Tests of the authorizer's decisions.
+
 use super::*;
 use crate::security::testing::acl;
 use crate::security::{AclFilter, Proof};
@@ -33,6 +35,7 @@ fn an_acl_names_a_resource_by_name_prefix_or_wildcard() {
 fn a_deny_wins_and_only_an_allow_implies_describe() {
     assert!(!may(&["allow User:alice all topic orders", "deny User:* read topic o+"], Read));
     assert!(may(&["allow User:alice all topic orders", "deny User:* read topic o+"], Describe));
+    assert!(!may(&["allow User:alice read topic *", "allow User:alice describe topic *"], Operation::DescribeConfigs));
     assert!(may(&["allow User:alice write topic orders"], Describe) && !may(&["allow User:alice describe topic orders"], Read));
 }
 

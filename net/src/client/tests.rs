@@ -260,7 +260,7 @@ fn handshakes_are_bounded_in_time_and_number() {
 fn a_client_of_a_sasl_listener_is_a_stranger_until_it_has_logged_in() {
     use crate::connection::login_tests::{login, reception};
     let (limits, log) = (ClientLimits { connections_max: 2, ..ClientLimits::default() }, Logger::root(Discard, o!()));
-    let setup = Setup { inbox: Inbox::new().0, limits, log, reception: reception(1, &crate::Secret::default()) };
+    let setup = Setup { inbox: Inbox::new().0, limits, log, reception: reception(1) };
     let clients = Clients::new(setup, Neighbours::of(1).remove(0).0);
     let (member, stranger) = (enter(&clients).expect("room"), enter(&clients).expect("room"));
     member.connection.borrow_mut().space().put_slice(&login("PLAIN", "\0alice\0secret"));

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::{CONNECTIONS_MAX, LOGIN_BYTES_OWN, LOGIN_POOL_BYTES_MAX, LOGIN_RETRY_MS_MAX};
-use crate::{Reception, ReceptionSettings, Secret};
+use crate::{Reception, ReceptionSettings};
 use ottla_core::limits::SASL_FRAME_BYTES_MAX;
 use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
 use ottla_core::protocol::messages::metadata::MetadataRequest;
@@ -15,12 +15,12 @@ use ottla_core::time::{Instant, Now};
 use slog::{Discard, Logger, o};
 
 /// Listener 0 has PLAIN with the user alice, and SCRAM-SHA-256.
-pub(crate) fn reception(seed: u64, secret: &Secret) -> Arc<Reception> {
+pub(crate) fn reception(seed: u64) -> Arc<Reception> {
     let methods = [Method::Plain(PlainUsers::new([("alice", "secret")])), Method::Scram(ScramMechanism::Sha256)];
     let offers = methods.map(|method| Offer { method, session_ms_max: Some(5000) }).into();
     let policy = Arc::new(Policy { listener: "A".into(), offers, frame_bytes_max: 512 * 1024, failure_delay_ms: 100 });
     let settings = ReceptionSettings { policies: [(ListenerId(0), policy)].into(), ..ReceptionSettings::default() };
-    Arc::new(Reception::new(settings, [seed; 4], secret, Logger::root(Discard, o!()), Logger::root(Discard, o!())))
+    Arc::new(Reception::new(settings, [seed; 4], Logger::root(Discard, o!()), Logger::root(Discard, o!())))
 }
 
 fn framed<R: Request>(request: &R, version: i16) -> Vec<u8> {
@@ -64,7 +64,7 @@ fn feed(connection: &mut Connection, ms: u64, mut bytes: &[u8]) -> Result<Vec<(u
 
 #[test]
 fn logins_take_no_request_numbers_and_their_answers_keep_their_places() {
-    let mut connection = stranger(&reception(1, &Secret::default()));
+    let mut connection = stranger(&reception(1));
     let (plain, metadata) = (login("PLAIN", "\0alice\0secret"), framed(&MetadataRequest::default(), 1));
     let all = [&framed(&ApiVersionsRequest::default(), 0)[..], &plain, &metadata, &plain, &metadata].concat();
     assert_eq!(feed(&mut connection, 0, &all).map(|requests| requests.len()), Ok(1));
@@ -82,7 +82,7 @@ fn logins_take_no_request_numbers_and_their_answers_keep_their_places() {
 
 #[test]
 fn a_failed_login_gets_its_answer_after_the_delay_and_nothing_more() {
-    let reception = reception(1, &Secret::default());
+    let reception = reception(1);
     let mut connection = stranger(&reception);
     let both = [login("PLAIN", "\0alice\0guess"), login("PLAIN", "\0alice\0secret")].concat();
     assert_eq!((feed(&mut connection, 0, &both), connection.take_writes().len()), (Ok(Vec::new()), 1));
@@ -94,8 +94,8 @@ fn a_failed_login_gets_its_answer_after_the_delay_and_nothing_more() {
 
 #[test]
 fn scram_waits_for_a_starting_broker_and_all_brokers_invent_the_same_salt() {
-    let challenge = |seed, secret: &Secret| {
-        let reception = reception(seed, secret);
+    let challenge = |seed, decoy_key| {
+        let reception = reception(seed);
         let (mut connection, mut ms) = (stranger(&reception), 0);
         feed(&mut connection, 0, &login("SCRAM-SHA-256", "n,,n=eve,r=abc")).expect("legal");
         for _ in 0..10 {
@@ -104,21 +104,20 @@ fn scram_waits_for_a_starting_broker_and_all_brokers_invent_the_same_salt() {
             ms = wake_ms;
             feed(&mut connection, ms, &[]).expect("legal");
         }
-        reception.learn_logins(Arc::default());
+        reception.learn_logins(Arc::new(ottla_core::security::Logins { decoy_key, ..Default::default() }));
         feed(&mut connection, ms + LOGIN_RETRY_MS_MAX, &[]).expect("legal");
         let text = String::from_utf8_lossy(&connection.take_writes()[1]).into_owned();
         text.split_once(",s=").map(|(nonce, salt)| (nonce.to_string(), salt.to_string())).expect("a challenge")
     };
-    let secret = Secret::new("correct horse battery").expect("long");
-    let (one, other) = (challenge(1, &secret), challenge(2, &secret));
+    let (one, other) = (challenge(1, Some([7; 32])), challenge(2, Some([7; 32])));
     assert!(one.0 != other.0 && one.1 == other.1);
-    assert_ne!(challenge(1, &Secret::default()).1, challenge(2, &Secret::default()).1, "without a secret, nobody can compute it");
+    assert_ne!(challenge(1, None).1, challenge(2, None).1, "a stranger can't compute it before the cluster has a key");
 }
 
 /// CVE-2022-34917.
 #[test]
 fn ten_thousand_strangers_hold_little_memory_and_keep_nobody_out() {
-    let reception = reception(1, &Secret::default());
+    let reception = reception(1);
     let claim = |bytes: usize| u32::try_from(bytes).expect("it fits").to_be_bytes();
     for bytes in [SASL_FRAME_BYTES_MAX + 1, (1 << 31) - 1] {
         assert!(matches!(feed(&mut stranger(&reception), 0, &claim(bytes)), Err(ConnectionFault::Size(_))));

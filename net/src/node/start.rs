@@ -46,8 +46,7 @@ impl<H: Host> Node<H> {
     ) -> Node<H> {
         let component = |name: &'static str| settings.log.new(o!("component" => name));
         let (book, log) = (&settings.book, component("clients"));
-        let reception =
-            Arc::new(Reception::new(settings.reception, book.seed, &book.secret, log.clone(), settings.audit.clone()));
+        let reception = Arc::new(Reception::new(settings.reception, book.seed, log.clone(), settings.audit.clone()));
         let setup = Setup { inbox: sender.clone(), limits: settings.limits, log, reception: reception.clone() };
         let clients = Shards::start(&host, setup, settings.threads);
         let peers = Peers::new(settings.book, sender, component("peers"));

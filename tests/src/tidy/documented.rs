@@ -15,7 +15,7 @@ const OWN_SETTINGS: &str = "bin/src/configuration/own.rs";
 /// The tools that read settings of Kafka's clients.
 const KAFKAS_TOOLS: &str = "bin/src/kafka/";
 /// The code that writes the metrics.
-const METRICS: &str = "bin/src/metrics/page.rs";
+const METRICS: &str = "bin/src/metrics/";
 /// Settings of Kafka's clients that no tool reads.
 const CLIENT_SETTINGS: [&str; 2] = ["processing.guarantee", "transaction.timeout.ms"];
 /// Endings by which a word with dots is a file and no setting.
@@ -28,7 +28,11 @@ const OTHER_NAMES: &[&str] = &["DumpLogSegments"];
 pub fn unknown_names(tree: &Tree) -> Findings {
     let own: Vec<&str> =
         tree.text(OWN_SETTINGS).into_iter().chain(tree.select(KAFKAS_TOOLS, ".rs").map(|file| file.text.as_str())).collect();
-    let metrics = tree.text(METRICS).unwrap_or_default();
+    let metrics = &tree
+        .select(METRICS, ".rs")
+        .filter(|file| !file.path.ends_with("tests.rs"))
+        .map(|file| file.text.as_str())
+        .collect::<String>();
     let is_setting = |name: &str| {
         BROKER_SETTINGS.iter().chain(&TOPIC_SETTINGS).chain(&THROTTLE_SETTINGS).any(|setting| setting.name == name)
             || CLIENT_SETTINGS.contains(&name)

@@ -11,7 +11,7 @@ use ottla_core::protocol::{ApiKey, Request, encode_request};
 use ottla_core::security::sasl::{BearerValidator, BearerVerdict, Method, Offer, PlainUsers, Policy};
 use ottla_core::security::{Identity, Logins, ScramCredential, ScramMechanism, TokenKey};
 use ottla_core::time::{Instant, Now, WallTime};
-use ottla_net::{Connection, Reception, ReceptionSettings, Secret};
+use ottla_net::{Connection, Reception, ReceptionSettings};
 use slog::{Discard, Logger, o};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ fn reception() -> Arc<Reception> {
     let settings =
         ReceptionSettings { policies: [(ListenerId(0), policy)].into(), token_key: TokenKey::new("key"), ..Default::default() };
     let nowhere = || Logger::root(Discard, o!());
-    let reception = Reception::new(settings, [1; 4], &Secret::default(), nowhere(), nowhere());
+    let reception = Reception::new(settings, [1; 4], nowhere(), nowhere());
     let credential = ScramCredential { salt: vec![1; 16], iterations: 4096, stored_key: vec![2; 32], server_key: vec![3; 32] };
     let users = [("alice".to_string(), [(ScramMechanism::Sha256, credential)].into())].into();
     reception.learn_logins(Arc::new(Logins { users, ..Logins::default() }));

@@ -11,33 +11,38 @@ use super::super::command::RequestId;
 use super::super::profile::ACCESS_LEVEL;
 use super::{Change, ClusterState};
 use crate::limits::ACCESS_REQUESTS_REMEMBERED;
-use crate::security::{Access, AccessEdit};
-use std::collections::VecDeque;
+use crate::security::{Access, AccessEdit, AccessPart, ScramMechanism};
+use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct AccessState {
     access: Access,
     /// The number of applied commands.
     pub revision: u64,
-    has_had_users: bool,
+    /// The number of those that concerned ACLs.
+    acl_revision: u64,
     /// The oldest first.
     requests: VecDeque<RequestId>,
 }
 
 impl AccessState {
     pub(super) fn write(&self, out: &mut ByteWriter) {
-        let AccessState { access, revision, has_had_users, requests } = self;
+        let AccessState { access, revision, acl_revision, requests } = self;
         out.u64(*revision);
-        out.bool(*has_had_users);
+        out.u64(*acl_revision);
+        out.option(access.logins().decoy_key, |out, key| out.0.extend(key));
         out.each(requests.iter(), |out, request| request.write(out));
         write_edits(out, &access.edits().collect::<Vec<_>>());
     }
 
     pub(super) fn read(input: &mut ByteReader<'_>) -> Option<AccessState> {
-        let (revision, has_had_users, requests) = (input.u64()?, input.bool()?, input.list(16, RequestId::read)?.into());
+        let (revision, acl_revision) = (input.u64()?, input.u64()?);
+        let decoy_key = input.option(ByteReader::take)?;
+        let requests = input.list(16, RequestId::read)?.into();
         let mut access = Access::default();
+        decoy_key.into_iter().for_each(|key| access.set_decoy_key(key));
         read_edits(input)?.iter().for_each(|edit| access.apply(edit));
-        Some(AccessState { access, revision, has_had_users, requests })
+        Some(AccessState { access, revision, acl_revision, requests })
     }
 }
 
@@ -54,10 +59,16 @@ impl ClusterState {
         self.access.revision
     }
 
+    /// The same for its ACLs alone.
+    #[must_use]
+    pub fn acl_revision(&self) -> u64 {
+        self.access.acl_revision
+    }
+
     /// Whether the cluster has or had a SCRAM user.
     #[must_use]
     pub fn has_had_users(&self) -> bool {
-        self.access.has_had_users
+        self.access().logins().decoy_key.is_some()
     }
 
     /// Whether an earlier copy of this request has made its change.
@@ -72,7 +83,12 @@ impl ClusterState {
         let state = &mut self.access;
         edits.iter().for_each(|edit| state.access.apply(edit));
         state.revision += 1;
-        state.has_had_users |= !state.access.logins().users.is_empty();
+        state.acl_revision += u64::from(edits.iter().any(|edit| edit.part() == AccessPart::Acls));
+        let logins = state.access.logins();
+        if let Some(first) = logins.users.values().flat_map(BTreeMap::values).next().filter(|_| logins.decoy_key.is_none()) {
+            let key = ScramMechanism::Sha256.hmac(&first.server_key, &origin.incarnation.to_le_bytes());
+            state.access.set_decoy_key(key.try_into().expect("SHA-256 has 32 bytes"));
+        }
         state.requests.push_back(origin);
         if state.requests.len() > ACCESS_REQUESTS_REMEMBERED {
             state.requests.pop_front();

@@ -17,8 +17,8 @@
 //!         epoch max i32
 //! part 7  from level 1 on: level u16, profiles list (broker i32, profile), assignments list (log u64, assignment),
 //!         unregistered list (broker i32, directory u128)
-//! part 8  after the first change of access: revision u64, has had users u8, requests list (incarnation u64, number u64),
-//!         edits list (see `controller/access_bytes.rs`)
+//! part 8  after the first change of access: revision u64, revision of ACLs u64, decoy key option 32 bytes,
+//!         requests list (incarnation u64, number u64), edits list (see `controller/access_bytes.rs`)
 //! ```
 //! The CRC-32C covers all parts. A later version may add fields at the end of a part, and parts at the end. It uses the default
 //! for a field that is missing. A reader refuses unknown fields: a broker that ignored them would differ from the others for

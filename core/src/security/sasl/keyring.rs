@@ -35,13 +35,14 @@ pub(super) struct Entry {
 }
 
 impl Keyring {
-    /// The keyring of these credentials. The secret `decoy_key` determines the salts of unknown users. `before` is the previous
+    /// The keyring of these credentials. The secret `decoy_key` determines the salts of unknown users until the
+    /// cluster has a key for that. `before` is the previous
     /// keyring with the same keys.
     #[must_use]
     pub fn new(logins: Arc<Logins>, token_key: Option<TokenKey>, decoy_key: [u8; 32], before: Option<&Keyring>) -> Keyring {
         let kept = |id: &String| before.and_then(|before| before.derived.get(id)).cloned().unwrap_or_default();
         let derived = logins.tokens.keys().map(|id| (id.clone(), kept(id))).collect();
-        Keyring { decoys: Decoys::new(decoy_key, &logins), logins, token_key, derived }
+        Keyring { decoys: Decoys::new(logins.decoy_key.unwrap_or(decoy_key), &logins), logins, token_key, derived }
     }
 
     /// Looks a name up. It makes a decoy for a known name, too, so that both take the same time.

@@ -50,7 +50,7 @@ fn logins() -> Logins {
         max_ms: i64::MAX,
     };
     let users = ["alice", "a=b,c"].map(|name| (name.to_string(), BTreeMap::from([(SHA_256, credential.clone())])));
-    Logins { users: users.into(), tokens: BTreeMap::from([("job".to_string(), token)]) }
+    Logins { users: users.into(), tokens: BTreeMap::from([("job".to_string(), token)]), decoy_key: None }
 }
 
 fn keyring(logins: Logins, before: Option<&Keyring>) -> Option<Keyring> {

@@ -42,7 +42,7 @@ pub struct Search {
 
 /// A number that is higher when the cluster has new topics or other ACLs.
 fn version(cluster: &ClusterState) -> i64 {
-    i64::try_from(cluster.topics_revision().0.0 + cluster.access_revision()).unwrap_or(i64::MAX)
+    i64::try_from(cluster.topics_revision().0.0 + cluster.acl_revision()).unwrap_or(i64::MAX)
 }
 
 /// Whether a group with these subscriptions needs a search.
