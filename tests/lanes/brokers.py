@@ -61,10 +61,10 @@ def free_ports(count, span=1):
     return found
 
 
-def answers(port, host="127.0.0.1"):
-    """Whether a broker answers ApiVersions v0 on this port."""
+def answers(port, host="127.0.0.1", tls=None):
+    """Whether a broker answers ApiVersions v0 on this port; inside TLS if `tls` is a client's context."""
     try:
-        with socket.create_connection((host, port), 0.5) as s:
+        with socket.create_connection((host, port), 0.5) as plain, tls.wrap_socket(plain, server_hostname=host) if tls else plain as s:
             s.settimeout(2)
             s.sendall(bytes.fromhex("0000000a" + "0012" + "0000" + "00000007" + "ffff"))
             return s.recv(8)[4:8] == bytes.fromhex("00000007")
@@ -90,7 +90,7 @@ class Broker:
         self.data = os.path.join(folder, "data-%d" % node)
         self.log = os.path.join(folder, "broker-%d.log" % node)
         self.config = os.path.join(folder, "broker-%d.properties" % node)
-        self.process = None
+        self.process, self.ports, self.tls = None, {}, None
         lines = list(extra) + [
             "node.id=%d" % node,
             "cluster.id=%s" % CLUSTER_ID,
@@ -110,6 +110,21 @@ class Broker:
         with open(self.config, "w") as new:
             new.write("".join(line + "\n" for line in lines if line))
 
+    def set(self, *lines):
+        """Adds settings, which replace those of the same names."""
+        names = tuple(line.split("=")[0] + "=" for line in lines)
+        self.configure(lambda line: None if line.startswith(names) else line)
+        with open(self.config, "a") as config:
+            config.write("".join(line + "\n" for line in lines))
+
+    def listen(self, *names):
+        """Adds listeners of these names on free ports, and returns the ports. The settings must map each name to a protocol."""
+        ports = free_ports(len(names))
+        self.ports.update(zip(names, ports))
+        more = "".join(",%s://%s:%d" % (name, self.host, port) for name, port in zip(names, ports))
+        self.configure(lambda line: line + more if line.startswith(("listeners=", "advertised.listeners=")) else line)
+        return ports
+
     def start(self):
         with open(self.log, "a") as log:
             self.process = subprocess.Popen([self.program, "serve", "--config", self.config], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
@@ -120,7 +135,7 @@ class Broker:
         while time.monotonic() < deadline:
             if self.process.poll() is not None:
                 raise LaneFailed("broker %d ended with status %s:\n%s" % (self.node, self.process.returncode, self.tail()))
-            if answers(self.port, self.host):
+            if answers(self.port, self.host, self.tls):
                 return
             time.sleep(0.05)
         raise LaneFailed("broker %d does not answer after %d s:\n%s" % (self.node, seconds, self.tail()))
@@ -164,6 +179,10 @@ class Cluster:
     @property
     def bootstrap(self):
         return ",".join("%s:%d" % (b.host, b.port) for b in self.brokers)
+
+    def addresses(self, listener):
+        """As `bootstrap`, for a listener of `Broker.listen`."""
+        return ",".join("%s:%d" % (b.host, b.ports[listener]) for b in self.brokers)
 
     def join(self, node, extra=(), folders=1):
         """Starts one more broker, which knows only the address of one controller."""
@@ -213,9 +232,9 @@ def wait_registered(bootstrap):
         time.sleep(0.1)
 
 
-def testing_properties():
-    """The settings of tests/testing.properties."""
-    with open(os.path.join(ROOT, "tests", "testing.properties")) as lines:
+def testing_properties(name="testing.properties"):
+    """The settings of tests/testing.properties, or of another file below tests/."""
+    with open(os.path.join(ROOT, "tests", name)) as lines:
         return [line.strip() for line in lines if line.strip() and not line.startswith("#")]
 
 

@@ -16,10 +16,11 @@ class KafkaBroker(Broker):
     """One `kafka.Kafka` process."""
 
     heap = "1g"
+    options = () # more options of the JVM
 
     def start(self):
         java = ["java", "-Xms" + self.heap, "-Xmx" + self.heap, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", self.classes,
-                "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+                "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", *self.options]
         if not os.path.exists(os.path.join(self.data, "meta.properties")):
             told = ["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", self.config]
             done = subprocess.run(java + told, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)

@@ -3,10 +3,12 @@
 
     probe.py                compare; fails on a difference without a reason, and on a reason without a difference
     probe.py --update       rewrite the tables of differences: known reasons stay, new differences get the reason `TODO`
+    probe.py --security     only the section `security`; also with --update
+    probe.py --record       write the golden answers of the section `security` from a real Kafka; needs Java and Maven
 
 Kafka's answers: tests/golden/probe/semantics.tsv of one broker, semantics-3-brokers.tsv of three. Reasons:
 tests/golden/differences.md, with a section for APIs that Ottla does not serve at all. The number of other differences has a
-limit.
+limit. The section `security` has its own answers (security.tsv, security-off.tsv), its own reasons and its own limit.
 """
 import os
 import re
@@ -16,6 +18,7 @@ import time
 
 import differences
 from brokers import ROOT, Cluster, LaneFailed, main, say, testing_properties
+from kafka import Kafka
 
 GOLDEN = os.path.join(ROOT, "tests", "golden", "probe")
 # `bin/book/src/apis.md` lists the APIs that are served.
@@ -26,6 +29,8 @@ MOMENTARY = "Answers that depend on the moment"
 COUNTED_MAX = 25
 SECTIONS = "^(api_versions|framing|metadata|produce|idempotence|fetch|list_offsets|topics|configs|cluster|internal|groups|groups_848|transactions)$"
 ABSENT = "not asked"
+SECURITY = "Security"
+SECURITY_MAX = 10
 
 
 def read_answers(lines):
@@ -81,6 +86,22 @@ def check_the_check():
     assert compare(dict(kafka, c=("closed", "")), kafka) == {"c": ("closed", ABSENT)}
 
 
+def run(cluster, name, *words):
+    """The output of a program of the probe, which also stays in target/ci."""
+    out = subprocess.run([sys.executable] + list(words), cwd=GOLDEN, stdout=subprocess.PIPE, text=True,
+                         env=dict(os.environ, PYTHONDONTWRITEBYTECODE="1"))
+    kept = os.path.join(ROOT, "target", "ci", "probe-%s.tsv" % name)
+    os.makedirs(os.path.dirname(kept), exist_ok=True)
+    with open(kept, "w") as file:
+        file.write(out.stdout)
+    if out.returncode != 0:
+        raise LaneFailed("the probe ended with status %d" % out.returncode)
+    for broker in cluster.brokers:
+        if broker.process.poll() is not None:
+            raise LaneFailed("broker %d did not survive the probe:\n%s" % (broker.node, broker.tail()))
+    return out.stdout
+
+
 def ask(count, golden, sections):
     """What `count` brokers answer, and what Kafka did."""
     # The broker that gave the golden answers made topics of one partition.
@@ -88,23 +109,50 @@ def ask(count, golden, sections):
     with Cluster(count, settings) as cluster:
         if count > 1:
             time.sleep(3) # the probe asks at once which brokers there are
-        out = subprocess.run([sys.executable, "probe.py", cluster.bootstrap.split(",")[0], "--section", sections], cwd=GOLDEN,
-                             stdout=subprocess.PIPE, text=True, env=dict(os.environ, PYTHONDONTWRITEBYTECODE="1"))
-        kept = os.path.join(ROOT, "target", "ci", "probe-%d.tsv" % count)
-        os.makedirs(os.path.dirname(kept), exist_ok=True)
-        with open(kept, "w") as file:
-            file.write(out.stdout)
-        if out.returncode != 0:
-            raise LaneFailed("the probe ended with status %d" % out.returncode)
-        for broker in cluster.brokers:
-            if broker.process.poll() is not None:
-                raise LaneFailed("broker %d did not survive the probe:\n%s" % (broker.node, broker.tail()))
+        out = run(cluster, count, "probe.py", cluster.bootstrap.split(",")[0], "--section", sections)
     with open(os.path.join(GOLDEN, golden)) as lines:
-        return read_answers(out.stdout.splitlines()), read_answers(lines)
+        return read_answers(out.splitlines()), read_answers(lines)
 
 
-def lane():
-    check_the_check()
+def ask_security(brokers):
+    """Golden file -> what a broker of this kind answers: with SASL and an authorizer, and without."""
+    settings = [line for line in testing_properties() if not line.startswith("num.partitions=")]
+    secured = brokers(1, settings + testing_properties("golden/probe/security.properties"))
+    ports = secured.brokers[0].listen("SASL", "BRIEF")
+    with secured:
+        found = {"security.tsv": run(secured, "security", "security.py", secured.bootstrap, *map(str, ports))}
+    with brokers(1, settings) as cluster:
+        found["security-off.tsv"] = run(cluster, "security-off", "probe.py", cluster.bootstrap, "--section", "^security_off$")
+    return found
+
+
+def without_texts(answers):
+    """Only the texts of error messages may differ."""
+    return {case: (outcome, re.sub(r'ErrorMessage=("[^"]+"|[^"<\s}]+)', "ErrorMessage=<text>", fields)) for case, (outcome, fields) in answers.items()}
+
+
+def security():
+    ours, kafka = {}, {}
+    for golden, out in ask_security(Cluster).items():
+        ours.update(read_answers(out.splitlines()))
+        with open(os.path.join(GOLDEN, golden)) as lines:
+            kafka.update(read_answers(lines))
+    differing = compare(without_texts(ours), without_texts(kafka))
+    say("security, %d cases: %d answers differ from Kafka's; the limit is %d" % (len(kafka), len(differing), SECURITY_MAX))
+    differences.judge([SECURITY], differing, "--update" in sys.argv[1:])
+    if len(differing) > SECURITY_MAX:
+        raise LaneFailed("%d differences from Kafka in security are more than the limit of %d" % (len(differing), SECURITY_MAX))
+
+
+def record():
+    for golden, out in ask_security(Kafka).items():
+        if "probe stopped here" in out:
+            raise LaneFailed("the probe stopped on the way; see target/ci/probe-%s" % golden)
+        with open(os.path.join(GOLDEN, golden), "w") as file:
+            file.write(out)
+
+
+def semantics():
     ours, kafka = ask(1, "semantics.tsv", SECTIONS)
     only_served(ours, kafka)
     for answers, more in zip((ours, kafka), ask(3, "semantics-3-brokers.tsv", "^replicas$")):
@@ -118,6 +166,15 @@ def lane():
     say("%d differences have a reason, those of unserved APIs not counted; the limit is %d" % (counted, COUNTED_MAX))
     if counted > COUNTED_MAX:
         raise LaneFailed("%d differences from Kafka are more than the limit of %d" % (counted, COUNTED_MAX))
+
+
+def lane():
+    if "--record" in sys.argv[1:]:
+        return record()
+    check_the_check()
+    if "--security" not in sys.argv[1:]:
+        semantics()
+    security()
 
 
 if __name__ == "__main__":
