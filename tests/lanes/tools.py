@@ -6,6 +6,8 @@
     tools.py --record SINGLE GROUPS THREE RESTART                write the golden output of brokers at these addresses: two single
                                                                  brokers, three brokers, and a shell command that restarts broker 1 of
                                                                  the three
+    tools.py --record-security                                   write security.txt from a Kafka that the lane starts itself
+    tools.py --security                                          compare only the commands of security.txt
 
 Golden output: `tests/golden/cli/`, recorded from Apache Kafka 4.3.1. Reasons: two sections of `tests/golden/differences.md`. The
 lane masks values that vary from run to run, on both sides.
@@ -24,7 +26,9 @@ import time
 import differences
 import dumped
 from brokers import ROOT, Cluster, LaneFailed, main, say, testing_properties
+from kafka import Kafka
 from kafkatools import Missing, Tools
+from tools_security import security, sorted_acls
 
 GOLDEN = os.path.join(ROOT, "tests", "golden", "cli")
 SECTIONS = ["Command line tools: what is not served yet", "Command line tools"]
@@ -51,7 +55,7 @@ class Section:
 
     def masked(self, text):
         text = re.sub(r"(?<=Isr: )[\d,]+", lambda isr: ",".join(sorted(isr.group().split(","))), text) # a set
-        text = text.replace(self.folder + "/", "").replace(self.bootstrap, "BOOTSTRAP")
+        text = sorted_acls(text).replace(self.folder + "/", "").replace(self.bootstrap, "BOOTSTRAP")
         for pattern, by in self.masks:
             text = re.sub(pattern, by, text)
         return text
@@ -71,6 +75,7 @@ class Section:
         self.found[name] = "\n".join(parts + ["--- exit " + code]) + "\n"
         if time.monotonic() - started > 8:
             say("%s took %.0f s" % (name, time.monotonic() - started))
+        return out
 
     def file(self, name, text):
         path = os.path.join(self.folder, name)
@@ -471,7 +476,18 @@ def gather(tools, folder):
         if (told.count("Leader"), told.count("Follower")) != (1, 2):
             raise LaneFailed("the Admin client can't ask a controller directly:\n" + told)
         found["three"] = section.found
+    found["security"] = gather_security(Cluster, tools, folder)
     return found
+
+
+def gather_security(kind, tools, folder):
+    """What the tools print about a broker of this kind with SASL and an authorizer."""
+    brokers = kind(1, testing_properties("golden/probe/security.properties"))
+    port, _ = brokers.brokers[0].listen("SASL", "BRIEF")
+    with brokers:
+        section = Section(tools, "127.0.0.1:%d" % port, folder)
+        security(section, brokers.brokers[0].port)
+    return section.found
 
 
 def record(tools, folder, one, other, many, command):
@@ -499,7 +515,9 @@ def lane():
     with tools, tempfile.TemporaryDirectory(prefix="ottla-tools-") as folder:
         if words[:1] == ["--record"]:
             return record(tools, folder, *words[1:5])
-        found = gather(tools, folder)
+        if words == ["--record-security"]:
+            return write("security", gather_security(Kafka, tools, folder))
+        found = {"security": gather_security(Cluster, tools, folder)} if words == ["--security"] else gather(tools, folder)
     kept = os.path.join(ROOT, "target", "ci")
     os.makedirs(kept, exist_ok=True)
     ours, kafka = {}, {}
@@ -508,10 +526,16 @@ def lane():
             out.write("".join(texts.values()))
         ours.update(texts)
         kafka.update(read(name))
-    only_served(ours, kafka)
+    if "single" in found:
+        only_served(ours, kafka)
     differing = {name: sides(ours.get(name), kafka.get(name)) for name in list(kafka) + [n for n in ours if n not in kafka]
                  if ours.get(name) != kafka.get(name)}
     say("%d commands: %d print the same, %d differ" % (len(kafka), len(kafka) - len(differing), len(differing)))
+    if words == ["--security"]:
+        explained = {name: row for name, row in differences.read(SECTIONS).items() if name in kafka}
+        if findings := differences.compare(differing, explained):
+            raise LaneFailed("\n  ".join(findings))
+        return
     differences.judge(SECTIONS, differing, "--update" in words)
 
 
