@@ -136,13 +136,14 @@ def produce(client, bootstrap, start, notes):
     return written
 
 
-def consume(client, protocol, bootstrap, topics):
-    """What is wrong with what a client read: topic → text, nothing if all is well."""
+def consume(client, protocol, bootstrap, topics, plain=None):
+    """What is wrong with what a client read: topic → text, nothing if all is well. `plain`: where the lane itself can ask, if
+    `bootstrap` needs a login."""
     started = time.monotonic()
     group = "%s-%s" % (client.name, protocol)
     try:
         lines = call(client.argv + ["consume", bootstrap, group, protocol] + [t.topic for t in topics]).decode().splitlines()
-        how = "" if client.alone else check_group(bootstrap, group, topics, lines)
+        how = "" if client.alone else check_group(plain or bootstrap, group, topics, lines)
     except LaneFailed as e:
         return {t: str(e) for t in topics}
     wrong = {}

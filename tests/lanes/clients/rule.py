@@ -1,6 +1,7 @@
 """The rule of README.md: what each producer writes, and the digest of what a consumer read."""
 import hashlib
 import itertools
+import os
 import struct
 import sys
 from collections import namedtuple
@@ -145,3 +146,11 @@ def blurred_digests(topic, partitions, views):
             digest.add(offset, r.timestamp, *blurred(r, views))
         lines.append(digest.line(topic, p))
     return lines
+
+
+def librdkafka_login(environment=os.environ):
+    """The settings of librdkafka for the README's section "TLS and logins"; none without `CLIENT_CA`."""
+    if "CLIENT_CA" not in environment:
+        return {}
+    return {"security.protocol": "SASL_SSL", "ssl.ca.location": environment["CLIENT_CA"], "sasl.mechanism": "SCRAM-SHA-512",
+            "sasl.username": environment["CLIENT_USER"], "sasl.password": environment["CLIENT_PASSWORD"]}

@@ -6,15 +6,17 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from rule import PARTITIONS, RECORDS, Reading, record
+from rule import PARTITIONS, RECORDS, Reading, librdkafka_login, record
+
+LOGIN = librdkafka_login()
 
 
 def produce(bootstrap, topic, client, codecs, time, without):
-    admin = AdminClient({"bootstrap.servers": bootstrap})
+    admin = AdminClient({**LOGIN, "bootstrap.servers": bootstrap})
     for future in admin.create_topics([NewTopic(topic, PARTITIONS, 3)]).values():
         future.result(30)
     for codec in codecs:
-        producer = Producer({"bootstrap.servers": bootstrap, "acks": "all", "enable.idempotence": True, "linger.ms": 5,
+        producer = Producer({**LOGIN, "bootstrap.servers": bootstrap, "acks": "all", "enable.idempotence": True, "linger.ms": 5,
                              "compression.type": "none" if codec == "raw" else codec})
         failed = []
         for n in range(RECORDS):
@@ -48,7 +50,7 @@ class Member:
 
 
 def consume(bootstrap, group, protocol, topics):
-    settings = {"bootstrap.servers": bootstrap, "group.id": group, "group.protocol": protocol, "auto.offset.reset": "earliest"}
+    settings = {**LOGIN, "bootstrap.servers": bootstrap, "group.id": group, "group.protocol": protocol, "auto.offset.reset": "earliest"}
     if protocol == "classic":
         settings["heartbeat.interval.ms"] = 500
     asking = Consumer(settings)

@@ -1,8 +1,11 @@
+import java.io.FileReader;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.Future;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -25,12 +28,12 @@ final class Client {
     }
 
     static void produce(String bootstrap, Rule rule, String[] codecs) throws Exception {
-        try (var admin = Admin.create(Map.of("bootstrap.servers", bootstrap))) {
+        try (var admin = Admin.create(withLogin(Map.of("bootstrap.servers", bootstrap)))) {
             admin.createTopics(List.of(new NewTopic(rule.topic(), Rule.PARTITIONS, (short) 3))).all().get();
         }
         for (String codec : codecs) {
             Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "acks", "all", "linger.ms", 5, "compression.type", codec);
-            try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
+            try (var producer = new KafkaProducer<>(withLogin(settings), new ByteArraySerializer(), new ByteArraySerializer())) {
                 var sent = new ArrayList<Future<?>>();
                 for (int n = 0; n < Rule.RECORDS; n++) {
                     sent.add(producer.send(rule.record(codec, n)));
@@ -44,7 +47,7 @@ final class Client {
     }
 
     static void consume(String bootstrap, String group, String protocol, List<String> topics) throws Exception {
-        Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", group, "group.protocol", protocol,
+        Map<String, Object> settings = withLogin(Map.of("bootstrap.servers", bootstrap, "group.id", group, "group.protocol", protocol,
             "auto.offset.reset", "earliest"));
         if (protocol.equals("classic")) {
             settings.put("heartbeat.interval.ms", 500);
@@ -84,6 +87,19 @@ final class Client {
             }
         }
         reading.print();
+    }
+
+    /** Adds the settings of the file that CLIENT_PROPERTIES names. */
+    static Map<String, Object> withLogin(Map<String, Object> settings) throws IOException {
+        var all = new HashMap<>(settings);
+        if (System.getenv("CLIENT_PROPERTIES") != null) {
+            try (var file = new FileReader(System.getenv("CLIENT_PROPERTIES"))) {
+                var login = new Properties();
+                login.load(file);
+                login.forEach((name, value) -> all.put((String) name, value));
+            }
+        }
+        return all;
     }
 
     static KafkaConsumer<byte[], byte[]> consumer(Map<String, Object> settings) {

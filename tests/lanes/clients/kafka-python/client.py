@@ -10,14 +10,18 @@ from kafka.admin import NewTopic
 from rule import PARTITIONS, RECORDS, Reading, record
 
 ONE_AT_A_TIME = threading.Lock()
+LOGIN = {}
+if "CLIENT_CA" in os.environ:
+    LOGIN = {"security_protocol": "SASL_SSL", "ssl_cafile": os.environ["CLIENT_CA"], "sasl_mechanism": "SCRAM-SHA-512",
+             "sasl_plain_username": os.environ["CLIENT_USER"], "sasl_plain_password": os.environ["CLIENT_PASSWORD"]}
 
 
 def produce(bootstrap, topic, client, codecs, time, without):
-    admin = KafkaAdminClient(bootstrap_servers=bootstrap)
+    admin = KafkaAdminClient(bootstrap_servers=bootstrap, **LOGIN)
     admin.create_topics([NewTopic(topic, num_partitions=PARTITIONS, replication_factor=3)])
     admin.close()
     for codec in codecs:
-        producer = KafkaProducer(bootstrap_servers=bootstrap, acks="all", compression_type=None if codec in ("none", "raw") else codec, linger_ms=5)
+        producer = KafkaProducer(bootstrap_servers=bootstrap, **LOGIN, acks="all", compression_type=None if codec in ("none", "raw") else codec, linger_ms=5)
         sent = []
         for n in range(RECORDS):
             r = record(client, codec, n, time, without)
@@ -35,7 +39,8 @@ class Member:
 
     def __init__(self, number, bootstrap, group, topics, reading):
         self.number, self.reading, self.thread, self.is_leaving = number, reading, None, False
-        self.consumer = KafkaConsumer(*topics, bootstrap_servers=bootstrap, group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500)
+        self.consumer = KafkaConsumer(*topics, bootstrap_servers=bootstrap, **LOGIN, group_id=group, auto_offset_reset="earliest",
+                                      heartbeat_interval_ms=500)
 
     def read(self):
         if self.thread is None:
@@ -64,7 +69,7 @@ class Member:
 
 
 def consume(bootstrap, group, topics):
-    asking = KafkaConsumer(bootstrap_servers=bootstrap)
+    asking = KafkaConsumer(bootstrap_servers=bootstrap, **LOGIN)
     ends = asking.end_offsets([TopicPartition(topic, p) for topic in topics for p in range(PARTITIONS)])
     asking.close()
     reading = Reading({(tp.topic, tp.partition): end for tp, end in ends.items()})

@@ -1,4 +1,5 @@
 // kafkajs under the rule of ../README.md.
+const { readFileSync } = require('fs')
 const { Kafka, CompressionTypes, CompressionCodecs, logLevel } = require('kafkajs')
 const lz4 = require('lz4-napi')
 const zstd = require('@bokuweb/zstd-wasm')
@@ -23,8 +24,15 @@ const TYPES = {
   zstd: CompressionTypes.ZSTD,
 }
 
+const { CLIENT_CA, CLIENT_USER, CLIENT_PASSWORD } = process.env
+const login = CLIENT_CA && {
+  ssl: { ca: [readFileSync(CLIENT_CA)] },
+  sasl: { mechanism: 'scram-sha-512', username: CLIENT_USER, password: CLIENT_PASSWORD },
+}
+const connect = bootstrap => new Kafka({ ...login, brokers: bootstrap.split(','), logLevel: logLevel.ERROR })
+
 const produce = async (bootstrap, topic, client, codecs, time, without) => {
-  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.ERROR })
+  const kafka = connect(bootstrap)
   const admin = kafka.admin()
   await admin.connect()
   await admin.createTopics({ topics: [{ topic, numPartitions: PARTITIONS, replicationFactor: 3 }] })
@@ -46,7 +54,7 @@ const pairs = headers =>
   Object.entries(headers).flatMap(([name, value]) => (Array.isArray(value) ? value : [value]).map(one => [name, one]))
 
 const consume = async (bootstrap, group, protocol, ...topics) => {
-  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.ERROR })
+  const kafka = connect(bootstrap)
   const admin = kafka.admin()
   await admin.connect()
   const ends = []

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ottla/clients/rule"
 )
@@ -20,6 +21,9 @@ var codecs = map[string]kgo.CompressionCodec{
 func main() { rule.Main(produce, consume) }
 
 func connect(bootstrap []string, options ...kgo.Opt) *kgo.Client {
+	if config, user, password := rule.Login(); config != nil {
+		options = append(options, kgo.DialTLSConfig(config), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	}
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(bootstrap...))...)
 	rule.Must(err)
 	return client

@@ -7,18 +7,33 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go"
+	"github.com/segmentio/kafka-go/sasl/scram"
 
 	"ottla/clients/rule"
 )
 
 var codecs = map[string]kafka.Compression{"gzip": kafka.Gzip, "snappy": kafka.Snappy, "lz4": kafka.Lz4, "zstd": kafka.Zstd}
 
-func main() { rule.Main(produce, consume) }
+// The library takes its defaults where these are nil.
+var (
+	transport kafka.RoundTripper
+	dialer    *kafka.Dialer
+)
+
+func main() {
+	if config, user, password := rule.Login(); config != nil {
+		mechanism, err := scram.Mechanism(scram.SHA512, user, password)
+		rule.Must(err)
+		transport = &kafka.Transport{TLS: config, SASL: mechanism}
+		dialer = &kafka.Dialer{Timeout: 10 * time.Second, TLS: config, SASLMechanism: mechanism}
+	}
+	rule.Main(produce, consume)
+}
 
 func produce(job rule.Job) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client := &kafka.Client{Addr: kafka.TCP(job.Bootstrap...)}
+	client := &kafka.Client{Addr: kafka.TCP(job.Bootstrap...), Transport: transport}
 	created, err := client.CreateTopics(ctx, &kafka.CreateTopicsRequest{
 		Topics: []kafka.TopicConfig{{Topic: job.Topic, NumPartitions: rule.Partitions, ReplicationFactor: 3}}})
 	rule.Must(err)
@@ -26,7 +41,7 @@ func produce(job rule.Job) {
 	for _, codec := range job.Codecs {
 		// The balancer has no place for a partition beside the message, so it is told what the rule says.
 		writer := &kafka.Writer{Addr: client.Addr, Topic: job.Topic, RequiredAcks: kafka.RequireAll, Compression: codecs[codec],
-			BatchTimeout: 5 * time.Millisecond, BatchSize: 500,
+			BatchTimeout: 5 * time.Millisecond, BatchSize: 500, Transport: transport,
 			Balancer: kafka.BalancerFunc(func(m kafka.Message, _ ...int) int { return int(m.Time.UnixMilli()-job.Time) % rule.Partitions })}
 		var messages []kafka.Message
 		for n := range rule.Records {
@@ -45,7 +60,7 @@ func produce(job rule.Job) {
 func consume(bootstrap []string, group string, topics []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client := &kafka.Client{Addr: kafka.TCP(bootstrap...)}
+	client := &kafka.Client{Addr: kafka.TCP(bootstrap...), Transport: transport}
 	ends := map[rule.Partition]int64{}
 	for _, topic := range topics {
 		asked := []kafka.OffsetRequest{}
@@ -64,6 +79,7 @@ func consume(bootstrap []string, group string, topics []string) {
 		// As in its README, with several topics.
 		reader := kafka.NewReader(kafka.ReaderConfig{
 			Brokers:        bootstrap,
+			Dialer:         dialer,
 			GroupID:        group,
 			GroupTopics:    topics,
 			MaxBytes:       10e6, // 10MB
