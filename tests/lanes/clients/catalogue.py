@@ -142,6 +142,9 @@ def node():
 
 def rust(program):
     def install():
+        need_command("pkg-config", "pkg-config")
+        if subprocess.run(["pkg-config", "--exists", "openssl"]).returncode != 0:
+            raise Missing("librdkafka needs OpenSSL's headers for TLS: install libssl-dev")
         source, target = os.path.join(HERE, "rust"), os.path.join(BUILD, "clients", "rust")
         run("cargo build", ["cargo", "build", "--release", "--locked", "--bin", program], cwd=source, CARGO_TARGET_DIR=target)
         return [os.path.join(target, "release", program)]

@@ -16,6 +16,21 @@ pub struct Record {
     pub headers: Vec<(&'static str, Option<Bytes>)>,
 }
 
+/// What the README's section "TLS and logins" gives a client.
+pub struct Login {
+    pub ca: String,
+    pub user: String,
+    pub password: String,
+}
+
+impl Login {
+    /// `None` for a plain connection.
+    pub fn from_environment() -> Option<Login> {
+        let read = |name: &str| std::env::var(name).ok();
+        Some(Login { ca: read("CLIENT_CA")?, user: read("CLIENT_USER")?, password: read("CLIENT_PASSWORD")? })
+    }
+}
+
 /// The command and its arguments.
 pub enum Job {
     Produce(Produce),

@@ -1,6 +1,6 @@
 //! The crate rdkafka under the rule of `../../../README.md`.
 
-use ottla_clients::{Consume, Digest, Job, PARTITIONS, Produce, RECORDS};
+use ottla_clients::{Consume, Digest, Job, Login, PARTITIONS, Produce, RECORDS};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::config::ClientConfig;
@@ -21,8 +21,21 @@ async fn main() -> KafkaResult<()> {
     }
 }
 
-async fn produce(job: &Produce) -> KafkaResult<()> {
+fn with_login() -> ClientConfig {
     let mut config = ClientConfig::new();
+    if let Some(login) = Login::from_environment() {
+        config
+            .set("security.protocol", "SASL_SSL")
+            .set("ssl.ca.location", login.ca)
+            .set("sasl.mechanism", "SCRAM-SHA-512")
+            .set("sasl.username", login.user)
+            .set("sasl.password", login.password);
+    }
+    config
+}
+
+async fn produce(job: &Produce) -> KafkaResult<()> {
+    let mut config = with_login();
     config.set("bootstrap.servers", &job.bootstrap).set("acks", "all").set("enable.idempotence", "true").set("linger.ms", "5");
     let admin: AdminClient<DefaultClientContext> = config.create()?;
     let topic = NewTopic::new(&job.topic, PARTITIONS, TopicReplication::Fixed(3));
@@ -53,7 +66,7 @@ async fn produce(job: &Produce) -> KafkaResult<()> {
 
 /// All records as the README has it below "The group".
 fn consume(job: &Consume) -> KafkaResult<()> {
-    let mut config = ClientConfig::new();
+    let mut config = with_login();
     config
         .set("bootstrap.servers", &job.bootstrap)
         .set("group.id", &job.group)

@@ -1,10 +1,13 @@
 //! rskafka under the rule of `../../../README.md`.
 
 use chrono::DateTime;
-use ottla_clients::{Digest, Job, PARTITIONS, Produce, RECORDS};
+use ottla_clients::{Digest, Job, Login, PARTITIONS, Produce, RECORDS};
 use rskafka::client::partition::{Compression, OffsetAt, UnknownTopicHandling};
-use rskafka::client::{Client, ClientBuilder};
+use rskafka::client::{Client, ClientBuilder, Credentials, SaslConfig};
 use rskafka::record::Record;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use std::sync::Arc;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), rskafka::client::error::Error> {
@@ -15,7 +18,14 @@ async fn main() -> Result<(), rskafka::client::error::Error> {
 }
 
 async fn connect(bootstrap: &str) -> Result<Client, rskafka::client::error::Error> {
-    ClientBuilder::new(bootstrap.split(',').map(String::from).collect()).build().await
+    let mut builder = ClientBuilder::new(bootstrap.split(',').map(String::from).collect());
+    if let Some(login) = Login::from_environment() {
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_file(&login.ca).expect("CLIENT_CA is a PEM file")).expect("CLIENT_CA is a certificate");
+        let tls = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        builder = builder.tls_config(Arc::new(tls)).sasl_config(SaslConfig::ScramSha512(Credentials::new(login.user, login.password)));
+    }
+    builder.build().await
 }
 
 async fn produce(job: &Produce) -> Result<(), rskafka::client::error::Error> {
