@@ -26,7 +26,7 @@ sys.path.append(os.path.join(HERE, "..", "tests", "lanes"))
 from brokers import Cluster, LaneFailed, binary, main, say, with_parent  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-from fire_client import message_of  # noqa: E402
+from fire_client import login, message_of  # noqa: E402
 from fire_history import check_partition, check_the_check, silence  # noqa: E402
 from networks import WAYS, Networks  # noqa: E402
 
@@ -180,7 +180,7 @@ def led_by(admin, broker):
 
 def reader(bootstrap, isolation):
     return Consumer({"bootstrap.servers": bootstrap, "group.id": "fire-reader", "enable.auto.commit": False, "log_level": 2,
-                     "isolation.level": isolation, "enable.partition.eof": True})
+                     "isolation.level": isolation, "enable.partition.eof": True, **login()})
 
 
 def ends(consumer, topic, partitions):
@@ -298,8 +298,8 @@ def producer_epochs(broker, partitions):
     with subprocess.Popen([binary(), "log", "dump", "--output", "json", broker.data], stdout=subprocess.PIPE, text=True) as dump:
         for line in dump.stdout:
             batch = json.loads(line)
-            if (batch.get("producer_epoch") or 0) > 0:
-                folder = os.path.basename(os.path.dirname(batch["file"]))  # TOPIC-PARTITION.LOG
+            folder = os.path.basename(os.path.dirname(batch["file"]))  # TOPIC-PARTITION.LOG
+            if (batch.get("producer_epoch") or 0) > 0 and folder.startswith(TOPIC + "-"):
                 of = epochs[int(folder.rpartition(".")[0].rpartition("-")[2])]
                 of.update(dict.fromkeys(range(batch["offset_first"], batch["offset_last"] + 1), batch["producer_epoch"]))
     if dump.returncode != 0:

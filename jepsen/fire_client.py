@@ -9,6 +9,8 @@ The producer writes a line for each acknowledgement: `partition number offset mi
 message: `partition offset producer number`. The member writes the events of groups_history.py. After SIGTERM the producer waits for
 its open requests and writes `sent partition count`. All then write `error text` for each error, and `end`.
 """
+import json
+import os
 import signal
 import sys
 import time
@@ -29,6 +31,11 @@ GROUPS = {
 stopping = []
 
 
+def login():
+    """More settings of every client, which secure.py passes through the environment."""
+    return json.loads(os.environ.get("FIRE_SETTINGS", "{}"))
+
+
 def message_of(value):
     producer, number = value.split()[:2]
     return int(producer), int(number)
@@ -47,7 +54,7 @@ def produce(bootstrap, topic, partitions, out, producer, rate):
             out.write("%d %d %d %d %d\n" % (message.partition(), message_of(message.value())[1], offset, time.monotonic() * 1000,
                                             (message.latency() or 0) * 1e6))
 
-    client = Producer(dict(COMMON, **{
+    client = Producer(dict(COMMON, **login(), **{
         "bootstrap.servers": bootstrap, "acks": "all", "enable.idempotence": True, "retries": 1000000, "retry.backoff.ms": 50,
         "retry.backoff.max.ms": 500, "message.timeout.ms": 120000, "request.timeout.ms": 5000, "linger.ms": 5,
         "max.in.flight.requests.per.connection": 5, "error_cb": lambda e: e.fatal() and errors.append(str(e))}))
@@ -75,7 +82,8 @@ def produce(bootstrap, topic, partitions, out, producer, rate):
 
 def read(bootstrap, topic, partitions, out):
     """Reads all partitions from their start until SIGTERM. OFFSET_OUT_OF_RANGE is an error here (`auto.offset.reset`)."""
-    client = Consumer(dict(COMMON, **{"bootstrap.servers": bootstrap, "group.id": "fire-reader", "enable.auto.commit": False, "auto.offset.reset": "error"}))
+    client = Consumer(dict(COMMON, **login(), **{
+        "bootstrap.servers": bootstrap, "group.id": "fire-reader", "enable.auto.commit": False, "auto.offset.reset": "error"}))
     client.assign([TopicPartition(topic, p, 0) for p in range(partitions)])
     while not stopping:
         for m in client.consume(1000, timeout=0.2):

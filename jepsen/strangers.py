@@ -219,11 +219,11 @@ def check_health(broker):
         raise LaneFailed("broker %d is not healthy: %s" % (broker.node, e)) from e
 
 
-def memory_mib(broker):
+def memory_mib(broker, figure="VmRSS"):
     if broker.process.poll() is not None:
         raise LaneFailed("broker %d ended with status %s:\n%s" % (broker.node, broker.process.returncode, broker.tail()))
     with open("/proc/%d/status" % broker.process.pid) as lines:
-        return next(int(line.split()[1]) for line in lines if line.startswith("VmRSS:")) >> 10
+        return next(int(line.split()[1]) for line in lines if line.startswith(figure + ":")) >> 10
 
 
 def attack(cluster, admin, producers, recorded, seconds):
