@@ -8,22 +8,26 @@ use std::process::{Output, Stdio};
 pub const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS;User:admin\n\
      ottla.cluster.secret=0123456789abcdef0123456789abcdef\n";
 
-/// Starts such a broker with a second listener, which has SASL. Returns that listener's address, too.
+/// Starts such a broker with a second listener, which has SASL. A password of PLAIN is the user's name.
+/// Returns that listener's address, too.
 pub fn start_with_sasl(name: &str) -> (Broker, String) {
     let (plain, sasl, peers) = (free_port(), free_port(), free_port());
     let properties = format!(
         "node.id=1\ncontroller.quorum.voters=1@127.0.0.1:{peers}\n\
          listeners=PLAINTEXT://127.0.0.1:{plain},SASL_PLAINTEXT://127.0.0.1:{sasl},CONTROLLER://127.0.0.1:{peers}\n\
-         sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512\ndelegation.token.secret.key=only-for-tests\n{AUTHORIZER}"
+         listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
+         user_admin=\"admin\" user_bob=\"bob\" user_nobody=\"nobody\";\n\
+         sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512\ndelegation.token.secret.key=only-for-tests\n{AUTHORIZER}"
     );
     (Broker::start_with(name, plain, ("broker.properties", &properties), &[]), format!("127.0.0.1:{sasl}"))
 }
 
 /// Writes the client properties `FILE.properties` into the broker's folder. `options` are those of the login module.
 pub fn write_login(broker: &Broker, file: &str, mechanism: &str, options: &str) {
+    let module = if mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
     let text = format!(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-{mechanism}\n\
-         sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required {options};\n"
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n\
+         sasl.jaas.config=org.apache.kafka.common.security.{module} required {options};\n"
     );
     std::fs::write(broker.folder.join(format!("{file}.properties")), text).expect("the temporary folder is writable");
 }
@@ -44,8 +48,8 @@ fn a_user_logs_in_with_its_password_until_that_is_replaced_or_deleted() {
         let output = ottla().args(words(line)).current_dir(&broker.folder).stdin(Stdio::null()).output();
         output.expect("the program was built for this test")
     };
-    let logs_in = |mechanism: &str, password: &str| {
-        write_login(&broker, "try", mechanism, &format!("username=\"admin\" password=\"{password}\""));
+    let logs_in = |bits: &str, password: &str| {
+        write_login(&broker, "try", &format!("SCRAM-SHA-{bits}"), &format!("username=\"admin\" password=\"{password}\""));
         run(&format!("topic list --command-config try.properties --bootstrap-server {sasl}")).status.success()
     };
     let first = broker.print(&words("user create admin"));
@@ -69,16 +73,14 @@ fn a_user_logs_in_with_its_password_until_that_is_replaced_or_deleted() {
     assert!(!creates_topic());
     broker.print(&words("acl allow alice --producer --topic orders"));
     assert!(creates_topic());
-    assert!(
-        run("kafka-delegation-tokens --create --max-life-time-period -1 --command-config new --bootstrap-server SASL"
-            .replace("SASL", &sasl)
-            .as_str())
-        .status
-        .success()
-    );
-    let deleted = broker.sentence(&words("user delete alice"), 0);
-    assert!(deleted.contains("`ottla acl remove alice --all`") && deleted.contains("delegation tokens"), "{deleted}");
+    let token =
+        format!("kafka-delegation-tokens --create --max-life-time-period -1 --command-config new --bootstrap-server {sasl}");
+    assert!(run(&token).status.success());
+    let deleted = run(&format!("user delete alice --command-config try.properties --bootstrap {sasl}"));
+    let deleted = String::from_utf8_lossy(&deleted.stderr);
+    assert!(deleted.contains("`ottla acl remove alice --all`") && deleted.contains("can still log in"), "{deleted}");
     assert!(!run("topic list --command-config new").status.success());
+    assert!(broker.sentence(&words("user delete admin"), 0).contains("Only a command with a login"));
     for line in ["user delete alice", "user password alice"] {
         assert!(broker.sentence(&words(line), 1).contains("does not exist"));
     }

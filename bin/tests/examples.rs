@@ -39,8 +39,8 @@ const APART: [&str; 6] = [
 /// The example removes broker 4, which this cluster does not have.
 const REFUSED: &str = "ottla kafka-cluster unregister";
 
-/// Kafka's producer prints only errors.
-const SILENT: &str = "ottla kafka-console-producer";
+/// These commands of Kafka print only errors.
+const SILENT: [&str; 2] = ["ottla kafka-console-producer", "ottla kafka-acls --remove"];
 
 /// Examples that others need come first, and examples that delete something come last.
 const FIRST: [&str; 10] = [
@@ -164,7 +164,7 @@ impl Place {
         let text = self.adapt(example, commands);
         let (status, printed) = self.run(&text);
         assert_eq!(status.success(), !example.contains(REFUSED), "{example}: {status}, run as {text}:\n{printed}");
-        let may_be_silent = [" > ", " >> ", SILENT].iter().any(|words| example.contains(words));
+        let may_be_silent = [" > ", " >> "].iter().chain(&SILENT).any(|words| example.contains(words));
         assert!(!printed.is_empty() || may_be_silent, "{example} prints nothing");
     }
 

@@ -18,6 +18,7 @@ mod golden_folders;
 mod groups;
 mod http_login;
 mod kafka_commands;
+mod kafka_commands_access;
 mod kafka_commands_golden;
 mod kafka_commands_groups;
 mod kafka_commands_server;

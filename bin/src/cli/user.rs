@@ -6,6 +6,7 @@ use super::output::{Format, Report, Section};
 use super::{Failed, Print, Reach, print};
 use crate::client::{Client, Password, property};
 use crate::entropy::entropy;
+use ottla_core::protocol::ErrorCode;
 use ottla_core::security::{AclFilter, ScramMechanism};
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -49,7 +50,7 @@ pub enum UserCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Delete a user's credentials. Its ACLs and delegation tokens remain, and the command says if there are any.
+    /// Delete a user's credentials. Its ACLs and delegation tokens remain, and the command reports those that you may see.
     #[command(after_help = "Example:\n  ottla user delete alice")]
     Delete {
         /// The user's name.
@@ -161,8 +162,9 @@ fn delete(client: &mut Client, name: &str, print: &Print) -> Result<(), Failed> 
     // A cluster may have ACLs and tokens turned off, and answers with an error then.
     let acls =
         client.acls(&[AclFilter { principal: Some(principal.clone()), ..AclFilter::default() }]).ok().map(|acls| acls.len());
-    let tokens = client.tokens(std::slice::from_ref(&principal)).ok();
-    let tokens = tokens.map(|tokens| tokens.iter().filter(|token| token.facts.owner == principal).count());
+    let tokens = client.tokens(std::slice::from_ref(&principal));
+    let needs_login = tokens.as_ref().is_err_and(|failure| failure.is(ErrorCode::DelegationTokenRequestNotAllowed));
+    let tokens = tokens.ok().map(|tokens| tokens.iter().filter(|token| token.facts.owner == principal).count());
     client.alter_user(name, &mechanisms.into_keys().map(|mechanism| (mechanism, None)).collect::<Vec<_>>())?;
     let mut lines = vec![format!("Deleted user {name}.")];
     if acls.is_some_and(|count| count > 0) {
@@ -174,6 +176,9 @@ fn delete(client: &mut Client, name: &str, print: &Print) -> Result<(), Failed> 
         lines.push(
             "Clients can still log in with its delegation tokens. `kafka-delegation-tokens --expire` ends a token.".to_owned(),
         );
+    }
+    if needs_login {
+        lines.push("If it has delegation tokens, they still work. Only a command with a login can look for them.".to_owned());
     }
     let mut deleted = Section::new("deleted", &["user", "acls left", "tokens left"]);
     deleted.row(vec![name.into(), acls.into(), tokens.into()]);
