@@ -7,6 +7,7 @@
 //! - Open connections ≤ `connections_max`. At the bound, a new connection replaces the oldest one that has not sent a request; if there is
 //!   none, the new one is closed. So is a connection above `connections_per_address_max`.
 //! - Bytes of requests ≤ `queued_bytes_max` + one frame. At the bound, connections finish the frames that they have started and read no more.
+//! - A closed connection keeps its seat and its queued bytes until the node has taken its last input.
 //! - A frame arrives within [`FRAME_MS_MAX`] (or `idle_ms_max`, if that is shorter) plus one millisecond for every 64 bytes. A write ends
 //!   within [`WRITE_MS_MAX`]. A client without open requests sends one within `idle_ms_max`. Otherwise the connection is closed.
 
@@ -28,9 +29,9 @@ use crate::inbox::Inbox;
 use crate::limits::{FRAME_MS_MAX, TLS_HANDSHAKES_MAX, WRITE_MS_MAX};
 use crate::metrics::ClientMetrics;
 use crate::reception::Reception;
-use crate::strangers::Strangers;
+use crate::strangers::{Place, Strangers};
 use bytes::Bytes;
-use census::Full;
+use census::{Full, Remains};
 use core::cell::{Cell, RefCell};
 use core::future::poll_fn;
 use core::net::SocketAddr;
@@ -52,7 +53,7 @@ use std::sync::Arc;
 const SWEEP_MS: u64 = 1_000;
 /// The minimum speed of a frame after [`FRAME_MS_MAX`], bytes per millisecond.
 const FRAME_BYTES_PER_MS_MIN: u64 = 64;
-/// Pause after a failed accept, milliseconds.
+/// Pause after a failed accept, or while the node is behind with closed connections, milliseconds.
 const ACCEPT_PAUSE_MS: u64 = 50;
 
 /// The reason to close a stranger at the bound of connections.
@@ -68,7 +69,7 @@ struct Registry {
     limits: ClientLimits,
     neighbours: Neighbours,
     reception: Arc<Reception>,
-    /// Connections whose TLS handshake is under way.
+    /// TLS connections whose handshake or first SASL login is under way.
     handshakes: Strangers,
     /// Bytes of requests of these connections, as [`Connection::request_bytes`] counts them.
     queued_bytes: Cell<usize>,
@@ -91,6 +92,8 @@ struct Client {
     gone: Cell<bool>,
     /// The client has sent a complete request, or has logged in if its listener has SASL.
     known: Cell<bool>,
+    /// Its place among the handshakes, from the end of its TLS handshake until its login.
+    place: RefCell<Option<Place>>,
     /// The host recompresses its last request, or the broker makes the client wait.
     is_busy: Cell<bool>,
     /// The core has paused the client until then, and its reading task has not noticed yet.
@@ -215,15 +218,25 @@ impl Clients {
         }
     }
 
-    /// Updates the queued bytes after a change of a connection. Wakes all connections if they may read again.
+    /// Updates the queued bytes after a change of a connection.
     fn count(&self, client: &Client) {
         let bytes = if client.gone.get() { 0 } else { client.connection.borrow().request_bytes() };
         let before = client.queued_bytes.replace(bytes);
         self.0.queued_bytes.set(self.0.queued_bytes.get() - before + bytes);
-        if self.0.limits.queued_bytes_max.is_some_and(|max| self.0.neighbours.census.requeue(before, bytes, max)) {
+        self.requeue(before, bytes);
+    }
+
+    /// Replaces a part of the queued bytes of all threads. Wakes all connections if they may read again.
+    fn requeue(&self, before: usize, after: usize) {
+        if self.0.limits.queued_bytes_max.is_some_and(|max| self.0.neighbours.census.requeue(before, after, max)) {
             self.resume();
             self.0.neighbours.resume_others();
         }
+    }
+
+    /// Frees the seat and the queued bytes of a connection of any thread. The node has taken its `Input::Closed`.
+    pub(crate) fn release(&self, connection: ConnectionId) {
+        self.requeue(self.0.neighbours.census.release(connection).queued_bytes, 0);
     }
 
     fn resume(&self) {
@@ -233,6 +246,7 @@ impl Clients {
     /// Notes that a client is no stranger any more, so that no new connection takes its place.
     fn recognise(&self, client: &Client) {
         if !client.known.replace(true) {
+            client.place.take();
             self.0.neighbours.census.recognise(client.id);
         }
     }
@@ -274,6 +288,7 @@ impl Clients {
             queued_bytes: Cell::new(0),
             gone: Cell::new(false),
             known: Cell::new(false),
+            place: RefCell::new(None),
             is_busy: Cell::new(false),
             pause: Cell::new(None),
             heard: Cell::new(now),
@@ -348,8 +363,11 @@ impl Clients {
         if !client.gone.replace(true) {
             debug!(self.0.log, "connection closed"; "from" => &client.from, "reason" => reason);
             self.0.open.borrow_mut().remove(&client.id);
+            let bytes = client.connection.borrow().handed_bytes();
+            let remains = Remains { bytes, queued_bytes: bytes.min(client.queued_bytes.get()) };
+            self.requeue(0, remains.queued_bytes);
             self.count(client);
-            self.0.neighbours.census.leave(client.id);
+            self.0.neighbours.census.leave(client.id, remains);
             self.0.inbox.send(Input::Closed { connection: client.id });
             client.reader.ring();
             client.writer.ring();
@@ -429,6 +447,7 @@ async fn sweep<H: Host>(clients: Clients, host: H) {
             clients.leave(&client, reason);
         }
         clients.rest_silent(now);
+        clients.0.reception.sum_up_failures(now);
     }
 }
 

@@ -189,6 +189,11 @@ impl Connection {
         self.frames.claimed_bytes() + self.slot_bytes + waiting
     }
 
+    /// Bytes of the requests that went to the node and wait for their replies.
+    pub(crate) fn handed_bytes(&self) -> usize {
+        self.slot_bytes
+    }
+
     /// Whether all requests have their replies.
     #[must_use]
     pub fn is_idle(&self) -> bool {

@@ -2,7 +2,8 @@
 //! them out.
 //!
 //! The queue has no bound of its own, because its sources have one. Requests: [`crate::limits::CONNECTIONS_MAX`] times the in-flight bounds of
-//! a connection. Frames of peers: [`crate::limits::PEER_UNREAD_BYTES_MAX`]. Disk completions: the operations that the core issued. Requests for
+//! a connection, which keeps its seat until the node has taken its last input, and [`crate::limits::CLOSED_BYTES_MAX`].
+//! Frames of peers: [`crate::limits::PEER_UNREAD_BYTES_MAX`]. Disk completions: the operations that the core issued. Requests for
 //! metrics: each reader waits for its answer.
 
 use crate::metrics::NodeMetrics;

@@ -4,13 +4,16 @@
 /// Open client connections of a broker, whatever `max.connections` says. About half of the 20,000 file handles a broker plans with. What
 /// happens at the bound: [`crate::ClientLimits::connections_max`].
 pub const CONNECTIONS_MAX: usize = 10_000;
+/// Bytes of requests of closed connections that the node has not taken from its inbox. At the bound, or with [`CONNECTIONS_MAX`] such
+/// connections, new connections wait until the node has caught up.
+pub const CLOSED_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Milliseconds for the arrival of a frame, and for the first frame of a connection; `connections.max.idle.ms` if that is shorter. Then the
 /// broker closes the connection, so that a dripping or half-open one does not hold its memory.
 pub const FRAME_MS_MAX: u64 = 60_000;
 /// Milliseconds for the TLS handshake of a client. Then the broker closes the connection.
 pub const TLS_HANDSHAKE_MS_MAX: u64 = 10_000;
-/// TLS handshakes of clients that are under way on one network thread. Each holds at most 64 KiB of the client's bytes. More: the oldest is
-/// closed.
+/// TLS connections of one network thread that have not finished their handshake, or their SASL login after it. TLS holds at most 64 KiB
+/// of each client's bytes. More: the oldest is closed.
 pub const TLS_HANDSHAKES_MAX: usize = 1024;
 /// Bytes that a TLS connection reads from its socket at once, and encrypts for one write. A silent connection keeps no such buffer.
 pub const TLS_CHUNK_BYTES: usize = 256 * 1024;
@@ -27,6 +30,9 @@ pub const ANSWER_BYTES_IN_FLIGHT_MAX: usize = 64 * 1024 * 1024;
 pub const LOGIN_BYTES_OWN: usize = 1024;
 /// Bytes of that pool, for all connections. The broker closes a connection that waits with more than the pool has left.
 pub const LOGIN_POOL_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Lines about failed logins that the audit log gets in a minute, so that strangers can't push other lines out of its files. One more
+/// line counts the rest.
+pub const AUDITED_FAILURES_MAX: u64 = 100;
 /// Milliseconds between two looks of a login that waits for the broker's credentials or for an OAuth key.
 pub const LOGIN_RETRY_MS_MAX: u64 = 500;
 /// Milliseconds for which a new connection waits because of a quota of new connections, as in Kafka. If its address is still above
@@ -57,7 +63,8 @@ pub const PEER_OUTBOX_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub const PEER_UNREAD_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Bytes of a hello between brokers. Larger: the connection is closed.
 pub const HELLO_BYTES_MAX: usize = 4096;
-/// Connections to the brokers' port that have not sent the hello of a broker yet. More: the oldest is closed.
+/// Connections to the brokers' port that have not sent the hello of a broker yet: so many from the addresses of brokers, and
+/// so many from all others. More: the oldest of that kind is closed.
 pub const STRANGERS_MAX: usize = 64;
 /// Connections that have sent the hello of a broker, for each broker and class, and not yet the proof that it is new. More: the oldest is closed.
 pub const HANDSHAKES_PER_PEER_MAX: usize = 8;

@@ -85,6 +85,8 @@ impl<H: Host> Node<H> {
                         self.peers.taken(*from, frame.len());
                     } else if let Input::Request { request, .. } = &mut input {
                         request.tell_folders(|| self.disk.folders());
+                    } else if let Input::Closed { connection } = &input {
+                        self.clients.home.release(*connection);
                     }
                     self.chronicle.sees(&input, now.monotonic);
                     self.watch.sees(&input, now.monotonic);

@@ -94,6 +94,8 @@ struct Links {
     birth: Cell<ClusterBirth>,
     /// Accepted streams without a hello.
     strangers: Strangers,
+    /// The same for connections from the addresses of brokers, so that a flood from elsewhere can't close them.
+    neighbours: Strangers,
     addresses: RefCell<VoterAddresses>,
     complaints: Complaints,
     random: Secret,
@@ -166,6 +168,7 @@ impl Peers {
             log,
             links,
             strangers: Strangers::new(STRANGERS_MAX),
+            neighbours: Strangers::new(STRANGERS_MAX),
             complaints: Complaints::default(),
             hellos: Cell::new(0),
             bytes_in: Cell::new(0),

@@ -20,6 +20,10 @@ fn peers() -> Peers {
 }
 
 fn peers_of(cluster_id: &str) -> Peers {
+    peers_with(cluster_id, Secret::default())
+}
+
+fn peers_with(cluster_id: &str, secret: Secret) -> Peers {
     let book = PeerBook {
         address: String::new(),
         bootstrap: vec!["new:9093".to_string()],
@@ -28,7 +32,7 @@ fn peers_of(cluster_id: &str) -> Peers {
         boot: 1,
         birth: ClusterBirth(0),
         seed: [1; 4],
-        secret: Secret::default(),
+        secret,
         peers: vec![(BrokerId(2), "10.0.0.2:9093".to_string())],
     };
     Peers::new(book, Inbox::new().0, Logger::root(slog::Discard, slog::o!()))
@@ -73,4 +77,28 @@ fn a_bootstrap_address_replaces_a_remembered_one_that_does_not_answer() {
         directory::seek(peers, Streams).now_or_never();
         assert_eq!(*link.address.borrow(), expected);
     }
+}
+
+#[test]
+fn a_flood_from_elsewhere_does_not_close_a_brokers_connection() {
+    let peers = &peers_with("cluster", Secret::new("correct horse battery").expect("long"));
+    let connect = |from: &'static str| {
+        let mut waiting = Box::pin(async move { let_in(peers, &Streams, &mut ends().0, from).await.map(drop) });
+        assert!(waiting.as_mut().now_or_never().is_none());
+        waiting
+    };
+    let broker = connect("10.0.0.2:1");
+    let mut flood: Vec<_> = (0..=STRANGERS_MAX).map(|_| connect("10.0.0.3:1")).collect();
+    assert!(flood[0].as_mut().now_or_never().is_some() && broker.now_or_never().is_none());
+}
+
+#[test]
+fn with_a_secret_too_only_admins_on_a_brokers_machine_may_connect() {
+    let peers = peers_with("cluster", Secret::new("correct horse battery").expect("long"));
+    let is_let_in = |from: &str| {
+        let mut stream = ends().0;
+        stream.frames.space().extend_from_slice(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff");
+        let_in(&peers, &Streams, &mut stream, from).now_or_never().expect("at once").is_ok()
+    };
+    assert!(is_let_in("10.0.0.2:1") && !is_let_in("10.0.0.3:1"));
 }

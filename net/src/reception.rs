@@ -5,7 +5,7 @@
 
 use crate::arrivals::Arrivals;
 use crate::complaints::Complaints;
-use crate::limits::LOGIN_POOL_BYTES_MAX;
+use crate::limits::{AUDITED_FAILURES_MAX, LOGIN_POOL_BYTES_MAX};
 use crate::secret::{Purpose, Secret};
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use ottla_core::ids::ListenerId;
@@ -15,6 +15,9 @@ use ottla_core::time::Instant;
 use slog::{Logger, info, warn};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Milliseconds for which [`AUDITED_FAILURES_MAX`] holds.
+const AUDIT_PERIOD_MS: u64 = 60_000;
 
 /// The settings of logins and new connections.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +45,8 @@ pub struct Reception {
     pool_bytes: AtomicUsize,
     arrivals: Mutex<Arrivals>,
     complaints: Mutex<Complaints>,
+    /// The time of the first failed login of this period, and the number of failed logins since.
+    recent_failures: Mutex<Option<(Instant, u64)>>,
     logins: AtomicU64,
     failures: AtomicU64,
     log: Logger,
@@ -62,6 +67,7 @@ impl Reception {
             keyring: Mutex::default(),
             pool_bytes: AtomicUsize::new(0),
             complaints: Mutex::default(),
+            recent_failures: Mutex::default(),
             logins: AtomicU64::new(0),
             failures: AtomicU64::new(0),
             log,
@@ -113,14 +119,33 @@ impl Reception {
             }
             Err(reason) => {
                 self.failures.fetch_add(1, Ordering::Relaxed);
-                info!(self.audit, "failed login"; "reason" => reason, "listener" => listener, "address" => address,
-                    "mechanism" => mechanism, "user" => user);
+                if self.count_failure(now) <= AUDITED_FAILURES_MAX {
+                    info!(self.audit, "failed login"; "reason" => reason, "listener" => listener, "address" => address,
+                        "mechanism" => mechanism, "user" => user);
+                }
                 if let Some(left_out) = locked(&self.complaints).next(now, &format!("{user} {address} {reason}")) {
                     let more = if left_out > 0 { format!(" ({left_out} more before)") } else { String::new() };
                     warn!(self.log, "a client failed to log in: {}{}", reason, more;
                         "listener" => listener, "address" => address, "mechanism" => mechanism, "user" => user);
                 }
             }
+        }
+    }
+
+    /// Returns the number of this failed login in its period.
+    fn count_failure(&self, now: Instant) -> u64 {
+        self.sum_up_failures(now);
+        let mut recent = locked(&self.recent_failures);
+        let (_, count) = recent.get_or_insert((now, 0));
+        *count += 1;
+        *count
+    }
+
+    /// Ends the period if it is over, and tells the audit log how many failed logins it has left out.
+    pub(crate) fn sum_up_failures(&self, now: Instant) {
+        let ended = locked(&self.recent_failures).take_if(|(since, _)| now >= since.plus_ms(AUDIT_PERIOD_MS));
+        if let Some((_, count)) = ended.filter(|(_, count)| *count > AUDITED_FAILURES_MAX) {
+            warn!(self.audit, "the audit log left out failed logins, because one minute had too many"; "dropped" => count - AUDITED_FAILURES_MAX);
         }
     }
 
@@ -140,4 +165,48 @@ impl Default for Reception {
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use slog::{Discard, Drain, KV, Key, OwnedKVList, Record, Serializer, o};
+
+    /// Keeps the values of each line.
+    struct Lines(Arc<Mutex<Vec<String>>>);
+    struct Line(String);
+
+    impl Serializer for Line {
+        fn emit_arguments(&mut self, key: Key, value: &core::fmt::Arguments<'_>) -> slog::Result {
+            self.0 += &format!("{key}={value};");
+            Ok(())
+        }
+    }
+
+    impl Drain for Lines {
+        type Ok = ();
+        type Err = slog::Never;
+
+        fn log(&self, record: &Record<'_>, _: &OwnedKVList) -> Result<(), slog::Never> {
+            let mut line = Line(String::new());
+            record.kv().serialize(record, &mut line).expect("a string has room");
+            locked(&self.0).push(line.0);
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn the_audit_log_gets_few_failed_logins_and_the_number_of_the_others() {
+        let lines = Arc::new(Mutex::default());
+        let (log, audit) = (Logger::root(Discard, o!()), Logger::root(Lines(Arc::clone(&lines)), o!()));
+        let reception = Reception::new(ReceptionSettings::default(), [0; 4], log, audit);
+        let attempt = Attempt { user: "eve".into(), mechanism: "PLAIN".into(), outcome: Err("the password is wrong") };
+        let fail = |ms| reception.record(&attempt, "A", "10.0.0.1", Instant(0).plus_ms(ms));
+        (0..AUDITED_FAILURES_MAX + 7).for_each(fail);
+        reception.sum_up_failures(Instant(0).plus_ms(AUDIT_PERIOD_MS - 1));
+        assert_eq!(locked(&lines).drain(..).count() as u64, AUDITED_FAILURES_MAX);
+        fail(AUDIT_PERIOD_MS);
+        let lines = locked(&lines);
+        assert!(lines.len() == 2 && lines[0] == "dropped=7;" && lines[1].contains("user=eve"), "{lines:?}");
+    }
 }

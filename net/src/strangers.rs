@@ -7,7 +7,7 @@ use crate::bell::Bell;
 use core::cell::{Cell, RefCell};
 use core::future::{Future, poll_fn};
 use core::pin::pin;
-use core::task::Poll;
+use core::task::{Context, Poll};
 use futures_util::future::{Either, select};
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -52,12 +52,15 @@ impl Strangers {
 }
 
 impl Place {
+    /// Ready as soon as the connection has lost its place.
+    pub(crate) fn poll_lost(&self, cx: &Context<'_>) -> Poll<()> {
+        self.taken.bell.listen(cx);
+        if self.taken.is_lost.get() { Poll::Ready(()) } else { Poll::Pending }
+    }
+
     /// Runs `task` until it ends or the connection loses its place.
     pub(crate) async fn hold<T>(&self, task: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-        let lost = poll_fn(|cx| {
-            self.taken.bell.listen(cx);
-            if self.taken.is_lost.get() { Poll::Ready(()) } else { Poll::Pending }
-        });
+        let lost = poll_fn(|cx| self.poll_lost(cx));
         match select(pin!(task), pin!(lost)).await {
             Either::Left((done, _)) => done,
             Either::Right(_) => Err("too many connections have not authenticated yet, and this is the oldest".to_string()),

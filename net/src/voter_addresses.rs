@@ -1,5 +1,5 @@
 //! [`VoterAddresses`]: the IP addresses from which a broker accepts connections of other brokers when `ottla.cluster.secret` is
-//! not set.
+//! not set. With a secret, connections from these addresses do not compete with those of others.
 //!
 //! A connection from an unknown address makes the broker resolve all names again, because a restarted container may have a new address.
 
@@ -39,18 +39,24 @@ impl VoterAddresses {
 
     /// Whether this address belongs to a voter.
     pub(crate) async fn has<H: Host>(&self, host: &H, from: &str) -> bool {
-        let Ok(from) = from.parse::<SocketAddr>() else { return false };
-        let from = from.ip().to_canonical();
-        if self.is_known(from) {
+        if self.has_now(host, from) {
             return true;
         }
-        for place in 0..self.0.len() {
-            self.look_up(host, place);
-        }
+        let Some(from) = ip_of(from) else { return false };
         while self.0.iter().any(|voter| voter.is_looked_up.get()) && !self.is_known(from) {
             host.sleep_until(host.now().monotonic.plus_ms(LOOK_MS)).await;
         }
         self.is_known(from)
+    }
+
+    /// The same without waiting. An unknown address starts the look-ups, so a broker's next try finds it known.
+    pub(crate) fn has_now<H: Host>(&self, host: &H, from: &str) -> bool {
+        let Some(from) = ip_of(from) else { return false };
+        let is_known = self.is_known(from);
+        if !is_known {
+            (0..self.0.len()).for_each(|place| self.look_up(host, place));
+        }
+        is_known
     }
 
     /// A process on the same machine may connect from any loopback address.
@@ -80,4 +86,8 @@ impl VoterAddresses {
             voter.is_looked_up.set(false);
         });
     }
+}
+
+fn ip_of(from: &str) -> Option<IpAddr> {
+    from.parse::<SocketAddr>().ok().map(|from| from.ip().to_canonical())
 }

@@ -1,6 +1,6 @@
 //! Makes clients wait: new connections above a quota, connections that the core has paused, and logins that have failed.
 
-use super::{Client, Clients};
+use super::{ACCEPT_PAUSE_MS, Client, Clients};
 use crate::arrivals::Arrival;
 use crate::connection::Connection;
 use crate::host::Host;
@@ -14,6 +14,9 @@ use ottla_core::time::Instant;
 
 /// Serves, delays or closes a connection that a listener has accepted. The listener accepts the next one after that.
 pub(super) async fn admit<H: Host>(clients: &Clients, host: &H, id: ListenerId, stream: (H::Reader, H::Writer), from: String) {
+    while clients.0.neighbours.census.is_behind() {
+        host.sleep_until(host.now().monotonic.plus_ms(ACCEPT_PAUSE_MS)).await;
+    }
     let (now, reception) = (host.now().monotonic, &clients.0.reception);
     let arrival = from.parse::<SocketAddr>().map_or(Arrival::Admitted, |from| reception.arrivals().of_address(from.ip(), now));
     if let Arrival::Admitted | Arrival::Delayed(_) = arrival {

@@ -2,8 +2,11 @@
 //!
 //! A thread takes the lock when a connection opens, sends its first request, or closes. Requests touch the census only if
 //! `queued.max.request.bytes` is set.
+//!
+//! A closed connection counts until the node has taken its `Input::Closed`, because its requests wait in the inbox until then.
 
 use crate::client_limits::ClientLimits;
+use crate::limits::{CLOSED_BYTES_MAX, CONNECTIONS_MAX};
 use core::sync::atomic::{AtomicUsize, Ordering};
 use ottla_core::ids::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +28,18 @@ struct Seats {
     addresses: BTreeMap<String, usize>,
     /// Connections that have not sent a request, oldest first.
     strangers: BTreeSet<ConnectionId>,
+    /// Closed connections whose end the node has not taken yet.
+    closed: BTreeMap<ConnectionId, Remains>,
+    /// The sum of their bytes.
+    closed_bytes: usize,
+}
+
+/// The requests that a closed connection may have left in the inbox.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Remains {
+    pub(super) bytes: usize,
+    /// The part of them that counts as queued bytes.
+    pub(super) queued_bytes: usize,
 }
 
 /// The bound that keeps a connection out.
@@ -54,6 +69,9 @@ impl Census {
         if seats.addresses.get(address).is_some_and(|count| *count >= limits.connections_per_address_max) {
             return Err(Full::Address);
         }
+        if seats.is_behind() {
+            return Err(Full::Broker);
+        }
         let evicted = if seats.taken.len() >= limits.connections_max { Some(seats.evict().ok_or(Full::Broker)?) } else { None };
         let id = ConnectionId(seats.entered * self.shards + shard as u64);
         seats.entered += 1;
@@ -73,9 +91,25 @@ impl Census {
         self.seats().strangers.remove(&connection);
     }
 
-    /// Frees the seat of a connection, if it still has one.
-    pub(super) fn leave(&self, connection: ConnectionId) {
-        self.seats().free(connection);
+    /// Notes that a connection is closed. It keeps its seat until [`Census::release`].
+    pub(super) fn leave(&self, connection: ConnectionId, remains: Remains) {
+        let mut seats = self.seats();
+        seats.closed_bytes += remains.bytes;
+        seats.closed.insert(connection, remains);
+    }
+
+    /// Frees the seat of a closed connection, if it still has one. The caller frees its queued bytes.
+    pub(super) fn release(&self, connection: ConnectionId) -> Remains {
+        let mut seats = self.seats();
+        let remains = seats.closed.remove(&connection).unwrap_or_default();
+        seats.closed_bytes -= remains.bytes;
+        seats.free(connection);
+        remains
+    }
+
+    /// Whether closed connections have left so much in the inbox that new ones must wait.
+    pub(super) fn is_behind(&self) -> bool {
+        self.seats().is_behind()
     }
 
     /// The bytes of the requests of all connections.
@@ -99,6 +133,10 @@ impl Census {
 }
 
 impl Seats {
+    fn is_behind(&self) -> bool {
+        self.closed_bytes >= CLOSED_BYTES_MAX || self.closed.len() >= CONNECTIONS_MAX
+    }
+
     fn evict(&mut self) -> Option<ConnectionId> {
         let oldest = *self.strangers.first()?;
         self.free(oldest);

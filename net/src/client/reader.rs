@@ -1,7 +1,7 @@
 //! Reads requests from a client connection, and passes them to the broker's main loop in the order of arrival.
 
 use super::admission::sit_out;
-use super::{Client, Clients};
+use super::{Client, Clients, EVICTED};
 use crate::host::{Host, Reader, within};
 use crate::limits::TLS_HANDSHAKE_MS_MAX;
 use core::future::poll_fn;
@@ -19,6 +19,8 @@ use std::rc::Rc;
 enum Next {
     /// The connection is closed.
     Gone,
+    /// The client has not logged in, and a newer TLS connection has taken its place.
+    Ousted,
     /// This many bytes arrived.
     Read(io::Result<usize>),
     /// The host must recompress a request first.
@@ -44,6 +46,9 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
             client.reader.listen(cx);
             if client.gone.get() {
                 return Poll::Ready(Next::Gone);
+            }
+            if has_login && client.place.borrow().as_ref().is_some_and(|place| place.poll_lost(cx).is_ready()) {
+                return Poll::Ready(Next::Ousted);
             }
             if let Some(until) = client.pause.take() {
                 return Poll::Ready(Next::Pause(until));
@@ -71,6 +76,11 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
         });
         match next.await {
             Next::Gone => break "closed here".to_string(),
+            Next::Ousted => {
+                clients.0.counters.note(|counters| counters.sent_away += 1);
+                clients.complain(&client.from, EVICTED);
+                break EVICTED.to_string();
+            }
             Next::Read(Ok(0)) => break "closed by the client".to_string(),
             Next::Read(Ok(bytes)) => {
                 clients.0.counters.note(|counters| counters.bytes_in += bytes as u64);
@@ -87,15 +97,20 @@ pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Read
 /// Runs the TLS handshake within its bounds, and takes the client's identity from it. Returns whether the session stands.
 pub(super) async fn shake_hands<H: Host>(clients: &Clients, host: &H, reader: &mut impl Reader, client: &Client) -> bool {
     let place = clients.0.handshakes.enter();
-    let handshake = pin!(within(host, TLS_HANDSHAKE_MS_MAX, place.hold(async { Ok(reader.handshake().await) })));
-    let gone = poll_fn(|cx| {
-        client.reader.listen(cx);
-        if client.gone.get() { Poll::Ready(()) } else { Poll::Pending }
-    });
-    let Either::Left((outcome, _)) = select(handshake, gone).await else { return false };
+    let outcome = {
+        let handshake = pin!(within(host, TLS_HANDSHAKE_MS_MAX, place.hold(async { Ok(reader.handshake().await) })));
+        let gone = poll_fn(|cx| {
+            client.reader.listen(cx);
+            if client.gone.get() { Poll::Ready(()) } else { Poll::Pending }
+        });
+        let Either::Left((outcome, _)) = select(handshake, gone).await else { return false };
+        outcome
+    };
     let reason = match outcome {
         Some(Ok(Ok(identity))) => {
             identity.into_iter().for_each(|identity| client.connection.borrow_mut().identify(identity));
+            // TLS buffers up to 64 KiB of an unfinished message after the handshake, too.
+            client.place.replace(client.connection.borrow().is_stranger().then_some(place));
             return true;
         }
         // A health check connects and leaves without a word.

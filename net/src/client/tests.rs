@@ -5,7 +5,7 @@ use super::*;
 use crate::handshake::tests::Streams;
 use crate::host::Reader;
 use crate::limits::TLS_HANDSHAKE_MS_MAX;
-use crate::limits::{CONNECTIONS_MAX, READ_BYTES};
+use crate::limits::{CLOSED_BYTES_MAX, CONNECTIONS_MAX, READ_BYTES};
 use bytes::{BufMut, BytesMut};
 use core::future::pending;
 use core::task::Context;
@@ -57,6 +57,8 @@ fn at_the_bound_the_oldest_stranger_makes_room_and_known_clients_stay() {
     ask(&clients, &other);
     assert!(enter(&clients).is_none(), "nobody is a stranger");
     clients.leave(&known, "test");
+    assert!(enter(&clients).is_none(), "its request is still in the inbox");
+    clients.release(known.id);
     assert!(enter(&clients).is_some());
 }
 
@@ -105,6 +107,7 @@ fn an_address_has_its_share_and_leaves_others_theirs() {
     assert!(enter_from(&clients, "10.0.0.1:3").is_none());
     assert!(enter_from(&clients, "10.0.0.2:1").is_some() && enter_from(&clients, "::1:1").is_some());
     clients.leave(&first, "test");
+    clients.release(first.id);
     assert!(enter_from(&clients, "10.0.0.1:3").is_some());
     assert!(enter_from(&clients, "10.0.0.1:4").is_none());
 }
@@ -287,4 +290,78 @@ fn a_paused_client_is_neither_idle_nor_late() {
     assert_eq!(clients.wasted(&client, NOW.plus_ms(IDLE_MS_MAX + 1)), None);
     clients.leave(&client, "test");
     assert!(reading.now_or_never().is_some(), "its task ends with the connection");
+}
+
+/// Notes that a task was woken.
+#[derive(Default)]
+struct Alarm(core::sync::atomic::AtomicBool);
+
+impl std::task::Wake for Alarm {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, core::sync::atomic::Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn a_closed_connection_fills_the_queue_until_the_node_has_taken_its_requests() {
+    let (first, second, mut deliver) = two_shards(&ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
+    let (waiting, asking) = (enter(&first).expect("room"), enter(&second).expect("room"));
+    let alarm = Arc::new(Alarm::default());
+    waiting.reader.listen(&Context::from_waker(&alarm.clone().into()));
+    ask(&second, &asking);
+    second.count(&asking);
+    second.leave(&asking, "test");
+    assert_eq!((first.reads(&waiting.connection.borrow()), deliver()), (false, 0));
+    second.release(asking.id);
+    assert_eq!((first.reads(&waiting.connection.borrow()), deliver()), (true, 1));
+    assert!(alarm.0.load(core::sync::atomic::Ordering::Relaxed), "the other thread's connection reads again");
+}
+
+#[test]
+fn new_connections_wait_while_closed_ones_fill_the_inbox() {
+    const BYTES: usize = 1024 * 1024;
+    let clients = clients(CONNECTIONS_MAX);
+    let send_and_close = |_| {
+        let client = enter(&clients).expect("room");
+        let head = [&u32::try_from(BYTES).expect("small").to_be_bytes()[..], b"\0\x12\0\0\0\0\0\x01\xff\xff"].concat();
+        client.connection.borrow_mut().space().put_slice(&[head, vec![0; BYTES - 10]].concat());
+        assert!(matches!(hand_over(&clients, &client), Ok(None)));
+        clients.leave(&client, "test");
+        client.id
+    };
+    let closed: Vec<_> = (0..CLOSED_BYTES_MAX / BYTES).map(send_and_close).collect();
+    let is_admitted = || {
+        let (ours, _) = crate::handshake::tests::ends();
+        let stream = (ours.reader, ours.writer);
+        admission::admit(&clients, &Streams, ListenerId::default(), stream, "10.0.0.1:1".into()).now_or_never().is_some()
+    };
+    assert!(!is_admitted() && enter(&clients).is_none());
+    clients.release(closed[0]);
+    assert!(is_admitted() && clients.metrics(NOW).connections == 1);
+}
+
+#[test]
+fn strangers_that_push_each_other_out_do_not_fill_the_inbox() {
+    let clients = clients(1);
+    assert_eq!((0..2 * CONNECTIONS_MAX).map_while(|_| enter(&clients)).count(), CONNECTIONS_MAX + 1);
+}
+
+#[test]
+fn a_tls_client_keeps_the_place_of_its_handshake_until_it_has_logged_in() {
+    use crate::connection::login_tests::{login, reception};
+    let (limits, log) = (ClientLimits::default(), Logger::root(Discard, o!()));
+    let setup = Setup { inbox: Inbox::new().0, limits, log, reception: reception(1) };
+    let clients = Clients::new(setup, Neighbours::of(1).remove(0).0);
+    let connect = |bytes: &[u8]| {
+        let (client, (mut ours, _)) = (enter(&clients).expect("room"), crate::handshake::tests::ends());
+        assert_eq!(shake_hands(&clients, &Streams, &mut ours.reader, &client).now_or_never(), Some(true));
+        client.connection.borrow_mut().space().put_slice(bytes);
+        let mut reading = Box::pin(read(clients.clone(), Streams, ours.reader, client));
+        assert!(reading.as_mut().now_or_never().is_none());
+        reading
+    };
+    let member = connect(&login("PLAIN", "\0alice\0secret"));
+    let strangers: Vec<_> = (0..=TLS_HANDSHAKES_MAX).map(|_| connect(&[])).collect();
+    let ended: Vec<bool> = strangers.into_iter().map(|reading| reading.now_or_never().is_some()).collect();
+    assert!(ended[0] && !ended[1..].contains(&true) && member.now_or_never().is_none());
 }

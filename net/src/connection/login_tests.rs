@@ -143,3 +143,15 @@ fn ten_thousand_strangers_hold_little_memory_and_keep_nobody_out() {
     drop((all, honest));
     assert!(reception.share_pool(0, LOGIN_POOL_BYTES_MAX), "the pool is whole again");
 }
+
+#[test]
+fn two_connections_of_a_broker_get_different_nonces() {
+    let reception = reception(1);
+    reception.learn_logins(Arc::default());
+    let challenge = || {
+        let mut connection = stranger(&reception);
+        feed(&mut connection, 0, &login("SCRAM-SHA-256", "n,,n=eve,r=abc")).expect("legal");
+        connection.take_writes().concat()
+    };
+    assert_ne!(challenge(), challenge(), "otherwise a stranger could replay a recorded login");
+}

@@ -87,8 +87,8 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
 /// Accepts a stream only from a broker of this cluster. A refused broker receives the reason.
 pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream<H>, from: &str) -> Result<Caller, String> {
     let secret = &peers.0.book.secret;
-    let place = peers.0.strangers.enter();
     let addresses = peers.0.addresses.borrow().clone();
+    let place = if addresses.has_now(host, from) { peers.0.neighbours.enter() } else { peers.0.strangers.enter() };
     let opening = place.hold(async {
         if secret.is_none() && !addresses.has(host, from).await {
             return Err(
