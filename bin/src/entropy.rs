@@ -17,3 +17,12 @@ pub fn entropy<const COUNT: usize>() -> io::Result<[u64; COUNT]> {
     }
     Ok(numbers)
 }
+
+/// A new SCRAM salt. All salts of Ottla's tools look alike, and like those that a broker invents for unknown users.
+///
+/// # Errors
+/// A sentence without a full stop.
+pub fn salt() -> Result<Vec<u8>, String> {
+    let words = entropy::<3>().map_err(|error| format!("there are no random numbers: {error}"))?;
+    Ok(words.map(u64::to_le_bytes).concat())
+}

@@ -42,6 +42,9 @@ fn metrics_need_a_login_over_tls_and_health_does_not() {
         let answer = ask(path, headers);
         assert!(answer.starts_with("HTTP/1.1 401 ") && answer.contains("www-authenticate: Basic"), "{answer}");
     }
+    let began = std::time::Instant::now();
+    assert!(ask("/", WRONG).starts_with("HTTP/1.1 401 ") && began.elapsed().as_millis() >= 250);
+    assert!(ask("/metrics", RIGHT).contains("\nottla_http_logins_failed_total 2\n"));
     assert!(ask("/health", "").ends_with("\r\n\r\nThe broker is registered, not fenced, and its disk works.\n"));
     assert!(!get(socket(), "/metrics", RIGHT).contains("HTTP/"), "the listener has no plain HTTP");
     assert!(

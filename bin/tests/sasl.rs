@@ -105,3 +105,13 @@ fn the_broker_accepts_connections_no_faster_than_its_rate() {
     (0..30).for_each(|_| Client::connect(&broker).greet());
     assert!(began.elapsed() >= Duration::from_millis(450));
 }
+
+#[test]
+fn a_session_ends_on_time() {
+    let broker = start("sasl-expiry", "connections.max.reauth.ms=100");
+    let mut alice = begin(&broker, "PLAIN");
+    assert_eq!(say(&mut alice, "\0alice\0hunter2").error_code, 0);
+    std::thread::sleep(Duration::from_millis(150));
+    alice.write(&framed(&MetadataRequest::default(), 12, 1));
+    assert!(std::io::Read::read(&mut alice.0, &mut [0]).is_ok_and(|bytes| bytes == 0), "the broker closes without an answer");
+}

@@ -34,6 +34,9 @@ fn secrets_are_private_and_no_run_loses_a_file() {
             .iter()
             .all(|part| printed.contains(part))
     );
+    let users = first[&keys.join("broker-1/server.properties")].split_once("ottla.scram.first.users=").expect("a first user").1;
+    let salt = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, users.split(':').nth(3).expect("a salt"));
+    assert!(!salt.expect("base64").iter().all(u8::is_ascii_hexdigit), "the salt looks like those of unknown users");
     assert!(String::from_utf8_lossy(&init(&keys, &[]).stderr).contains("overwrites nothing"));
     assert!(init(&keys, &["--add-broker", "a.example.com"]).status.success());
     assert!(init(&keys, &["--renew"]).status.success());

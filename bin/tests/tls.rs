@@ -101,6 +101,26 @@ fn a_client_gets_in_with_a_trusted_certificate_that_a_rule_matches() {
     }
 }
 
+#[test]
+fn a_certificate_is_worthless_without_its_key() {
+    let (_broker, a, _) = start("tls-stolen", "ssl.client.auth=required");
+    for version in [&TLS12, &rustls::version::TLS13] {
+        let is_served = |key| TlsClient::signing(version, a, Some(("alice.pem", key))).is_served();
+        assert!(is_served("alice.pem") && !is_served("stranger.pem"), "{version:?}");
+    }
+}
+
+#[test]
+fn a_sasl_listener_asks_for_certificates_only_by_its_own_setting() {
+    let settings = "listener.security.protocol.map=A:SASL_SSL,B:SASL_SSL\nssl.client.auth=required\n\
+                    listener.name.a.ssl.client.auth=required";
+    let (broker, a, b) = start("tls-sasl", settings);
+    assert!(TlsClient::to(a, Some("alice.pem")).is_served() && TlsClient::to(b, None).is_served());
+    assert!(!TlsClient::to(a, None).is_served());
+    logs(&broker, "ssl.client.auth has no effect on the SASL_SSL listener B");
+    assert!(!broker.log().contains("no effect on the SASL_SSL listener A"));
+}
+
 const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
 
 #[test]

@@ -5,6 +5,7 @@ use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
 use ottla_core::protocol::{Request, decode_response};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, SupportedProtocolVersion};
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -27,15 +28,22 @@ impl TlsClient {
         TlsClient::speaking(&rustls::version::TLS13, port, own)
     }
 
-    #[expect(deprecated, reason = "the broker has the same provider")]
     pub fn speaking(version: &'static SupportedProtocolVersion, port: u16, own: Option<&str>) -> TlsClient {
+        TlsClient::signing(version, port, own.zip(own))
+    }
+
+    /// With the certificate in one file and the key in another.
+    #[expect(deprecated, reason = "the broker has the same provider")]
+    pub fn signing(version: &'static SupportedProtocolVersion, port: u16, own: Option<(&str, &str)>) -> TlsClient {
         let mut roots = RootCertStore::empty();
         roots.add(certificate("ca.pem")).expect("well-formed");
         let builder = ClientConfig::builder_with_protocol_versions(&[version]).with_root_certificates(roots);
         let config = match own {
-            Some(own) => {
-                let key = PrivateKeyDer::from_pem_file(fixture(own)).expect("a fixture");
-                builder.with_client_auth_cert(vec![certificate(own)], key).expect("they match")
+            Some((own, key)) => {
+                let key = PrivateKeyDer::from_pem_file(fixture(key)).expect("a fixture");
+                let key = builder.crypto_provider().key_provider.load_private_key(key).expect("a key");
+                let own = SingleCertAndKey::from(CertifiedKey::new(vec![certificate(own)], key));
+                builder.with_client_cert_resolver(std::sync::Arc::new(own))
             }
             None => builder.with_no_client_auth(),
         };

@@ -11,6 +11,27 @@ use std::sync::Arc;
 /// The environment variable that names a client's properties file, if the command line names none.
 pub const CONFIG_VARIABLE: &str = "OTTLA_CLIENT_CONFIG";
 
+/// Settings that show that their author expects TLS or a login.
+const HINTS: [&str; 17] = [
+    "sasl.jaas.config",
+    "sasl.username",
+    "sasl.password",
+    "sasl.mechanism",
+    "sasl.mechanisms",
+    "sasl.oauthbearer.token.endpoint.url",
+    "ssl.truststore.location",
+    "ssl.truststore.certificates",
+    "ssl.ca.location",
+    "ssl.ca.pem",
+    "ssl.keystore.location",
+    "ssl.keystore.key",
+    "ssl.keystore.certificate.chain",
+    "ssl.key.location",
+    "ssl.key.pem",
+    "ssl.certificate.location",
+    "ssl.certificate.pem",
+];
+
 /// Looks up a setting.
 pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -26,9 +47,7 @@ impl Security {
     pub fn read(setting: Lookup<'_>) -> Result<Security, String> {
         const PROTOCOL: &str = "security.protocol";
         let Some(name) = setting(PROTOCOL) else {
-            let hints =
-                ["sasl.jaas.config", "sasl.username", "ssl.truststore.location", "ssl.ca.location", "ssl.keystore.location"];
-            return match hints.into_iter().find(|hint| setting(hint).is_some()) {
+            return match HINTS.into_iter().find(|hint| setting(hint).is_some()) {
                 Some(hint) => {
                     Err(format!("{hint} is set, but {PROTOCOL} is not: set it to SASL_SSL, SSL, SASL_PLAINTEXT or PLAINTEXT"))
                 }
@@ -47,5 +66,18 @@ impl Security {
     /// Whether connections use TLS.
     pub fn has_tls(&self) -> bool {
         self.encryption.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_that_expects_protection_does_not_connect_in_the_clear() {
+        for hint in ["sasl.mechanism", "ssl.truststore.certificates", "ssl.ca.pem"] {
+            let refused = Security::read(&|name| (name == hint).then(|| "x".to_string())).expect_err(hint);
+            assert!(refused.starts_with(&format!("{hint} is set, but security.protocol is not")), "{refused}");
+        }
     }
 }

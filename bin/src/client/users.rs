@@ -2,7 +2,7 @@
 
 use super::admin::only;
 use super::{Client, Failure, Target};
-use crate::entropy::entropy;
+use crate::entropy::salt;
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::alter_user_scram_credentials::{self as alter, request};
 use ottla_core::protocol::messages::describe_user_scram_credentials as describe;
@@ -61,8 +61,7 @@ impl Client {
 }
 
 fn upsertion(user: &str, mechanism: ScramMechanism, password: &Password<'_>) -> Result<request::Upsertions, Failure> {
-    let salt = entropy::<3>().map_err(|error| Failure::Nonsense(format!("there are no random numbers: {error}")))?;
-    let salt = salt.map(u64::to_le_bytes).concat();
+    let salt = salt().map_err(Failure::Nonsense)?;
     Ok(request::Upsertions {
         name: Text::from(user),
         mechanism: mechanism as i8,

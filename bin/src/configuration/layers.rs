@@ -126,6 +126,9 @@ impl Layers {
         }
         // A setting that seems to be missing may be in the unreadable part of the file.
         let node = if is_file_broken { None } else { NodeConfiguration::read(&counting, &mut faults) };
+        if let Some((node, entry)) = node.as_ref().zip(counting.get(super::CLIENT_AUTH)) {
+            remarks.extend(super::protection::ignored_client_auth(node).map(|sentence| Finding::at(&entry.origin, sentence)));
+        }
         // Values that are legal alone may contradict each other.
         if let Some(node) = node.as_ref().filter(|_| faults.is_empty()) {
             let whole = BrokerSettings::parse(&node.for_core());

@@ -23,6 +23,7 @@ mod node;
 mod own;
 mod protection;
 mod protocol;
+mod protocol_map;
 mod sasl;
 mod sources;
 mod toml_file;
@@ -43,6 +44,6 @@ pub use node::{MetricsPlace, NodeConfiguration};
 pub use own::{
     AUDIT_FILE, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting,
 };
-pub use protocol::Protocol;
+pub use protocol::{CLIENT_AUTH, Protocol};
 pub use sasl::reception;
 pub use sources::Sources;

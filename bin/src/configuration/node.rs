@@ -12,6 +12,7 @@ use super::log_settings::LogSettings;
 use super::own::AUDIT_FILE;
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::protection::contradictions;
+use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
 use super::{Finding, ListenerSettings, Protocol, id_text};
 use ottla_core::broker::{Balancer, Upkeep};
@@ -311,14 +312,17 @@ impl<'a> Reader<'a> {
         ListenerSettings::of(listener, self.counting.values().map(|entry| (entry.name.as_str(), entry.value.as_str())))
     }
 
-    /// The protocol of a listener: from the map, or from its name if that is a protocol. The error is an unknown word of the map.
-    fn protocol(&self, listener: &str) -> Result<Protocol, &'a str> {
-        let map = self.text("listener.security.protocol.map").unwrap_or_default();
-        let mut pairs =
-            map.split(',').filter_map(|pair| pair.split_once(':')).map(|(name, protocol)| (name.trim(), protocol.trim()));
-        match pairs.find(|(name, _)| name.eq_ignore_ascii_case(listener)) {
-            Some((_, word)) => Protocol::parse(word).ok_or(word),
-            None => Ok(Protocol::parse(listener).unwrap_or_default()),
+    /// The protocol of a listener: from the map, or from its name if that is a protocol.
+    fn protocol(&self, listener: &str) -> Option<Protocol> {
+        ProtocolMap::parse(self.text(PROTOCOL_MAP).unwrap_or_default()).ok()?.protocol(listener)
+    }
+
+    /// Notes a malformed map, or a listener that would be PLAINTEXT by mistake.
+    fn check_protocols(&mut self, listeners: &[Listener]) {
+        let settings = self.counting.values().filter(|entry| !entry.value.trim().is_empty()).map(|entry| entry.name.as_str());
+        let map = ProtocolMap::parse(self.text(PROTOCOL_MAP).unwrap_or_default());
+        if let Err(sentence) = map.and_then(|map| map.check(listeners, settings)) {
+            self.note(if self.text(PROTOCOL_MAP).is_some() { PROTOCOL_MAP } else { "listeners" }, sentence);
         }
     }
 
@@ -329,13 +333,10 @@ impl<'a> Reader<'a> {
             Ok(all) => all,
             Err(reason) => return self.fault(NAME, format!("{NAME}: {reason}")),
         };
+        self.check_protocols(&all);
         let (mut clients, mut peers): (Vec<Listener>, Option<Listener>) = (Vec::new(), None);
         for listener in all {
             let name = listener.name.clone();
-            if let Err(word) = self.protocol(&name) {
-                let known = "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
-                return self.fault(NAME, format!("{NAME}: {word} of the listener {name} is no security protocol; {known}."));
-            }
             let known = || clients.iter().chain(&peers);
             if known().any(|other| other.name == name) {
                 return self.fault(NAME, format!("{NAME} names {name} twice; each listener needs its own name."));

@@ -104,11 +104,11 @@ fn mistakes_are_named_in_a_sentence() {
         ("node.id=1\nlog.dirs=a\nauthorizer.class.name=a.B", "authorizer.class.name=a.B: Ottla loads no Java classes"),
         ("node.id=1\nlog.dirs=a\nsecurity.inter.broker.protocol=TLS", "=TLS is not PLAINTEXT, SSL,"),
         (
-            "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\nsecurity.inter.broker.protocol=SSL",
+            "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\nsecurity.inter.broker.protocol=SSL",
             "asks for TLS between brokers",
         ),
         (
-            "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\ninter.broker.listener.name=SSL",
+            "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\ninter.broker.listener.name=SSL",
             "asks for TLS between brokers",
         ),
         ("node.id=1\nlog.dirs=a\nottla.metrics.listener=9404", "\"9404\" is not of the form host:port; use host:port or off."),
@@ -169,4 +169,49 @@ fn log_dirs_names_several_folders_up_to_a_limit() {
         |count: usize| read(&format!("node.id=1\nlog.dirs={}", (0..count).map(|n| format!("/d{n}, ")).collect::<String>()));
     assert_eq!(with(2).map(|node| node.data), Ok(vec!["/d0".into(), "/d1".into()]));
     assert!(with(FOLDERS_MAX).is_ok() && with(FOLDERS_MAX + 1).is_err());
+}
+
+#[test]
+fn no_listener_is_plaintext_by_mistake() {
+    let with = |map: &str, more: &str| read(&format!("node.id=1\nlog.dirs=a\nlisteners=OUT://h:1\n{PROTOCOL_MAP}={map}\n{more}"));
+    for (map, more, part) in [
+        ("OUT=SSL", "", "is not of the form NAME:PROTOCOL"),
+        (":SSL", "", "is not of the form NAME:PROTOCOL"),
+        ("IN:PLAINTEXT OUT:SSL", "", "is no security protocol"),
+        ("OUT:PLAINTEXT,out:SSL", "", "two protocols"),
+        ("OTU:SASL_SSL", "", "no protocol for the listener OUT"),
+        ("", "ssl.keystore.location=k", "no protocol for the listener OUT"),
+        ("", "listener.name.out.plain.sasl.jaas.config=x", "no protocol for the listener OUT"),
+        ("", "listeners=SSL://h:1,CONTROLLER://h:2", "no protocol for the listener CONTROLLER"),
+    ] {
+        let refused = with(map, more).expect_err(map);
+        assert!(refused.contains(part), "{map} {more}: {refused}");
+    }
+    for (map, more) in [
+        ("", "ssl.keystore.location="),
+        ("IN:PLAINTEXT", "listener.name.http.ssl.keystore.location=k"),
+        ("OUT:PLAINTEXT,IN:SSL,", "ssl.keystore.location=k"),
+    ] {
+        assert_eq!(with(map, more).map(|node| node.clients[0].protocol), Ok(Protocol::Plaintext));
+    }
+}
+
+#[test]
+fn a_broker_that_checks_its_clients_checks_other_brokers_too() {
+    for (clients, peers, more, is_legal) in [
+        ("SASL_PLAINTEXT", "PLAINTEXT", "", false),
+        ("PLAINTEXT", "SASL_SSL", "", false),
+        ("SSL", "PLAINTEXT", "ssl.client.auth=required", false),
+        ("SSL", "SSL", "ssl.client.auth=requested", false),
+        ("SASL_SSL", "SASL_SSL", "ssl.client.auth=required", false),
+        ("SSL", "SSL", "", true),
+        ("SASL_SSL", "SSL", "ssl.client.auth=required", true),
+        ("SASL_SSL", "SASL_SSL", "listener.name.controller.ssl.client.auth=REQUIRED", true),
+        ("SASL_PLAINTEXT", "PLAINTEXT", "ottla.cluster.secret=the secret of this test", true),
+    ] {
+        let head = "node.id=1\nlog.dirs=a\nlisteners=A://h:1,CONTROLLER://h:2";
+        let refused = read(&format!("{head}\n{PROTOCOL_MAP}=A:{clients},CONTROLLER:{peers}\n{more}")).err();
+        let lacks_secret = refused.as_ref().map(|why| why.contains("without a cluster secret"));
+        assert_eq!(lacks_secret, (!is_legal).then_some(true), "{clients} {peers} {more}: {refused:?}");
+    }
 }

@@ -4,7 +4,8 @@
 //! needs no ACL.
 
 use super::own::SECRET_FILE;
-use super::{NodeConfiguration, Protocol};
+use super::sasl::listeners;
+use super::{CLIENT_AUTH, ListenerSettings, NodeConfiguration, Protocol};
 
 /// The setting at fault and a sentence, for each contradiction.
 pub fn contradictions(node: &NodeConfiguration) -> Vec<(&'static str, String)> {
@@ -37,6 +38,29 @@ pub fn contradictions(node: &NodeConfiguration) -> Vec<(&'static str, String)> {
              {SECRET_FILE} to a file with the same secret on all brokers."
         );
         faults.push((AUTHORIZER, sentence));
+    } else if node.secret.is_none()
+        && node.peers_protocol.client_auth(settings) != "required"
+        && let Some((name, ..)) = listeners(node).find(|(_, protocol, settings)| checks_clients(*protocol, settings))
+    {
+        let sentence = format!(
+            "The listener {name} checks who its clients are, but without a cluster secret a program could pose as a broker and read \
+             all data; set {SECRET_FILE} to a file with the same secret on all brokers."
+        );
+        faults.push(("listeners", sentence));
     }
     faults
+}
+
+fn checks_clients(protocol: Protocol, settings: &ListenerSettings) -> bool {
+    protocol.has_sasl() || protocol.client_auth(settings) != "none"
+}
+
+/// A sentence for each SASL_SSL listener that ignores the general `ssl.client.auth`.
+pub fn ignored_client_auth(node: &NodeConfiguration) -> impl Iterator<Item = String> {
+    listeners(node).filter_map(|(name, protocol, settings)| {
+        let wish = settings.get(CLIENT_AUTH).filter(|_| protocol == Protocol::SaslSsl)?;
+        let own = format!("listener.name.{}.{CLIENT_AUTH}", name.to_ascii_lowercase());
+        let sentence = format!("{CLIENT_AUTH} has no effect on the SASL_SSL listener {name}, as in Kafka; set {own}={wish}.");
+        (!wish.eq_ignore_ascii_case(&protocol.client_auth(settings))).then_some(sentence)
+    })
 }

@@ -1,6 +1,10 @@
 //! [`Protocol`]: the security protocol of a listener or of a client, by Kafka's names.
 
+use super::ListenerSettings;
 use std::fmt;
+
+/// The setting that makes a listener ask for the certificates of clients.
+pub const CLIENT_AUTH: &str = "ssl.client.auth";
 
 /// Whether a connection is encrypted, and whether its client logs in.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -45,6 +49,13 @@ impl Protocol {
     #[must_use]
     pub fn has_sasl(self) -> bool {
         matches!(self, Protocol::SaslPlaintext | Protocol::SaslSsl)
+    }
+
+    /// The value of [`CLIENT_AUTH`] that a listener obeys, in small letters. SASL_SSL obeys it only with the listener's prefix (KIP-684).
+    #[must_use]
+    pub fn client_auth(self, settings: &ListenerSettings) -> String {
+        let is_obeyed = !self.has_sasl() || settings.name_of(CLIENT_AUTH) != CLIENT_AUTH;
+        settings.get(CLIENT_AUTH).filter(|_| self.has_tls() && is_obeyed).unwrap_or("none").to_ascii_lowercase()
     }
 }
 

@@ -87,7 +87,7 @@ pub fn reception(node: &NodeConfiguration, log: &Logger) -> Result<ReceptionSett
 }
 
 /// All listeners in the order of their ids: the one for other brokers comes last.
-fn listeners(node: &NodeConfiguration) -> impl Iterator<Item = (&str, Protocol, &ListenerSettings)> {
+pub(super) fn listeners(node: &NodeConfiguration) -> impl Iterator<Item = (&str, Protocol, &ListenerSettings)> {
     let clients = node.clients.iter().map(|listener| (listener.name.as_str(), listener.protocol, &listener.settings));
     let name =
         node.peers_settings.get("controller.listener.names").and_then(|names| names.split(',').next()).unwrap_or("CONTROLLER");
@@ -219,7 +219,7 @@ mod tests {
     const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
     fn judged(lines: &str) -> Result<NodeConfiguration, String> {
-        let base = "node.id=1\nlog.dirs=x\nlisteners=A://h:1,B://h:2,C://h:3\nlistener.security.protocol.map=A:SASL_PLAINTEXT,C:SASL_PLAINTEXT";
+        let base = "node.id=1\nlog.dirs=x\nlisteners=A://h:1,B://h:2,C://h:3\nlistener.security.protocol.map=A:SASL_PLAINTEXT,B:PLAINTEXT,C:SASL_PLAINTEXT";
         let entry = |(name, value): (&str, &str)| Entry { name: name.into(), value: value.into(), origin: Origin::CommandLine };
         let entries = base.lines().chain(lines.lines()).filter_map(|line| line.split_once('=')).map(entry).collect();
         let judgement = Layers { entries, faults: Vec::new() }.judge(Thoroughness::Everything);
@@ -262,5 +262,13 @@ mod tests {
             let fault = judged(lines).err().unwrap_or_default();
             assert!(fault.contains(why) && !fault.contains("hunter2"), "{lines}: {fault}");
         }
+    }
+
+    #[test]
+    fn admins_log_in_at_the_controllers_listener() {
+        let lines = "listeners=PLAINTEXT://h:1,CONTROLLER://h:2\nlistener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT\n\
+                     ottla.cluster.secret=the secret of this test";
+        let reception = reception(&judged(lines).expect("legal"), &Logger::root(slog::Discard, slog::o!())).expect("legal");
+        assert_eq!(Vec::from_iter(reception.policies.into_keys()), [ListenerId(1)]);
     }
 }

@@ -19,10 +19,11 @@ pub use guard::Guard;
 
 use crate::disk::Flushes;
 use crate::logs::Dropped;
+use exposition::{Exposition, Kind};
 use health::Verdict;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
+use hyper::header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
@@ -30,7 +31,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use ottla_net::{Lookout, NodeMetrics};
 use std::convert::Infallible;
 use std::io;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, SystemTime};
@@ -49,6 +50,8 @@ const HEAD_MAX: Duration = Duration::from_secs(5);
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// How long the server waits for the broker's loop.
 const LOOK_MAX: Duration = Duration::from_secs(2);
+/// Pause before the answer to a wrong login. With [`CONNECTIONS_MAX`], it bounds the guesses per second.
+const LOGIN_FAILURE_PAUSE: Duration = Duration::from_millis(250);
 /// Pause after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -73,6 +76,7 @@ struct Shared {
     turn: tokio::sync::Mutex<()>,
     started: SystemTime,
     guard: Guard,
+    logins_failed: AtomicU64,
 }
 
 #[derive(Clone)]
@@ -99,7 +103,13 @@ impl Metrics {
     pub fn serve(listener: std::net::TcpListener, guard: Guard) -> io::Result<Metrics> {
         listener.set_nonblocking(true)?;
         let turn = tokio::sync::Mutex::new(());
-        let shared = Shared { stage: Mutex::new(Stage::Starting), turn, started: SystemTime::now(), guard };
+        let shared = Shared {
+            stage: Mutex::new(Stage::Starting),
+            turn,
+            started: SystemTime::now(),
+            guard,
+            logins_failed: AtomicU64::new(0),
+        };
         let metrics = Metrics(Arc::new(shared));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let served = metrics.clone();
@@ -143,6 +153,11 @@ impl Metrics {
             "/health" | "/health/ready" => tell(self.verdict(health::ready).await),
             "/health/live" => tell(self.verdict(health::live).await),
             _ if !self.0.guard.admits(request.headers()) => {
+                // A browser asks without a login first.
+                if request.headers().contains_key(AUTHORIZATION) {
+                    self.0.logins_failed.fetch_add(1, Ordering::Relaxed);
+                    sleep(LOGIN_FAILURE_PAUSE).await;
+                }
                 let mut refused = text(StatusCode::UNAUTHORIZED, "Log in with a name and a password.\n");
                 refused
                     .headers_mut()
@@ -162,7 +177,9 @@ impl Metrics {
         let flushes = counted.flushes.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let lines_dropped = counted.lines_dropped.load(Ordering::Acquire);
         let page = page::page(&node, &flushes, lines_dropped, &counted.credentials.expiries(), self.0.started);
-        let mut response = text(StatusCode::OK, page);
+        let (mut own, failed) = (Exposition::default(), self.0.logins_failed.load(Ordering::Relaxed));
+        own.single("ottla_http_logins_failed_total", Kind::Counter, "HTTP requests with a wrong name or password.", failed);
+        let mut response = text(StatusCode::OK, page + &own.into_text());
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(exposition::CONTENT_TYPE));
         response
     }
@@ -219,6 +236,8 @@ async fn converse(stream: impl AsyncRead + AsyncWrite + Unpin, metrics: Metrics)
     });
     http1::Builder::new()
         .timer(TokioTimer::new())
+        // A guesser that hangs up keeps its place until its pause is over.
+        .half_close(true)
         .header_read_timeout(HEAD_MAX)
         .max_buf_size(HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), answer)

@@ -43,6 +43,11 @@ impl KeySource {
         }
     }
 
+    /// Whether the keys cross a network without TLS.
+    pub(super) fn is_exposed(&self) -> bool {
+        matches!(self, KeySource::Web(url) if !url.has_tls && !url.is_loopback())
+    }
+
     /// Reads the keys, and blocks meanwhile. `tls` is for `https:`.
     pub(super) fn load(&self, tls: Option<&Arc<ClientConfig>>) -> Result<Keys, String> {
         let json = match self {
@@ -73,7 +78,10 @@ pub(super) fn web_client(listener: &ListenerSettings) -> Result<Arc<ClientConfig
     if known.is_empty() {
         return Err("The broker can't check the certificate of the OAuth server: the system has no authorities; set ssl.truststore.location".to_string());
     }
-    client_config(&ListenerSettings::default(), Trust::new(known, &Arc::new(provider())), None)
+    let mut trust = Trust::new(known, &Arc::new(provider()));
+    // The web's authorities vouch only for the alternative names, and name constraints bind only these.
+    trust.accepts_common_name = false;
+    client_config(&ListenerSettings::default(), trust, None)
 }
 
 fn read_bounded(file: File) -> Result<Vec<u8>, String> {

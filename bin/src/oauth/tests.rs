@@ -240,10 +240,23 @@ fn an_https_server_needs_a_trusted_certificate_for_its_name() {
         let pem = format!("-----BEGIN CERTIFICATE-----\n{pem}\n-----END CERTIFICATE-----");
         let settings = [("ssl.truststore.certificates", pem.as_str()), ("ssl.endpoint.identification.algorithm", "")];
         let tls = super::source::web_client(&ListenerSettings::flat(settings)).expect("a trust store");
-        let url = Url::parse(true, &format!("//127.0.0.1:{port}/")).expect("a URL");
+        let url = Url::parse(true, &format!("//localhost:{port}/")).expect("a URL");
         get(&url, Some(&tls), Duration::from_millis(JWKS_FETCH_MS_MAX))
     };
-    let (right, other) = (made("127.0.0.1"), made("other"));
+    let (right, other) = (made("localhost"), made("other"));
     assert_eq!(fetched(&right, &right), Ok(b"{}".to_vec()));
     assert!(fetched(&right, &other).is_err() && fetched(&other, &other).is_err());
+    let (mut parameters, signing_key) = (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().expect("a key"));
+    parameters.distinguished_name.push(rcgen::DnType::CommonName, "localhost");
+    let common = rcgen::CertifiedKey { cert: parameters.self_signed(&signing_key).expect("a certificate"), signing_key };
+    assert!(fetched(&common, &common).is_err(), "the common name does not count");
+}
+
+#[test]
+fn keys_from_another_machine_without_tls_are_exposed() {
+    let is_exposed = |url| KeySource::parse(url).expect("a URL").is_exposed();
+    assert!(["http://idp/keys", "http://10.0.0.1", "http://localhost.example"].into_iter().all(is_exposed));
+    assert!(
+        !["https://idp/keys", "http://localhost:1", "http://127.0.0.1", "http://[::1]", "file:/k"].into_iter().any(is_exposed)
+    );
 }

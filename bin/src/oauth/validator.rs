@@ -53,6 +53,13 @@ struct State {
 /// # Errors
 /// A sentence: the file has no keys, or the trust store is unreadable.
 pub fn start(oauth: OAuthSettings, listener: &ListenerSettings, log: &Logger) -> Result<Arc<dyn BearerValidator>, String> {
+    if oauth.source.is_exposed() {
+        warn!(
+            log,
+            "the OAuth keys come from {} without TLS, so an attacker on the network can log in as any user; use https",
+            oauth.source
+        );
+    }
     let is_https = matches!(&oauth.source, KeySource::Web(url) if url.has_tls);
     let tls = is_https.then(|| web_client(listener)).transpose().map_err(|reason| format!("{reason}."))?;
     Ok(Validator::start(oauth, tls, Duration::from_millis(JWKS_PAUSE_MS_MIN), log.clone())?)

@@ -8,7 +8,7 @@ use super::certificate::Certificate;
 use super::principal::PrincipalRules;
 use super::stores::{KEY_STORE, TRUST_STORE, key_store, trust_store};
 use super::trust::Trust;
-use crate::configuration::{ListenerSettings, Protocol};
+use crate::configuration::{CLIENT_AUTH, ListenerSettings, Protocol};
 use ottla_core::security::{Identity, Proof};
 use rustls::client::Resumption;
 use rustls::crypto::{CryptoProvider, ring};
@@ -19,7 +19,6 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 use std::sync::Arc;
 
-const CLIENT_AUTH: &str = "ssl.client.auth";
 const RULES: &str = "ssl.principal.mapping.rules";
 
 /// Everything that a handshake needs.
@@ -48,8 +47,7 @@ impl Context {
             |who: &str| trust.clone().ok_or(format!("the broker can't check the certificates of {who}; set {TRUST_STORE}"));
         let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&versions);
         let builder = builder.map_err(|error| error.to_string())?;
-        let is_obeyed = !protocol.has_sasl() || settings.name_of(CLIENT_AUTH) != CLIENT_AUTH;
-        let builder = match settings.get(CLIENT_AUTH).filter(|_| is_obeyed).unwrap_or("none").to_ascii_lowercase().as_str() {
+        let builder = match protocol.client_auth(settings).as_str() {
             "none" => builder.with_no_client_auth(),
             wish @ ("requested" | "required") => {
                 let mut trust = trust_for("clients")?;

@@ -27,12 +27,14 @@ pub struct Trust {
     provider: Arc<CryptoProvider>,
     /// Whether a server's certificate must name the host.
     pub checks_host: bool,
+    /// Whether the common name may name the host, in a certificate without a DNS name.
+    pub accepts_common_name: bool,
     /// Whether a client must present a certificate.
     pub is_mandatory: bool,
 }
 
 impl Trust {
-    /// Trusts these certificates, and demands everything.
+    /// Trusts these certificates, and demands everything that Java demands.
     pub fn new(known: Vec<CertificateDer<'static>>, provider: &Arc<CryptoProvider>) -> Trust {
         let mut authorities = RootCertStore::empty();
         let is_authority = |der: &&CertificateDer<'_>| Certificate::parse(der).is_some_and(|parsed| parsed.is_authority);
@@ -45,7 +47,16 @@ impl Trust {
         // The names must fit into one handshake message. Without names, a client presents any certificate.
         let fits = hints.iter().map(|hint| hint.as_ref().len() + 2).sum::<usize>() <= usize::from(u16::MAX / 4);
         let hints = if fits { hints } else { Vec::new() };
-        Trust { known, authorities, chains, hints, provider: provider.clone(), checks_host: true, is_mandatory: true }
+        Trust {
+            known,
+            authorities,
+            chains,
+            hints,
+            provider: provider.clone(),
+            checks_host: true,
+            accepts_common_name: true,
+            is_mandatory: true,
+        }
     }
 
     /// Whether the certificate itself is in the store. If so, it must be valid now.
@@ -108,7 +119,7 @@ impl ServerCertVerifier for Trust {
             let algorithms = self.provider.signature_verification_algorithms.all;
             verify_server_cert_signed_by_trust_anchor(&parsed, &self.authorities, signers, now, algorithms)?;
         }
-        if self.checks_host && !has_as_common_name(own, host) {
+        if self.checks_host && !(self.accepts_common_name && has_as_common_name(own, host)) {
             verify_server_name(&parsed, host)?;
         }
         Ok(ServerCertVerified::assertion())
@@ -139,4 +150,22 @@ impl ClientCertVerifier for Trust {
     }
 
     signatures!();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustls::pki_types::pem::PemObject;
+
+    #[test]
+    fn the_common_name_counts_only_without_a_dns_name() {
+        let read = |name| CertificateDer::from_pem_file(format!("{}/tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR")));
+        let trust = Trust::new(vec![read("ca.pem").expect("a fixture")], &Arc::new(crate::tls::context::provider()));
+        let is_for = |file, host: &str| {
+            let (own, host) = (read(file).expect("a fixture"), ServerName::try_from(host).expect("a name"));
+            trust.verify_server_cert(&own, &[], &host, &[], UnixTime::now()).is_ok()
+        };
+        assert!(is_for("broker.pem", "broker") && !is_for("broker.pem", "other"));
+        assert!(is_for("elsewhere.pem", "elsewhere.example") && !is_for("elsewhere.pem", "elsewhere"));
+    }
 }

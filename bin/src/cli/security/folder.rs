@@ -14,7 +14,7 @@ use super::authority::Authority;
 use crate::client::{property, scram_login};
 use crate::configuration::{Address, METRICS_LISTENER, SECRET_FILE, parse_pairs};
 use crate::disk::sync_folder;
-use crate::entropy::entropy;
+use crate::entropy::{entropy, salt};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_core::security::{ScramCredential, ScramMechanism};
@@ -278,7 +278,7 @@ pub fn client_settings(servers: &str, ca: &Path, user: &str, password: &str) -> 
 fn shared_settings(plan: &Plan<'_>, password: &str) -> Result<String, String> {
     let (user, iterations, replicas) = (plan.user, *ScramMechanism::ITERATIONS.start(), plan.brokers.len().min(3));
     let credential = |mechanism: ScramMechanism| {
-        let salt = random_text()?.into_bytes();
+        let salt = salt()?;
         let salted = mechanism.salted_password(password.as_bytes(), &salt, iterations);
         let ScramCredential { stored_key, server_key, .. } = ScramCredential::new(mechanism, &salted, &salt, iterations);
         let keys = [salt, stored_key, server_key].map(|bytes| STANDARD.encode(bytes));
