@@ -15,6 +15,8 @@ pub fn start_with_sasl(name: &str) -> (Broker, String) {
     let properties = format!(
         "node.id=1\ncontroller.quorum.voters=1@127.0.0.1:{peers}\n\
          listeners=PLAINTEXT://127.0.0.1:{plain},SASL_PLAINTEXT://127.0.0.1:{sasl},CONTROLLER://127.0.0.1:{peers}\n\
+         listener.security.protocol.map=CONTROLLER:PLAINTEXT\n\
+         ottla.cluster.secret=the secret of this test\n\
          listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
          user_admin=\"admin\" user_bob=\"bob\" user_nobody=\"nobody\";\n\
          sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512\ndelegation.token.secret.key=only-for-tests\n{AUTHORIZER}"
