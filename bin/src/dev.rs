@@ -4,10 +4,10 @@
 //! the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
 
 use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAULT, for_clients};
-use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security, property};
-use crate::configuration::{LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs};
-use crate::disk::sync_folder;
-use crate::entropy::entropy;
+use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security};
+use crate::configuration::{LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs, property};
+use crate::entropy::random_hex;
+use crate::private_file;
 use crate::probe::brokers_alive;
 use crate::shell_word::quote;
 use crate::signals::{self, Signal};
@@ -15,7 +15,6 @@ use clap::Args;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpListener;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, ChildStdin, Command, ExitCode, ExitStatus, Stdio};
@@ -148,7 +147,9 @@ impl Dev {
             let keys =
                 if self.secure { security.key_settings(id.into()) } else { format!("{SECRET_FILE}={}\n", secret.display()) };
             let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared));
-            write_privately(&config(id), &text).map_err(failed)?;
+            // The properties may have secrets. If the file is a link, the link stays.
+            let file = fs::canonicalize(config(id)).unwrap_or_else(|_| config(id));
+            private_file::replace(&file, &text).map_err(failed)?;
             configs.push(config(id));
         }
         Ok(configs)
@@ -308,13 +309,7 @@ fn make_secret(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
-    let secret: String = entropy::<4>()?.iter().map(|word| format!("{word:016x}")).collect();
-    let staged = path.with_extension("new");
-    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&staged)?;
-    writeln!(file, "{secret}")?;
-    file.sync_all()?;
-    fs::rename(staged, path)?;
-    path.parent().map_or(Ok(()), sync_folder)
+    private_file::replace(path, &(random_hex::<32>().map_err(io::Error::other)? + "\n"))
 }
 
 /// Adds the settings of the existing file that the new text does not set.
@@ -331,13 +326,6 @@ fn add_missing(mut text: String, other: &str) -> String {
         }
     }
     text
-}
-
-/// Writes a file that only its owner may read: a broker's properties may have secrets.
-fn write_privately(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    file.set_permissions(fs::Permissions::from_mode(0o600))?;
-    file.write_all(text.as_bytes())
 }
 
 /// This program, as a shell starts it from any folder.

@@ -1,4 +1,4 @@
-//! [`entropy`]: random numbers from the system.
+//! [`entropy`]: random numbers from the system, and the secrets and salts that consist of them.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -8,14 +8,35 @@ use std::io::{self, Read};
 /// # Errors
 /// The system has no `/dev/urandom`.
 pub fn entropy<const COUNT: usize>() -> io::Result<[u64; COUNT]> {
-    let mut urandom = File::open("/dev/urandom")?;
-    let mut numbers = [0; COUNT];
-    for number in &mut numbers {
-        let mut bytes = [0; 8];
-        urandom.read_exact(&mut bytes)?;
-        *number = u64::from_le_bytes(bytes);
-    }
-    Ok(numbers)
+    let mut numbers = [[0; 8]; COUNT];
+    fill(numbers.as_flattened_mut())?;
+    Ok(numbers.map(u64::from_le_bytes))
+}
+
+/// Random bytes that nobody can guess.
+///
+/// # Errors
+/// A sentence without a full stop.
+pub fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
+    let mut bytes = [0; COUNT];
+    fill(&mut bytes).map_err(|error| format!("there are no random numbers: {error}"))?;
+    Ok(bytes)
+}
+
+/// Random bytes as hexadecimal digits, which no file format must escape.
+///
+/// # Errors
+/// A sentence without a full stop.
+pub fn random_hex<const BYTES: usize>() -> Result<String, String> {
+    Ok(random_bytes::<BYTES>()?.map(|byte| format!("{byte:02x}")).concat())
+}
+
+/// A new password or key: 192 random bits as hexadecimal digits.
+///
+/// # Errors
+/// A sentence without a full stop.
+pub fn random_secret() -> Result<String, String> {
+    random_hex::<24>()
 }
 
 /// A new SCRAM salt. All salts of Ottla's tools look alike, and like those that a broker invents for unknown users.
@@ -23,6 +44,9 @@ pub fn entropy<const COUNT: usize>() -> io::Result<[u64; COUNT]> {
 /// # Errors
 /// A sentence without a full stop.
 pub fn salt() -> Result<Vec<u8>, String> {
-    let words = entropy::<3>().map_err(|error| format!("there are no random numbers: {error}"))?;
-    Ok(words.map(u64::to_le_bytes).concat())
+    random_bytes::<24>().map(Vec::from)
+}
+
+fn fill(bytes: &mut [u8]) -> io::Result<()> {
+    File::open("/dev/urandom")?.read_exact(bytes)
 }

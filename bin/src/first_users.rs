@@ -1,25 +1,21 @@
-//! [`FirstUser`]: a SCRAM user that `kafka-storage format --add-scram` leaves in a data folder.
+//! The SCRAM users that `kafka-storage format --add-scram` leaves in a data folder.
 //!
 //! The file `first-users` has one user on each line, in the form of the setting `ottla.scram.first.users`. The broker adds them to
 //! those of that setting. The file has no password. Source: KIP-900.
 
-use crate::configuration::first_user;
-use crate::disk::sync_folder;
-use crate::entropy::entropy;
+use crate::configuration::first_user::{FirstUser, from_line, to_line};
+use crate::entropy;
+use crate::private_file;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_core::security::{ScramCredential, ScramMechanism};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 const FILE: &str = "first-users";
 const FORM: &str = "write SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
-
-/// A name with one credential.
-pub type FirstUser = (String, ScramMechanism, ScramCredential);
 
 /// Parses `SCRAM-SHA-256=[name=alice,password=secret]`. It may have `iterations`, `salt`, and `saltedpassword` instead of `password`.
 ///
@@ -45,8 +41,7 @@ pub fn parse(text: &str) -> Result<FirstUser, String> {
         _ if !pairs.is_empty() => return Err(FORM.to_owned()),
         (None, Some(salt), Some(salted)) => (salt, salted),
         (Some(password), salt, None) if !password.is_empty() => {
-            let random = entropy::<3>().map_err(|error| format!("there are no random numbers: {error}"))?;
-            let salt = salt.unwrap_or_else(|| random.map(u64::to_le_bytes).concat());
+            let salt = salt.map_or_else(entropy::salt, Ok)?;
             (salt.clone(), mechanism.salted_password(password.as_bytes(), &salt, iterations))
         }
         _ => return Err("a user needs either password, or both salt and saltedpassword".to_owned()),
@@ -59,18 +54,9 @@ pub fn parse(text: &str) -> Result<FirstUser, String> {
 /// # Errors
 /// A sentence: the system refuses it.
 pub fn write(folder: &Path, users: &[FirstUser]) -> Result<(), String> {
-    let line = |(name, mechanism, credential): &FirstUser| {
-        let keys = [&credential.salt, &credential.stored_key, &credential.server_key].map(|bytes| STANDARD.encode(bytes));
-        format!("{name}:{}:{}:{}\n", mechanism.name(), credential.iterations, keys.join(":"))
-    };
+    let text: String = users.iter().map(|user| to_line(user) + "\n").collect();
     let path = folder.join(FILE);
-    let write = || {
-        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
-        file.write_all(users.iter().map(line).collect::<String>().as_bytes())?;
-        file.sync_all()?;
-        sync_folder(folder)
-    };
-    write().map_err(|error| format!("{} can't be written: {error}.", path.display()))
+    private_file::create(&path, &text).map_err(|error| format!("{} can't be written: {error}.", path.display()))
 }
 
 /// The users of the first of these folders that has the file.
@@ -80,7 +66,7 @@ pub fn write(folder: &Path, users: &[FirstUser]) -> Result<(), String> {
 pub fn read(folders: &[PathBuf]) -> Result<Vec<FirstUser>, String> {
     let Some(path) = folders.iter().map(|folder| folder.join(FILE)).find(|path| path.exists()) else { return Ok(Vec::new()) };
     let users = fs::read_to_string(&path)
-        .and_then(|text| text.lines().map(first_user).collect::<Option<_>>().ok_or(io::ErrorKind::InvalidData.into()));
+        .and_then(|text| text.lines().map(from_line).collect::<Option<_>>().ok_or(io::ErrorKind::InvalidData.into()));
     users.map_err(|error| format!("{} can't be read: {error}. If the cluster has its users, delete the file.", path.display()))
 }
 

@@ -9,6 +9,7 @@ mod configuration;
 mod cpu_ticks;
 mod data_folder;
 mod data_folders;
+mod datetime;
 mod dev;
 mod disk;
 mod entropy;
@@ -27,6 +28,7 @@ mod logs;
 mod metrics;
 mod oauth;
 mod ports;
+mod private_file;
 mod probe;
 #[cfg(test)]
 mod scratch;

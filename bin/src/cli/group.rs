@@ -7,11 +7,11 @@ pub mod lag;
 pub mod reset;
 mod scope;
 
-use super::datetime::{datetime, duration, now_ms};
 use super::names::GroupName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::{Assignment, Client, Committer, Failure, Group, TopicPartition};
+use crate::datetime::{datetime, duration, now_ms};
 use ottla_core::protocol::ErrorCode;
 use reset::{Adjusted, Goal, Move, NoPlan};
 pub use scope::Scope;

@@ -10,7 +10,6 @@ mod cluster;
 mod config;
 mod config_file;
 pub mod consume;
-pub mod datetime;
 mod doctor;
 mod explain;
 pub mod group;

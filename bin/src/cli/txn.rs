@@ -1,10 +1,10 @@
 //! `ottla txn`: lists, describes and aborts transactions.
 
-use super::datetime::now_ms;
 use super::names::TransactionalId;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::{Client, Failure};
+use crate::datetime::now_ms;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::list_transactions::ListTransactionsRequest;
 use std::process::ExitCode;

@@ -4,13 +4,14 @@
 
 use super::output::{Format, Report, Section};
 use super::{Failed, Print, Reach, print};
-use crate::client::{Client, Password, property};
-use crate::entropy::entropy;
+use crate::client::{Client, Password};
+use crate::configuration::property;
+use crate::entropy::random_secret;
+use crate::private_file;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::security::{AclFilter, ScramMechanism};
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -119,10 +120,10 @@ impl UserCommand {
 
 impl Credentials {
     fn set(&self, client: &mut Client, title: &'static str, sentence: &str) -> Result<(), Failed> {
-        let password = self.password_file.as_deref().map_or_else(random_password, read_password)?;
+        let password = self.password_file.as_deref().map_or_else(|| random_secret().map_err(Failed), read_password)?;
         // The file comes first: if it can't be written, the cluster must not have a password that is lost.
         if let Some(path) = &self.write_config {
-            write_new(path, &self.config(&password))
+            private_file::create(path, &self.config(&password))
                 .map_err(|error| Failed(format!("{} can't be created: {error}", path.display())))?;
         }
         let iterations = *ScramMechanism::ITERATIONS.start();
@@ -197,22 +198,10 @@ pub(super) fn user_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// 192 random bits as hexadecimal digits, which no file format must escape.
-fn random_password() -> Result<String, Failed> {
-    let words = entropy::<3>().map_err(|error| Failed(format!("there are no random numbers: {error}")))?;
-    Ok(words.map(|word| format!("{word:016x}")).concat())
-}
-
 fn read_password(path: &Path) -> Result<String, Failed> {
     let text =
         if path == Path::new("-") { io::stdin().lines().next().unwrap_or(Ok(String::new())) } else { fs::read_to_string(path) };
     let text = text.map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
     let password = text.lines().next().filter(|line| !line.is_empty());
     password.map(str::to_owned).ok_or_else(|| Failed("the password is empty".to_owned()))
-}
-
-fn write_new(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()
 }

@@ -7,12 +7,12 @@ use super::security::Lookup;
 use crate::configuration::{Address, ListenerSettings};
 use crate::tls::context::{client_config, provider};
 use crate::tls::stores::{KEY_STORE, TRUST_STORE, key_store, trust_store};
+use crate::tls::system::system_authorities;
 use crate::tls::trust::Trust;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection};
 use std::collections::BTreeMap;
 use std::net::TcpStream;
-use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
 
@@ -43,9 +43,6 @@ const OF_LIBRDKAFKA: [(&str, &str, &str); 3] = [
     ("ssl.key.location", "ssl.key.pem", INLINE_KEY),
     ("ssl.certificate.location", "ssl.certificate.pem", INLINE_CHAIN),
 ];
-/// The public CAs on Debian and Alpine, on Red Hat, and on SUSE.
-const SYSTEM_CAS: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 
 /// The settings, ready for connections. Cheap to clone.
 #[derive(Clone)]
@@ -59,13 +56,7 @@ impl Encryption {
     /// Reads the `ssl.` settings and the files that they name.
     pub fn read(setting: Lookup<'_>) -> Result<Encryption, String> {
         let settings = in_javas_names(setting)?;
-        let trusted = match trust_store(&settings)? {
-            Some(trusted) => trusted,
-            None => {
-                let system = SYSTEM_CAS.into_iter().find(|path| Path::new(path).exists());
-                trust_store(&ListenerSettings::flat(system.map(|path| (TRUST_STORE, path))))?.unwrap_or_default()
-            }
-        };
+        let trusted = trust_store(&settings)?.unwrap_or_else(system_authorities);
         let key = key_store(&settings)?;
         let has_certificate = key.is_some();
         Ok(Encryption { config: client_config(&settings, Trust::new(trusted, &Arc::new(provider())), key)?, has_certificate })

@@ -8,7 +8,7 @@
 use super::security::Lookup;
 use super::{Failure, Link, Mistake};
 use crate::configuration::LoginModule;
-use crate::entropy::entropy;
+use crate::entropy::random_bytes;
 use ottla_core::protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_core::protocol::{ErrorCode, Text};
@@ -84,7 +84,7 @@ impl Login {
             Login::Plain { user, password } => say(format!("\0{user}\0{password}").into_bytes())?,
             Login::Scram { mechanism, user, password, is_token } => {
                 let begin = if *is_token { ScramClient::with_token } else { ScramClient::new };
-                let client = begin(*mechanism, user, &nonce()?);
+                let client = begin(*mechanism, user, &random_bytes::<24>().map_err(Failure::Nonsense)?);
                 let challenge = say(client.first_message())?.auth_bytes;
                 let (proof, signature) =
                     client.final_message(password, &challenge).map_err(|why| Mistake::server(&address, &why))?;
@@ -142,9 +142,4 @@ impl fmt::Debug for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
-}
-
-fn nonce() -> Result<[u8; 24], Failure> {
-    let words = entropy::<3>().map_err(|error| Failure::Nonsense(format!("there are no random numbers: {error}")))?;
-    Ok(std::array::from_fn(|at| words[at / 8].to_le_bytes()[at % 8]))
 }

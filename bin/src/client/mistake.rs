@@ -2,8 +2,8 @@
 //!
 //! A retry does not mend a mistake. No sentence contains a password or a token.
 
-use crate::cli::datetime;
 use crate::configuration::Address;
+use crate::datetime;
 use ottla_core::protocol::ErrorCode;
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError};

@@ -44,7 +44,7 @@ pub use link::Link;
 pub use log_offsets::{ByLeader, EARLIEST, LATEST};
 pub use member::{Assignment, Member, Standing};
 pub use mistake::Mistake;
-pub use properties::{ClientFile, property, scram_login};
+pub use properties::{ClientFile, scram_login};
 pub use retries::Retries;
 pub use security::{CONFIG_VARIABLE, Security};
 pub use stream::Stream;

@@ -1,7 +1,7 @@
 //! [`ClientFile`]: the properties file of `--command-config`, and the text of such files for other users.
 
 use super::Security;
-use crate::configuration::parse_pairs;
+use crate::configuration::{parse_pairs, property};
 use std::fmt;
 use std::path::Path;
 
@@ -50,11 +50,6 @@ pub fn scram_login(name: &str, password: &str, mechanism: &str) -> String {
     let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
     let jaas = format!("{module} required username={} password={};", quoted(name), quoted(password));
     property("sasl.mechanism", mechanism) + &property("sasl.jaas.config", &jaas)
-}
-
-/// A line of a properties file.
-pub fn property(name: &str, value: &str) -> String {
-    format!("{name}={}\n", value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r"))
 }
 
 #[cfg(test)]

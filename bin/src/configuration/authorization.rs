@@ -1,10 +1,9 @@
 //! Reads the settings of the authorizer, the audit log and the first SCRAM users.
 
+use super::first_user;
 use super::layers::Counting;
 use super::own::{ALLOW_EVERYONE, AUDIT_FILE, FIRST_USERS, SUPER_USERS};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use ottla_core::security::{ScramCredential, ScramMechanism, SecuritySettings};
+use ottla_core::security::SecuritySettings;
 
 /// The setting that turns the authorizer on.
 const AUTHORIZER: &str = "authorizer.class.name";
@@ -27,7 +26,7 @@ pub fn read_authorization(counting: &Counting<'_>) -> (SecuritySettings, Vec<(&'
     if !["", "true", "false"].contains(&everyone.as_str()) {
         faults.push((ALLOW_EVERYONE, format!("{ALLOW_EVERYONE}={everyone} is not true or false.")));
     }
-    let first_users: Option<Vec<_>> = list(FIRST_USERS, ',').map(first_user).collect();
+    let first_users: Option<Vec<_>> = list(FIRST_USERS, ',').map(first_user::from_line).collect();
     if first_users.is_none() {
         let form = "NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY";
         faults.push((FIRST_USERS, format!("{FIRST_USERS} is not a list of {form}; `ottla security init` writes this line.")));
@@ -42,26 +41,12 @@ pub fn read_authorization(counting: &Counting<'_>) -> (SecuritySettings, Vec<(&'
     (settings, faults)
 }
 
-/// Parses `NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY`.
-pub fn first_user(text: &str) -> Option<(String, ScramMechanism, ScramCredential)> {
-    let [server_key, stored_key, salt, iterations, mechanism, name] = text.rsplitn(6, ':').collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    let mechanism = ScramMechanism::of_name(mechanism)?;
-    let key = |text: &str| STANDARD.decode(text).ok().filter(|key| key.len() == mechanism.hash(&[]).len());
-    let credential = ScramCredential {
-        salt: STANDARD.decode(salt).ok()?,
-        iterations: iterations.parse().ok().filter(|count| ScramMechanism::ITERATIONS.contains(count))?,
-        stored_key: key(stored_key)?,
-        server_key: key(server_key)?,
-    };
-    (!name.is_empty()).then(|| (name.to_owned(), mechanism, credential))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::configuration::Sources;
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
 
     fn read(name: &str, value: &str) -> Option<SecuritySettings> {
         let layers = Sources { set: vec![(name.into(), value.into())], ..Sources::default() }.read().expect("there is no file");

@@ -1,4 +1,4 @@
-//! Parses Java's `.properties` format: `name=value` lines, comments, escapes and continuation lines.
+//! Parses and writes Java's `.properties` format: `name=value` lines, comments, escapes and continuation lines.
 //!
 //! Source: the documentation of Java's `Properties.load`.
 
@@ -44,6 +44,12 @@ pub fn parse_pairs(text: &str) -> Vec<(String, String)> {
         pairs.push((line.name, line.value));
     }
     pairs
+}
+
+/// A line of a properties file.
+#[must_use]
+pub fn property(name: &str, value: &str) -> String {
+    format!("{name}={}\n", value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r"))
 }
 
 fn split_pair(line: &str) -> (String, String) {

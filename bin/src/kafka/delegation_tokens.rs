@@ -5,8 +5,9 @@
 use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
-use crate::cli::{Failed, datetime, print};
+use crate::cli::{Failed, print};
 use crate::client::{Client, Token};
+use crate::datetime;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::{ArgGroup, Parser};

@@ -4,9 +4,9 @@ mod hanging;
 
 use super::KafkaTool;
 use super::bootstrap::Bootstrap;
-use crate::cli::datetime::now_ms;
 use crate::cli::{Failed, print};
 use crate::client::{Client, Failure, TopicPartition};
+use crate::datetime::now_ms;
 use clap::{Args, Parser, Subcommand};
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::list_transactions::ListTransactionsRequest;

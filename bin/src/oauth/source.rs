@@ -6,6 +6,7 @@ use super::limits::{JWKS_BYTES_MAX, JWKS_FETCH_MS_MAX};
 use crate::configuration::ListenerSettings;
 use crate::tls::context::{client_config, provider};
 use crate::tls::stores::trust_store;
+use crate::tls::system::system_authorities;
 use crate::tls::trust::Trust;
 use rustls::ClientConfig;
 use std::fmt;
@@ -14,10 +15,6 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The places where Linux distributions keep the authorities of the web. `SSL_CERT_FILE` names another one.
-const SYSTEM_ROOTS: [&str; 4] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"];
 
 /// A file or a web address.
 #[derive(Clone, Debug)]
@@ -71,10 +68,7 @@ impl fmt::Display for KeySource {
 /// the server's name. The error is a sentence without a full stop.
 pub(super) fn web_client(listener: &ListenerSettings) -> Result<Arc<ClientConfig>, String> {
     let mut known = trust_store(listener)?.unwrap_or_default();
-    let read = |path: String| trust_store(&ListenerSettings::flat([("ssl.truststore.location", path.as_str())])).ok()?;
-    known.extend(
-        std::env::var("SSL_CERT_FILE").into_iter().chain(SYSTEM_ROOTS.map(String::from)).find_map(read).unwrap_or_default(),
-    );
+    known.extend(system_authorities());
     if known.is_empty() {
         return Err("The broker can't check the certificate of the OAuth server: the system has no authorities; set ssl.truststore.location".to_string());
     }

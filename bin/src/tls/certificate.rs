@@ -3,7 +3,7 @@
 //! Source: RFC 5280 for the layout; RFC 2253 and Java's `X500Principal.getName` for the text of a name.
 
 use super::der::{BITS, BOOLEAN, Der, INTEGER, OCTETS, SEQUENCE, SET, Value, WRAPPED};
-use crate::cli::datetime::datetime;
+use crate::datetime::datetime;
 use std::fmt::Write;
 
 const COMMON_NAME: &str = "2.5.4.3";

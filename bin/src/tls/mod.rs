@@ -13,6 +13,7 @@ pub mod pump;
 mod reload;
 pub mod stores;
 pub mod stream;
+pub mod system;
 pub mod trust;
 
 pub use reload::{Credentials, ListenerCredentials};

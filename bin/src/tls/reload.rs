@@ -5,8 +5,8 @@
 
 use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};
-use crate::cli::datetime;
 use crate::configuration::{HTTP_LISTENER, ListenerSettings, NodeConfiguration, Protocol};
+use crate::datetime;
 use slog::{Logger, info, warn};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, PoisonError};

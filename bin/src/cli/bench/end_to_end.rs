@@ -3,13 +3,13 @@
 //! A record carries the time at which it was due, and its latency starts there: a stall raises the latency of every record that it delays.
 //! Each batch has one record (`linger.ms=0`). The consumer fetches with `fetch.min.bytes=1` and sends the next fetch after each response.
 
-use super::super::datetime::now_ms;
 use super::super::{Failed, Print, Reach};
 use super::figures::Figures;
 use super::load::{Acks, TIMEOUT_MS, VERSION as PRODUCE_VERSION, check};
 use super::topic::NewTopic;
 use super::{Measure, consume};
 use crate::client::{Client, Failure, Link, Target};
+use crate::datetime::now_ms;
 use bytes::Bytes;
 use ottla_core::protocol::messages::fetch::{FetchRequest, FetchResponse, request as fetch};
 use ottla_core::protocol::messages::list_offsets::{ListOffsetsRequest, request as list};

@@ -1,6 +1,6 @@
 //! Encodes the Produce requests of a benchmark, and reads the error codes of the responses.
 
-use super::super::datetime::now_ms;
+use crate::datetime::now_ms;
 use bytes::Bytes;
 use ottla_core::protocol::messages::produce::{ProduceRequest, ProduceResponse, request};
 use ottla_core::protocol::{ErrorCode, Text, decode_response, encode_request};

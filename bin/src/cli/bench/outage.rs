@@ -3,11 +3,11 @@
 //! The partitions take turns. When a leader fails, the producer sends a record to each of its partitions. The outage lasts from that
 //! leader's last acknowledgement until all of them have accepted theirs.
 
-use super::super::datetime::now_ms;
 use super::super::output::{Cell, Report, Section};
 use super::super::{Failed, Print, Reach};
 use super::topic::NewTopic;
 use crate::client::{Client, Failure, Target};
+use crate::datetime::now_ms;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request};
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::record::BatchBuilder;

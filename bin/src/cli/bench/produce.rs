@@ -1,12 +1,12 @@
 //! `ottla bench produce`: measures producer throughput and latency.
 
-use super::super::datetime::now_ms;
 use super::super::{Failed, Print, Reach};
 use super::load::{Acks, Batches, frame, judge};
 use super::pipeline::{Pipeline, Schedule};
 use super::topic::NewTopic;
 use super::{Measure, null};
 use crate::client::{Client, Link};
+use crate::datetime::now_ms;
 use ottla_core::random::keyed;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};

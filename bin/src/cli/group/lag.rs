@@ -2,8 +2,8 @@
 
 use super::super::Failed;
 use super::super::consume::{Flow, OutOfRange, Reader};
-use super::super::datetime::now_ms;
 use crate::client::{Client, Committed, EARLIEST, Failure, Group, LATEST, TopicPartition};
+use crate::datetime::now_ms;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A group's place in a partition.

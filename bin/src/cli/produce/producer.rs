@@ -5,10 +5,10 @@
 //! recognises a batch that arrives a second time.
 
 use super::super::Failed;
-use super::super::datetime::now_ms;
 use super::super::partitioner::partition_of;
 use super::transaction::Transaction;
 use crate::client::{Client, Failure, Target};
+use crate::datetime::now_ms;
 use ottla_core::log::sequence_plus;
 use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request, response};

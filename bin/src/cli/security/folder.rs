@@ -11,17 +11,15 @@
 //! No method overwrites a file. Only the owner may read a file with a secret.
 
 use super::authority::Authority;
-use crate::client::{property, scram_login};
-use crate::configuration::{Address, METRICS_LISTENER, SECRET_FILE, parse_pairs};
-use crate::disk::sync_folder;
-use crate::entropy::{entropy, salt};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use crate::client::scram_login;
+use crate::configuration::first_user::to_line;
+use crate::configuration::{Address, METRICS_LISTENER, SECRET_FILE, parse_pairs, property};
+use crate::entropy::{random_secret, salt};
+use crate::private_file;
 use ottla_core::security::{ScramCredential, ScramMechanism};
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::net::IpAddr;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf, absolute};
 
 /// The mechanism of the first user's properties.
@@ -30,8 +28,6 @@ pub const MECHANISM: ScramMechanism = ScramMechanism::Sha512;
 pub const DAYS_DEFAULT: u32 = 730;
 /// The ports for other brokers and for metrics are this much above the port for clients, as in `ottla dev`.
 pub const PORTS_ABOVE: [u16; 2] = [100, 200];
-const SECRET_MODE: u32 = 0o600;
-const PUBLIC_MODE: u32 = 0o644;
 const VOTERS: &str = "controller.quorum.voters";
 /// The beginnings of the names of the settings that all brokers share.
 const SHARED: [&str; 8] = [
@@ -152,19 +148,19 @@ impl SecurityFolder {
         }
         let places = plan.brokers.iter().enumerate().map(|(index, hosts)| hosts.address(plan.port, &plan.brokers[..index]));
         let places: Vec<Address> = places.collect::<Result<_, _>>()?;
-        let (authority, password, secret) = (Authority::new()?, random_text()?, random_text()? + "\n");
+        let (authority, password, secret) = (Authority::new()?, random_secret()?, random_secret()? + "\n");
         fs::create_dir_all(&self.0).map_err(about(&self.0))?;
-        write_new(&self.0.join("ca.key"), &authority.key_pem(), SECRET_MODE)?;
-        write_new(&self.ca(), &authority.certificate_pem()?, PUBLIC_MODE)?;
+        write_secret(&self.0.join("ca.key"), &authority.key_pem())?;
+        write_public(&self.ca(), &authority.certificate_pem()?)?;
         let voters: Vec<String> =
             (1..).zip(&places).take(5).map(|(id, at): (u32, _)| format!("{id}@{}", for_peers(at))).collect();
         let shared = property(VOTERS, &voters.join(",")) + &shared_settings(plan, &password)?;
         for (id, (hosts, at)) in (1..).zip(plan.brokers.iter().zip(&places)) {
             self.write_keys(id, hosts, &authority, &secret, plan.days)?;
-            write_new(&self.config(id), &(self.own_settings(id, hosts, at, plan.data) + &shared), SECRET_MODE)?;
+            write_secret(&self.config(id), &(self.own_settings(id, hosts, at, plan.data) + &shared))?;
         }
         let servers: Vec<String> = places.iter().map(Address::to_string).collect();
-        write_new(&self.admin(), &client_settings(&servers.join(","), &self.ca(), plan.user, &password), SECRET_MODE)?;
+        write_secret(&self.admin(), &client_settings(&servers.join(","), &self.ca(), plan.user, &password))?;
         Ok(places)
     }
 
@@ -189,7 +185,7 @@ impl SecurityFolder {
             + &property("controller.quorum.bootstrap.servers", &voters.join(","))
             + &self.shared_settings()?;
         self.write_keys(id, hosts, &authority, &read(&self.broker(1).join("cluster.secret"))?, days)?;
-        write_new(&self.config(id), &text, SECRET_MODE)?;
+        write_secret(&self.config(id), &text)?;
         Ok(id)
     }
 
@@ -200,11 +196,9 @@ impl SecurityFolder {
             let path = self.broker(id).join("broker.pem");
             let kept = (1..u32::MAX).map(|number| path.with_extension(format!("pem.{number}"))).find(|kept| !kept.exists());
             let kept = kept.ok_or("too many earlier certificates")?;
-            write_new(&kept, &read(&path)?, SECRET_MODE)?;
+            write_secret(&kept, &read(&path)?)?;
             // A running broker must never read half a file.
-            let staged = kept.with_added_extension("new");
-            write_new(&staged, &authority.issue(&format!("broker-{id}"), &hosts.0, days)?, SECRET_MODE)?;
-            fs::rename(&staged, &path).and_then(|()| sync_folder(&self.broker(id))).map_err(about(&path))?;
+            private_file::replace(&path, &authority.issue(&format!("broker-{id}"), &hosts.0, days)?).map_err(about(&path))?;
             Ok(path)
         };
         self.brokers()?.into_iter().map(renew).collect()
@@ -246,10 +240,10 @@ impl SecurityFolder {
     fn write_keys(&self, id: usize, hosts: &Hosts, authority: &Authority, secret: &str, days: u32) -> Result<(), String> {
         let (folder, ca) = (self.broker(id), read(&self.ca())?);
         fs::create_dir(&folder).map_err(about(&folder))?;
-        write_new(&folder.join("hosts"), &(hosts.0.join(",") + "\n"), PUBLIC_MODE)?;
-        write_new(&folder.join("broker.pem"), &authority.issue(&format!("broker-{id}"), &hosts.0, days)?, SECRET_MODE)?;
-        write_new(&folder.join("ca.pem"), &ca, PUBLIC_MODE)?;
-        write_new(&folder.join("cluster.secret"), secret, SECRET_MODE)
+        write_public(&folder.join("hosts"), &(hosts.0.join(",") + "\n"))?;
+        write_secret(&folder.join("broker.pem"), &authority.issue(&format!("broker-{id}"), &hosts.0, days)?)?;
+        write_public(&folder.join("ca.pem"), &ca)?;
+        write_secret(&folder.join("cluster.secret"), secret)
     }
 
     fn authority(&self) -> Result<Authority, String> {
@@ -280,9 +274,7 @@ fn shared_settings(plan: &Plan<'_>, password: &str) -> Result<String, String> {
     let credential = |mechanism: ScramMechanism| {
         let salt = salt()?;
         let salted = mechanism.salted_password(password.as_bytes(), &salt, iterations);
-        let ScramCredential { stored_key, server_key, .. } = ScramCredential::new(mechanism, &salted, &salt, iterations);
-        let keys = [salt, stored_key, server_key].map(|bytes| STANDARD.encode(bytes));
-        Ok(format!("{user}:{}:{iterations}:{}", mechanism.name(), keys.join(":")))
+        Ok(to_line(&(user.to_owned(), mechanism, ScramCredential::new(mechanism, &salted, &salt, iterations))))
     };
     let credentials: Vec<String> = ScramMechanism::ALL.into_iter().map(credential).collect::<Result<_, String>>()?;
     Ok(format!(
@@ -296,7 +288,7 @@ fn shared_settings(plan: &Plan<'_>, password: &str) -> Result<String, String> {
          delegation.token.secret.key={}\n",
         replicas / 2 + 1,
         credentials.join(","),
-        random_text()?,
+        random_secret()?,
     ))
 }
 
@@ -304,24 +296,16 @@ fn for_peers(at: &Address) -> Address {
     Address { host: at.host.clone(), port: at.port + PORTS_ABOVE[0] }
 }
 
-/// 192 random bits as hexadecimal digits, which no file format must escape.
-fn random_text() -> Result<String, String> {
-    let words = entropy::<3>().map_err(|error| format!("there are no random numbers: {error}"))?;
-    Ok(words.iter().map(|word| format!("{word:016x}")).collect())
-}
-
 fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(about(path))
 }
 
-fn write_new(path: &Path, text: &str, mode: u32) -> Result<(), String> {
-    let write = || {
-        let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        path.parent().map_or(Ok(()), sync_folder)
-    };
-    write().map_err(about(path))
+fn write_secret(path: &Path, text: &str) -> Result<(), String> {
+    private_file::create(path, text).map_err(about(path))
+}
+
+fn write_public(path: &Path, text: &str) -> Result<(), String> {
+    private_file::create_public(path, text).map_err(about(path))
 }
 
 fn about(path: &Path) -> impl Fn(io::Error) -> String {

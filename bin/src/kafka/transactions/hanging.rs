@@ -3,8 +3,8 @@
 
 use super::{failed, table};
 use crate::cli::Failed;
-use crate::cli::datetime::now_ms;
 use crate::client::{Client, Failure, TopicPartition};
+use crate::datetime::now_ms;
 use clap::Args;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_producers::response::ActiveProducers;
