@@ -8,20 +8,19 @@ use super::alter_configs::tell;
 use super::{Plan, View};
 use crate::controller::{ControllerResponse, Refusal};
 use crate::limits::ACCESS_NAME_BYTES_MAX;
-use crate::protocol::ErrorCode;
 use crate::protocol::messages::alter_client_quotas::{Request, Response, request, response};
+use crate::protocol::{ErrorCode, Text};
 use crate::security::{AccessEdit, QuotaEntity, QuotaKind, QuotaName, QuotaValue};
 use core::net::IpAddr;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Translates the request for the controller.
 #[must_use]
 pub fn plan(_view: &View<'_>, request: &Request) -> Plan<Response> {
-    let mut seen = BTreeSet::new();
-    Plan::edit_access(request.entries.iter().map(|entry| {
-        let read = entity(&entry.entity).and_then(|entity| {
-            let edits = edits(&entity, &entry.ops)?;
-            if seen.insert(entity.clone()) { Ok(edits) } else { Err(format!("Ignoring duplicate entity {entity}")) }
+    Plan::edit_access(by_entity(request).into_iter().map(|(parts, entries)| {
+        let read = entity(&parts).and_then(|entity| match entries.as_slice() {
+            [entry] => edits(&entity, &entry.ops),
+            _ => Err(format!("Ignoring duplicate entity {entity}")),
         });
         let edits = read.map_err(|message| Refusal::new(ErrorCode::InvalidRequest, message))?;
         Ok(if request.validate_only { Vec::new() } else { edits })
@@ -32,27 +31,39 @@ pub fn plan(_view: &View<'_>, request: &Request) -> Plan<Response> {
 #[must_use]
 pub fn respond(view: &View<'_>, request: &Request, response: ControllerResponse) -> Response {
     let failure = response.access_edited().err();
-    let entries = request.entries.iter().enumerate().map(|(place, entry)| {
+    let entries = by_entity(request).into_keys().enumerate().map(|(place, parts)| {
         let (error_code, error_message) = tell(view.refused(place).or(failure.as_ref()).cloned());
-        let parts = entry.entity.iter();
         let entity =
-            parts.map(|part| response::Entity { entity_type: part.entity_type.clone(), entity_name: part.entity_name.clone() });
+            parts.into_iter().map(|(kind, name)| response::Entity { entity_type: kind.clone(), entity_name: name.cloned() });
         response::Entries { error_code, error_message, entity: entity.collect() }
     });
     Response { throttle_time_ms: 0, entries: entries.collect() }
 }
 
-fn entity(parts: &[request::Entity]) -> Result<QuotaEntity, String> {
+/// The name for each entity type. Of two names for one type, the last one counts.
+type Parts<'a> = BTreeMap<&'a Text, Option<&'a Text>>;
+
+fn by_entity(request: &Request) -> BTreeMap<Parts<'_>, Vec<&request::Entries>> {
+    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for entry in &request.entries {
+        all.entry(entry.entity.iter().map(|part| (&part.entity_type, part.entity_name.as_ref())).collect())
+            .or_default()
+            .push(entry);
+    }
+    all
+}
+
+fn entity(parts: &Parts<'_>) -> Result<QuotaEntity, String> {
     let mut entity = QuotaEntity::default();
-    for request::Entity { entity_type, entity_name } in parts {
+    for (entity_type, entity_name) in parts {
         let part = entity.part_mut(entity_type).ok_or_else(|| format!("Unhandled client quota entity type: {entity_type}"))?;
-        *part = match entity_name.as_deref() {
+        *part = match entity_name.map(Text::as_str) {
             None => QuotaName::Default,
             Some("") => return Err(format!("Empty {entity_type} not supported")),
             Some(name) if name.len() > ACCESS_NAME_BYTES_MAX => {
                 return Err(format!("A name has at most {ACCESS_NAME_BYTES_MAX} bytes."));
             }
-            Some(name) if entity_type == "ip" && name.parse::<IpAddr>().is_err() => {
+            Some(name) if entity_type.as_str() == "ip" && name.parse::<IpAddr>().is_err() => {
                 return Err(format!("{name} is not a valid IP or resolvable host."));
             }
             Some(name) => QuotaName::Named(name.to_owned()),
@@ -80,8 +91,10 @@ fn edits(entity: &QuotaEntity, asked: &[request::Ops]) -> Result<Vec<AccessEdit>
             return Err(format!("{key} cannot be a fractional value."));
         } else if kind == QuotaKind::Connections && *value > f64::from(i32::MAX) {
             return Err(format!("Proposed value for {key} is too large for an INT."));
+        } else if kind < QuotaKind::RequestTime && *value > i64::MAX as f64 {
+            return Err(format!("Proposed value for {key} is too large for a LONG."));
         }
         Ok(AccessEdit::SetQuota(entity.clone(), kind, Some(quota)))
     };
-    asked.iter().map(edit).collect()
+    asked.iter().filter(|one| !one.remove || QuotaKind::of_name(&one.key).is_some()).map(edit).collect()
 }

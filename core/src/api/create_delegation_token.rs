@@ -1,4 +1,5 @@
-//! CreateDelegationToken: issues a token for the client, or for another user. The same change removes all expired tokens.
+//! CreateDelegationToken: issues a token for the client, or for another user. The same change removes tokens that expired
+//! long ago.
 //!
 //! A client that logs in with a token has no OAuth groups. So a client with groups gets no token while a DENY may depend on them.
 //!
@@ -16,7 +17,9 @@ use crate::security::{AccessEdit, Acl, DelegationToken, Identity, Operation, Per
 #[must_use]
 pub fn plan(view: &View<'_>, request: &Request) -> Plan<Response> {
     tokens::plan(issue(view, request).map(|token| {
-        let expired = view.cluster.access().logins().tokens.values().filter(|old| old.expiry_ms < token.issued_ms);
+        let kept_ms = tokens::period(view, 0, "delegation.token.expiry.check.interval.ms");
+        let expired =
+            view.cluster.access().logins().tokens.values().filter(|old| old.expiry_ms.saturating_add(kept_ms) < token.issued_ms);
         let edits = expired
             .map(|old| AccessEdit::ExpireToken(old.id.clone(), None))
             .chain([AccessEdit::AddToken(token.clone())])

@@ -95,7 +95,8 @@ fn failed(name: &str, refusal: &Refusal) -> Topics {
     Topics {
         name: name.into(),
         error_code: refusal.code.code(),
-        error_message: Some(Text::from(&refusal.message)),
+        error_message: (refusal.code != crate::protocol::ErrorCode::ThrottlingQuotaExceeded)
+            .then(|| Text::from(&refusal.message)),
         num_partitions: -1,
         replication_factor: -1,
         configs: Some(Vec::new()),

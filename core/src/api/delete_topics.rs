@@ -70,7 +70,7 @@ fn describe(deletion: TopicDeletion) -> Responses {
         name: deletion.name.map(Text::from),
         topic_id: deletion.id.into(),
         error_code: deletion.refusal.as_ref().map_or(ErrorCode::None, |refusal| refusal.code).code(),
-        error_message: deletion.refusal.map(|refusal| Text::from(refusal.message)),
+        error_message: deletion.refusal.filter(|refusal| !refusal.message.is_empty()).map(|refusal| Text::from(refusal.message)),
     }
 }
 

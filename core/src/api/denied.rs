@@ -30,7 +30,7 @@ impl Ask {
             }
             Ask::AtOnce(AtOnce::DescribeClientQuotas(_)) => {
                 reply.answer(
-                    &describe_client_quotas::Response { error_code, error_message, entries: None, throttle_time_ms: 0 },
+                    &describe_client_quotas::Response { error_code, error_message: None, entries: None, throttle_time_ms: 0 },
                     out,
                 );
             }
@@ -46,9 +46,8 @@ impl Ask {
             Ask::AtOnce(AtOnce::DescribeUserScramCredentials(request)) => {
                 use describe_user_scram_credentials::{Response, response::Results};
                 let results = request.users.iter().flatten();
-                let results =
-                    results.map(|_| Results { error_code, error_message: error_message.clone(), ..Results::default() }).collect();
-                reply.answer(&Response { error_code, error_message, results, throttle_time_ms: 0 }, out);
+                let results = results.map(|_| Results { error_code, error_message: None, ..Results::default() }).collect();
+                reply.answer(&Response { error_code, error_message: None, results, throttle_time_ms: 0 }, out);
             }
             Ask::ElectLeaders(request) => {
                 use elect_leaders::response::{PartitionResult, ReplicaElectionResults};

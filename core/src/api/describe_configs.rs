@@ -70,7 +70,9 @@ pub(super) fn allow(view: &View<'_>, operation: Operation, resource_type: i8, na
         GROUP => (ResourceType::Group, name),
         _ => (ResourceType::Cluster, CLUSTER_NAME),
     };
-    view.allow(operation, kind, name).map_err(super::gate::denied)
+    let has_message = resource_type != BROKER_LOGGER || operation == Operation::DescribeConfigs;
+    view.allow(operation, kind, name)
+        .map_err(|error| if has_message { super::gate::denied(error) } else { Refusal::new(error, "") })
 }
 
 type Described = Result<Vec<Configs>, (ErrorCode, String)>;

@@ -27,6 +27,7 @@ pub(crate) fn respond(view: &View<'_>, request: &DescribeGroupsRequest, answers:
             ..response::Groups::default()
         };
         match answer.map(expect) {
+            Ok(described @ response::Groups { error_code: 1.., .. }) => described,
             Ok(described) => response::Groups { authorized_operations: operations(group), ..described },
             Err(error) => refuse(error),
         }

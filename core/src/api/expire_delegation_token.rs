@@ -27,6 +27,8 @@ pub fn plan(view: &View<'_>, request: &Request) -> Plan<Response> {
 pub fn respond(view: &View<'_>, _request: &Request, response: ControllerResponse) -> Response {
     match tokens::outcome(view, response) {
         Ok(token) => Response { expiry_timestamp_ms: token.expiry_ms, ..Response::default() },
-        Err(error) => Response { error_code: error.code(), ..Response::default() },
+        Err(error) => {
+            Response { error_code: error.code(), expiry_timestamp_ms: tokens::expiry_beside(error), throttle_time_ms: 0 }
+        }
     }
 }

@@ -355,6 +355,12 @@ impl FetchJob {
             }
             responses[wanted.topic].partitions.push(entry);
         }
+        if view.has_authorizer() {
+            let last = [ErrorCode::UnknownTopicId.code(), ErrorCode::TopicAuthorizationFailed.code()];
+            responses.sort_by_key(|topic| {
+                last.iter().position(|code| topic.partitions.first().is_some_and(|one| one.error_code == *code))
+            });
+        }
         let bad_isolation = self.isolation != 0 && self.isolation != 1;
         let response = FetchResponse {
             error_code: if bad_isolation { ErrorCode::UnknownServerError.code() } else { 0 },

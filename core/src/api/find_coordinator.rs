@@ -62,6 +62,9 @@ pub fn respond(view: &View<'_>, request: &FindCoordinatorRequest) -> Answer {
         let response::Coordinators { node_id, host, port, error_code, error_message, .. } = find((0, &request.key));
         let is_fine = error_code == 0 && view.version >= MESSAGE_FROM;
         let error_message = if is_fine { Some("NONE".into()) } else { error_message };
+        let denial =
+            ErrorCode::from_code(error_code).map(|error| super::gate::denied(error).message).filter(|text| !text.is_empty());
+        let error_message = denial.map(Text::from).or(error_message);
         FindCoordinatorResponse { error_code, error_message, node_id, host, port, ..FindCoordinatorResponse::default() }
     };
     Answer { response, create: missing }

@@ -14,5 +14,8 @@ pub(crate) fn questions(view: &View<'_>, request: &JoinGroupRequest) -> Question
 
 /// Answers the client.
 pub(crate) fn respond(_view: &View<'_>, request: &JoinGroupRequest, answers: Answers) -> JoinGroupResponse {
-    only(answers).unwrap_or_else(|error| join_error(error, request.member_id.clone()))
+    only(answers).unwrap_or_else(|error| {
+        let is_denied = error == crate::protocol::ErrorCode::GroupAuthorizationFailed;
+        join_error(error, if is_denied { Default::default() } else { request.member_id.clone() })
+    })
 }

@@ -2,7 +2,7 @@
 
 use super::View;
 use super::questions::{Answers, Questions, only, to_group};
-use super::questions::{topic_denial, withheld};
+use super::questions::{topic_denial, unknown_first, withheld};
 use crate::coordinator::group::Question;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse, request, response};
 
@@ -16,7 +16,8 @@ pub(crate) fn questions(view: &View<'_>, request: &OffsetCommitRequest) -> Quest
 /// Answers the client.
 pub(crate) fn respond(view: &View<'_>, request: &OffsetCommitRequest, answers: Answers) -> OffsetCommitResponse {
     let topics = match only::<OffsetCommitResponse>(answers) {
-        Ok(OffsetCommitResponse { topics, .. }) => {
+        Ok(OffsetCommitResponse { mut topics, .. }) => {
+            unknown_first(view, &mut topics, |topic| topic.partitions.first().map(|one| one.error_code));
             let answered = topics.iter().map(|topic| (topic.name.clone(), topic.topic_id));
             let denied = withheld(view, &request.topics, |topic| (&topic.name, topic.topic_id), answered);
             denied.into_iter().map(|(topic, error_code)| refuse(topic, error_code)).chain(topics).collect()

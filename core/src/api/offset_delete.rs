@@ -2,7 +2,7 @@
 
 use super::View;
 use super::questions::{Answers, Questions, only, to_group};
-use super::questions::{topic_denial, withheld};
+use super::questions::{topic_denial, unknown_first, withheld};
 use crate::coordinator::group::Question;
 use crate::protocol::Uuid;
 use crate::protocol::messages::offset_delete::response;
@@ -20,6 +20,7 @@ pub(crate) fn respond(view: &View<'_>, request: &OffsetDeleteRequest, answers: A
     let mut answer =
         only(answers).unwrap_or_else(|error| OffsetDeleteResponse { error_code: error.code(), ..Default::default() });
     if answer.error_code == 0 {
+        unknown_first(view, &mut answer.topics, |topic| topic.partitions.first().map(|one| one.error_code));
         let answered = answer.topics.iter().map(|topic| (topic.name.clone(), Uuid::ZERO));
         let denied = withheld(view, &request.topics, |topic| (&topic.name, Uuid::ZERO), answered).into_iter().map(
             |(topic, error_code)| {

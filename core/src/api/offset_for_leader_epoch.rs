@@ -10,10 +10,14 @@ use crate::protocol::ErrorCode;
 use crate::protocol::messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, request, response,
 };
+use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 
 /// Answers a request.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse {
+    // Kafka's followers send this request, so their ACL opens all topics.
+    let is_follower = view.may(Operation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME);
+    let view = &View { client: view.client.filter(|_| !is_follower), ..*view };
     let mut topics: Vec<response::Topics> = request
         .topics
         .iter()

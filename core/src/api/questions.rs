@@ -74,6 +74,13 @@ pub(super) fn withheld<'a, T>(
         .collect()
 }
 
+/// Sorts the topics of a response as Kafka with an authorizer does.
+pub(super) fn unknown_first<T>(view: &View<'_>, topics: &mut [T], error: impl Fn(&T) -> Option<i16>) {
+    if view.has_authorizer() {
+        topics.sort_by_key(|topic| error(topic) != Some(ErrorCode::UnknownTopicOrPartition.code()));
+    }
+}
+
 /// A question to the coordinator of this group, if the client has the ACL that its API needs on groups.
 pub(super) fn to_group(view: &View<'_>, group: &str, question: group::Question) -> (Result<LogId, ErrorCode>, Question) {
     (view.require(ResourceType::Group, group).and_then(|()| view.coordinator(group::TOPIC, group)), Question::Group(question))

@@ -71,6 +71,11 @@ pub(super) fn outcome<'a>(view: &View<'a>, response: ControllerResponse) -> Resu
     view.notes.and_then(|notes| notes.token.as_ref()).ok_or(ErrorCode::UnknownServerError)
 }
 
+/// The expiry in Kafka's response with an error.
+pub(super) fn expiry_beside(error: ErrorCode) -> i64 {
+    if error == ErrorCode::DelegationTokenRequestNotAllowed { -1 } else { 0 }
+}
+
 /// The type and the name of a principal.
 pub(super) fn parts(principal: &str) -> (Text, Text) {
     let (kind, name) = principal.split_once(':').unwrap_or_default();

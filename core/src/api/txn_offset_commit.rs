@@ -3,7 +3,7 @@
 
 use super::View;
 use super::questions::{Answers, Questions, only, to_group};
-use super::questions::{topic_denial, withheld};
+use super::questions::{topic_denial, unknown_first, withheld};
 use crate::coordinator::group::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::Uuid;
@@ -28,10 +28,11 @@ pub(crate) fn authorize(view: &View<'_>, request: &TxnOffsetCommitRequest) -> Re
 
 /// Answers the client.
 pub(crate) fn respond(view: &View<'_>, request: &TxnOffsetCommitRequest, answers: Answers) -> TxnOffsetCommitResponse {
-    let topics = match only::<TxnOffsetCommitResponse>(answers) {
+    let mut topics = match only::<TxnOffsetCommitResponse>(answers) {
         Ok(response) => response.topics,
         Err(error) => return refuse(view.version, request, error),
     };
+    unknown_first(view, &mut topics, |topic| topic.partitions.first().map(|one| one.error_code));
     let answered = topics.iter().map(|topic| (topic.name.clone(), Uuid::ZERO));
     let denied = withheld(view, &request.topics, |topic| (&topic.name, Uuid::ZERO), answered);
     let denied = denied.into_iter().map(|(topic, error_code)| refuse_topic(topic, error_code));

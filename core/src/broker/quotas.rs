@@ -121,8 +121,17 @@ impl Broker {
         let with_error = [(ApiKey::CreateTopics, 6), (ApiKey::CreatePartitions, 3), (ApiKey::DeleteTopics, 5)];
         let knows_error = with_error.iter().any(|(api, first)| *api == reply.api && reply.version >= *first);
         let is_refused = knows_error && self.throttling.charge(now, reply.connection, QuotaKind::Mutations, 0) > 0;
-        let wait_ms =
-            self.throttling.charge(now, reply.connection, QuotaKind::Mutations, if is_refused { 0 } else { partitions });
+        let is_trial = matches!(
+            asked,
+            ControllerRequest::CreateTopics { validate_only: true, .. }
+                | ControllerRequest::CreatePartitions { validate_only: true, .. }
+        );
+        let wait_ms = self.throttling.charge(
+            now,
+            reply.connection,
+            QuotaKind::Mutations,
+            if is_refused || is_trial { 0 } else { partitions },
+        );
         if is_refused || !knows_error {
             reply.throttle_ms = pause(reply.connection, wait_ms, out).max(reply.throttle_ms);
         }
@@ -190,7 +199,7 @@ impl Broker {
     fn mutated_partitions(&self, asked: &ControllerRequest) -> usize {
         let count = |number: i32| usize::try_from(number).unwrap_or(0);
         let present = |name: &str| self.cluster().topic(name).map(|topic| topic.partitions.len());
-        if let ControllerRequest::CreateTopics { topics, validate_only: false, .. } = asked {
+        if let ControllerRequest::CreateTopics { topics, .. } = asked {
             let new = topics.iter().filter(|topic| present(&topic.name).is_none());
             let is_default = |topic: &crate::controller::NewTopic| topic.partitions == -1 && topic.assignments.is_empty();
             new.map(|topic| {
@@ -198,7 +207,7 @@ impl Broker {
                     .max(topic.assignments.len())
             })
             .sum()
-        } else if let ControllerRequest::CreatePartitions { topics, validate_only: false, .. } = asked {
+        } else if let ControllerRequest::CreatePartitions { topics, .. } = asked {
             topics.iter().filter_map(|topic| Some(count(topic.count).saturating_sub(present(&topic.name)?))).sum()
         } else if let ControllerRequest::DeleteTopics { topics, .. } = asked {
             let by_id = |id| self.cluster().topic_by_id(id).map(|topic| topic.partitions.len());

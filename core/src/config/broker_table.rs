@@ -255,7 +255,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     ro("inter.broker.listener.name", Text, NULL).used("Must name a listener for clients. If that has TLS, the controller listener must have TLS, too: brokers always use it among themselves."),
     ro("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, "60"),
     ro("alter.config.policy.class.name", Class, NULL),
-    ro("delegation.token.expiry.check.interval.ms", Long, "3600000"),
+    ro("delegation.token.expiry.check.interval.ms", Long, "3600000").used("An expired delegation token is kept this long, and is removed when the next one is created."),
     ro("log.flush.scheduler.interval.ms", Long, "9223372036854775807"),
     rw("remote.log.manager.expiration.thread.pool.size", Int, "10"),
     ro("group.consumer.max.assignment.interval.ms", Int, "15000").used("Longest assignment interval that a consumer group's own setting can have. Longer ones work like this one."),

@@ -92,8 +92,8 @@ fn the_formats_of_access_keep_their_bytes() {
         assert_eq!(Message::decode(&message.encode()), Some(message));
     }
     let (command, mut state) = (Command::EditAccess { edits: each_edit(), origin: id }, state_at(ACCESS_LEVEL));
-    crate::golden::check("command", &command.encode(ProposalId::default()), |bytes| Command::decode(&bytes).is_some());
     state.apply(&command);
+    crate::golden::check("command", &command.encode(ProposalId::default()), |bytes| Command::decode(&bytes).is_some());
     crate::golden::check("state", &state.encode(), |bytes| ClusterState::decode(&bytes).is_some());
 }
 

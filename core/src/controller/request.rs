@@ -234,7 +234,7 @@ impl ControllerResponse {
         let message = if *code == ErrorCode::ClusterAuthorizationFailed {
             "Cluster authorization failed."
         } else if *code == ErrorCode::ThrottlingQuotaExceeded {
-            "The throttling quota has been exceeded."
+            ""
         } else {
             LATE
         };
