@@ -28,5 +28,8 @@ fn the_broker_serves_a_data_folder_of_each_feature_level() {
         assert_eq!(read("orders --max-messages 4"), "a\nb\nc\nd\n", "{name}");
         assert_eq!(read("orders --max-messages 2 --group billing"), "c\nd\n", "{name}");
         assert_eq!(read("prices --max-messages 2 --key-separator :"), "milk:2\ntea:3\n", "{name}");
+        for listing in ["user", "quota"] {
+            assert_eq!(broker.print(&[listing, "list"]).contains("alice"), level >= 2, "{name}: {listing}");
+        }
     }
 }

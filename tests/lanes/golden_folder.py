@@ -13,6 +13,9 @@ import time
 
 from brokers import ROOT, Cluster, LaneFailed, binary, main
 
+SECURED = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+           "ottla.cluster.secret=the secret of a golden folder"]
+
 
 def fill(cluster, level):
     def ottla(words, lines=""):
@@ -30,7 +33,7 @@ def fill(cluster, level):
             raise LaneFailed("the broker does not compact the topic")
         time.sleep(0.2)
     if level >= 1:
-        cluster.join(2)
+        cluster.join(2, SECURED if level >= 2 else [])
         ottla("cluster drain 1")
         ottla("kafka-configs --alter --entity-type brokers --entity-name 1 --delete-config cordoned.log.dirs")
         ottla("cluster drain 2")
@@ -46,8 +49,7 @@ def write():
     level = int(sys.argv[1])
     settings = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "log.retention.ms=-1", "log.cleaner.backoff.ms=500"]
     if level >= 2:
-        settings += ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-                     "ottla.cluster.secret=the secret of a golden folder"]
+        settings += SECURED
     with Cluster(1, settings) as cluster:
         fill(cluster, level)
         cluster.brokers[0].kill()
