@@ -32,9 +32,12 @@ fn the_metrics_count_what_clients_did() {
     broker.print(&["topic", "create", "empty", "--partitions", "1"]);
     broker.feed(&["produce", "orders", "--partition", "1"], "one\ntwo\nthree\n");
     assert_eq!(broker.print(&["consume", "orders", "--partition", "1", "--max-messages", "3"]), "one\ntwo\nthree\n");
+    let deadline = Instant::now() + Duration::from_secs(10);
+    while value(&get(&at, "/metrics").1, "kafka_server_socket_server_metrics_connection_count") > 0.0 {
+        assert!(Instant::now() < deadline, "the connections of the tools stay open");
+    }
     // The limit is four; who comes fifth is closed.
     let greedy: Vec<TcpStream> = (0..6).map(|_| TcpStream::connect(&broker.address).expect("it listens")).collect();
-    let deadline = Instant::now() + Duration::from_secs(10);
     let page = loop {
         let (status, page) = get(&at, "/metrics");
         assert_eq!(status, 200, "{page}");

@@ -9,35 +9,42 @@ use super::tree::File;
 use super::{Findings, Tree};
 use ottla_core::config::{BROKER_SETTINGS, THROTTLE_SETTINGS, TOPIC_SETTINGS};
 use ottla_core::protocol::{ApiKey, ErrorCode};
+use ottla_core::security::Operation;
 
 /// The table of settings that Kafka does not have.
 const OWN_SETTINGS: &str = "bin/src/configuration/own.rs";
 /// The tools that read settings of Kafka's clients.
-const KAFKAS_TOOLS: &str = "bin/src/kafka/";
+const TOOLS: [&str; 2] = ["bin/src/kafka/", "bin/src/client/"];
 /// The code that writes the metrics.
 const METRICS: &str = "bin/src/metrics/";
 /// Settings of Kafka's clients that no tool reads.
 const CLIENT_SETTINGS: [&str; 2] = ["processing.guarantee", "transaction.timeout.ms"];
 /// Endings by which a word with dots is a file and no setting.
-const FILE_ENDINGS: [&str; 6] = ["properties", "toml", "md", "rs", "py", "txt"];
+const FILE_ENDINGS: [&str; 8] = ["pem", "key", "properties", "toml", "md", "rs", "py", "txt"];
 /// Words with inner capitals that name no API.
 const OTHER_NAMES: &[&str] = &["DumpLogSegments"];
 
 /// Names in the README and the book that nothing has.
 #[must_use]
 pub fn unknown_names(tree: &Tree) -> Findings {
-    let own: Vec<&str> =
-        tree.text(OWN_SETTINGS).into_iter().chain(tree.select(KAFKAS_TOOLS, ".rs").map(|file| file.text.as_str())).collect();
+    let own: Vec<&str> = tree
+        .text(OWN_SETTINGS)
+        .into_iter()
+        .chain(TOOLS.iter().flat_map(|folder| tree.select(folder, ".rs")).map(|file| file.text.as_str()))
+        .collect();
     let metrics = &tree
         .select(METRICS, ".rs")
         .filter(|file| !file.path.ends_with("tests.rs"))
         .map(|file| file.text.as_str())
         .collect::<String>();
     let is_setting = |name: &str| {
+        let name = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.')).map_or(name, |(_, name)| name);
         BROKER_SETTINGS.iter().chain(&TOPIC_SETTINGS).chain(&THROTTLE_SETTINGS).any(|setting| setting.name == name)
             || CLIENT_SETTINGS.contains(&name)
             || own.iter().any(|text| text.contains(&format!("\"{name}\"")))
     };
+    let is_code =
+        |name: &str| ErrorCode::all().any(|code| code.name() == name) || Operation::ALL.iter().any(|one| one.name() == name);
     let is_api = |name: &str| ApiKey::all().any(|key| key.name() == name) || OTHER_NAMES.contains(&name);
     let mut findings = Findings::new();
     for file in manual(tree) {
@@ -47,7 +54,7 @@ pub fn unknown_names(tree: &Tree) -> Findings {
         };
         judge("setting", settings(file), &is_setting);
         judge("metric", metric_names(file), &|name| is_metric(metrics, name));
-        judge("error code", plain_words(file, looks_like_error), &|name| ErrorCode::all().any(|code| code.name() == name));
+        judge("error code", plain_words(file, looks_like_error), &is_code);
         judge("API", plain_words(file, looks_like_api), &is_api);
     }
     findings
@@ -123,7 +130,7 @@ mod tests {
 
     fn found(text: &str) -> Findings {
         let code = r#"single(page, "ottla_up"); format!("kafka_{name}_total"); "bytes""#;
-        unknown_names(&Tree::planted(&[("README.md", text), (OWN_SETTINGS, "\"ottla.own\""), (METRICS, code)]))
+        unknown_names(&Tree::planted(&[("README.md", text), (OWN_SETTINGS, "\"ottla.own\""), ("bin/src/metrics/page.rs", code)]))
     }
 
     #[test]

@@ -19,6 +19,7 @@ const PARSED: [(&str, &str); 2] = [(OF_TOPICS, "TopicSettings"), ("core/src/conf
 pub const NAMED_ONLY: &[(&str, &str)] = &[
     ("log.roll.jitter.hours", "the coarser form of log.roll.jitter.ms, which is described with its value"),
     ("log.roll.jitter.ms", "see log.roll.jitter.hours"),
+    ("sasl.oauthbearer.token.endpoint.url", "a setting of clients, too; the tools read it from a client's file"),
 ];
 
 /// One line of a table.

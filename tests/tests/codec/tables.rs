@@ -57,8 +57,9 @@ fn advertised_versions_equal_those_of_a_real_kafka() {
 fn no_served_api_is_missing() {
     let served: Vec<i16> = SERVED.iter().map(|served| served.key.code()).collect();
     let expected = [
-        0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 32, 33, 34, 35, 36, 37, 42,
-        43, 44, 45, 46, 47, 55, 57, 60, 61, 64, 65, 66, 68, 69, 71, 72, 74, 75, 80, 81,
+        0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35,
+        36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 55, 57, 60, 61, 64, 65, 66, 68, 69, 71, 72, 74, 75, 80,
+        81,
     ];
     assert_eq!(served, expected, "add a new API to this list; removing one is a loss for clients");
 }
