@@ -73,7 +73,13 @@ fn a_user_logs_in_with_its_password_until_that_is_replaced_or_deleted() {
 
     let creates_topic = || run("topic create orders --command-config new").status.success();
     assert!(!creates_topic());
-    broker.print(&words("acl allow alice --producer --topic orders"));
+    let said = |line: &str| String::from_utf8(run(line).stderr).expect("tools print UTF-8");
+    assert!(said("cluster status --command-config new").contains("lacks the permission DESCRIBE on the cluster"));
+    assert!(said(&format!("user delete admin --command-config try.properties --bootstrap {sasl}")).contains("add --force"));
+    for line in ["acl allow alcie --producer --topic orders", "role grant analyst alcie"] {
+        assert!(broker.sentence(&words(line), 0).contains("No SCRAM user has the name alcie"));
+    }
+    assert!(!broker.sentence(&words("acl allow alice --producer --topic orders"), 0).contains("No SCRAM user"));
     assert!(creates_topic());
     let token =
         format!("kafka-delegation-tokens --create --max-life-time-period -1 --command-config new --bootstrap-server {sasl}");
@@ -139,6 +145,10 @@ fn the_broker_explains_what_acls_and_roles_allow() {
         ["Role:writers ALLOW WRITE TOPIC * LITERAL *", "", "ROLE MEMBER PERMISSION HOST", "Role:writers Group:sales ALLOW *"];
     assert_eq!(rows(&broker, "role list"), listed);
     assert_eq!(rows(&broker, "acl remove alice --all"), ["User:alice DENY READ TOPIC ord PREFIXED 10.0.0.7"]);
+
+    broker.print(&words("acl allow dave --consumer --topic orders"));
+    assert!(broker.sentence(&words("acl deny dave --producer --topic orders"), 0).contains("stops reading"));
+    assert!(!may("dave read topic:orders"));
 
     let refused = [
         ("acl deny alice --operation write --group a", 1, "a group has no operation write"),

@@ -80,7 +80,13 @@ fn an_unknown_ca_and_a_missing_or_rejected_client_certificate_are_told_apart() {
     let other = secured.broker.folder.join("other");
     assert!(init(&other, &["--broker", "localhost"]).status.success());
     let trust = format!("ssl.truststore.location={}/ca.pem", other.display());
-    expect_at(&secured, "SASL_SSL", &trust, "signed by a CA that this client does not trust", "ssl.truststore.location");
+    expect_at(
+        &secured,
+        "SASL_SSL",
+        &trust,
+        &format!("not trust; it has tried the CAs in {}/ca.pem", other.display()),
+        "ssl.truststore.location",
+    );
     for version in ["TLSv1.2", "TLSv1.3"] {
         let lines = format!("security.protocol=SSL\nssl.enabled.protocols={version}");
         expect_at(&secured, "MUTUAL", &lines, "requires a client certificate", "ssl.keystore.location");
@@ -93,6 +99,7 @@ fn an_unknown_ca_and_a_missing_or_rejected_client_certificate_are_told_apart() {
 fn tls_on_one_side_only_is_a_wrong_port() {
     let secured = Secured::start("doctor-tls-port", "");
     expect_at(&secured, "SSL", "security.protocol=PLAINTEXT", "speaks TLS, but this client does not", "security.protocol=SSL");
+    expect_at(&secured, "SASL_SSL", "security.protocol=SASL_PLAINTEXT", "speaks TLS", "security.protocol=SASL_SSL in");
     expect_at(&secured, "PLAINTEXT", "security.protocol=SSL", "does not speak TLS", "security.protocol=PLAINTEXT");
     let (_, printed) = run(&secured.client("SSL", "security.protocol=PLAINTEXT"), "topic list --patience-ms 3000");
     assert!(printed.contains("speaks TLS"), "other tools say the same: {printed}");

@@ -54,6 +54,8 @@ fn secrets_are_private_and_no_run_loses_a_file() {
         let checked = ottla().args(["config", "check"]).arg(path).output().expect("the program was built for this test");
         assert!(checked.status.success(), "{checked:?}");
     }
+    let said = |name: &str| String::from_utf8(init(&keys.join(name), &["--broker", name]).stderr).expect("UTF-8");
+    assert!(said("a,b,c").contains("--broker a --broker b --broker c") && said("localhost").is_empty());
     let _ = std::fs::remove_dir_all(keys);
 }
 

@@ -220,10 +220,16 @@ fn is_kept_out(first: &Broker, name: &str, settings: &str, reason: &str) {
 #[test]
 fn brokers_replicate_inside_tls_and_admins_use_their_port() {
     let (one, two) = ((free_port(), free_port()), (free_port(), free_port()));
-    let first = Broker::start_with("tls-first", one.0, ("broker.properties", &member(1, one, one.1, "broker.pem")), &[]);
-    let second = Broker::start_with("tls-second", two.0, ("broker.properties", &member(2, two, one.1, "renewed.pem")), &[]);
-    let create = ["topic", "create", "t", "--partitions", "1", "--replication-factor", "2"];
-    eventually(|| first.log() + &second.log(), || first.tool(&create).status.success());
+    let properties = member(1, one, one.1, "broker.pem") + "default.replication.factor=2\n";
+    let first = Broker::start_with("tls-first", one.0, ("broker.properties", &properties), &[]);
+    let refused = first.sentence(&["topic", "create", "t", "--replication-factor", "3"], 1);
+    assert!(refused.contains("INVALID_REPLICATION_FACTOR") && !refused.contains("retrying"), "{refused}");
+    // With the default factor, the command waits for the second broker.
+    let second = std::thread::scope(|scope| {
+        scope.spawn(|| first.print(&["topic", "create", "t", "--partitions", "1"]));
+        std::thread::sleep(std::time::Duration::from_millis(200));
+        Broker::start_with("tls-second", two.0, ("broker.properties", &member(2, two, one.1, "renewed.pem")), &[])
+    });
     let records = ("x".repeat(TLS_CHUNK_BYTES) + "\n").repeat(8);
     first.feed(&["produce", "t"], &records);
     assert!(second.print(&["consume", "t", "--max-messages", "8"]) == records);

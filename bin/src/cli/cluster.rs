@@ -5,6 +5,7 @@ mod moves;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::Client;
+use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_quorum::response::Partitions as Quorum;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -20,7 +21,7 @@ pub enum ClusterCommand {
     /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
     /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader. An
-    /// out-of-sync replica alone does not cause exit code 1.
+    /// out-of-sync replica alone does not cause exit code 1. The code is also 1 if the user may not describe the cluster.
     #[command(after_help = EXAMPLES)]
     Status {
         #[command(flatten)]
@@ -137,7 +138,9 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
         }
     }
     // Metadata names any live broker as the controller, as Kafka does.
-    let quorum = client.controllers().ok();
+    let quorum = client.controllers();
+    let is_denied = quorum.as_ref().is_err_and(|failure| failure.is(ErrorCode::ClusterAuthorizationFailed));
+    let quorum = quorum.ok();
     let mut cluster =
         Section::new("cluster", &["cluster", "controller", "topics", "partitions", "without leader", "not in sync"]);
     cluster.row(vec![
@@ -159,6 +162,10 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     report.add(brokers);
     match &quorum {
         Some(quorum) => report.add(controllers(quorum)),
+        None if is_denied => eprintln!(
+            "This user lacks the permission DESCRIBE on the cluster, so the command can't check the controllers. \
+             An administrator gives it with `ottla acl allow USER --operation describe --cluster`."
+        ),
         None => eprintln!("No controller is active, so this state may be out of date. A majority of the controllers must run."),
     }
     if !troubled.is_empty() {

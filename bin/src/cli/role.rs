@@ -5,6 +5,7 @@
 
 use super::acl::{any_principal, explain, principal, table};
 use super::output::{Report, Section};
+use super::user::note_if_unknown;
 use super::{Failed, Print, Reach};
 use crate::client::Client;
 use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ROLE, ResourceType, WILDCARD};
@@ -106,6 +107,7 @@ fn grant(client: &mut Client, role: &str, name: &str, print: &Print) -> Result<(
     };
     client.create_acls(&[membership.clone()].into())?;
     print.acknowledge(&format!("Granted {role} to {name}."), members("granted", [&membership]))?;
+    note_if_unknown(client, name);
     if rules.is_empty() {
         eprintln!("The role has no rules yet. Add some with `ottla acl allow {role}`.");
     }

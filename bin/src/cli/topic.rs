@@ -5,12 +5,13 @@
 use super::names::TopicName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
-use crate::client::{Client, Failure, Target};
+use crate::client::{Client, Failure, Retries, Target};
 use ottla_core::protocol::messages::create_topics;
 use ottla_core::protocol::messages::describe_configs::DescribeConfigsRequest;
 use ottla_core::protocol::messages::metadata::response;
 use ottla_core::protocol::{ErrorCode, Text};
 use std::process::ExitCode;
+use std::time::Duration;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -21,11 +22,16 @@ Examples:
 const CREATED: [&str; 4] = ["topic", "id", "partitions", "replication factor"];
 /// Kafka's number for "set for this topic" in DescribeConfigs.
 const SOURCE_TOPIC: i8 = 1;
+/// How long the creation of a topic waits for brokers that have just started and are not registered yet.
+const REGISTRATION_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A verb of `ottla topic`.
 #[derive(Debug, clap::Subcommand)]
 pub enum TopicCommand {
     /// Create a topic.
+    ///
+    /// If too few brokers have started for the default replication factor, or for a factor up to the number of controllers, the
+    /// command waits for them for up to 10 seconds.
     #[command(
         visible_long_flag_alias = "create",
         after_help = "Examples:\n  ottla topic create orders --partitions 3\n  \
@@ -196,12 +202,27 @@ impl TopicCommand {
 }
 
 fn create(client: &mut Client, topic: create_topics::request::Topics) -> Result<Report, Failure> {
-    let created = client.create_topic(topic)?;
+    let mut retries = Retries::new(client.patience().min(REGISTRATION_PATIENCE));
+    let created = loop {
+        match client.create_topic(topic.clone()) {
+            Err(failure)
+                if failure.is(ErrorCode::InvalidReplicationFactor)
+                    && expects_brokers(client, topic.replication_factor)
+                    && retries.wait(&failure) => {}
+            outcome => break outcome?,
+        }
+    };
     let mut section = Section::new("created", &CREATED);
     let known = |number: i32| if number < 0 { Cell::None } else { number.into() };
     let id = if created.topic_id.is_zero() { Cell::None } else { created.topic_id.to_string().as_str().into() };
     section.row(vec![created.name.as_str().into(), id, known(created.num_partitions), known(created.replication_factor.into())]);
     Ok(one(section))
+}
+
+/// Whether the cluster is meant to have brokers for this factor: it is the default (-1), or there are as many controllers.
+fn expects_brokers(client: &mut Client, factor: i16) -> bool {
+    let Ok(factor) = usize::try_from(factor) else { return true };
+    client.controllers().is_ok_and(|quorum| quorum.current_voters.len() >= factor)
 }
 
 fn delete_records(client: &mut Client, name: &str, partition: i32, offset: i64) -> Result<Report, Failed> {

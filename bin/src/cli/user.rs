@@ -9,7 +9,7 @@ use crate::configuration::property;
 use crate::entropy::random_secret;
 use crate::private_file;
 use ottla_core::protocol::ErrorCode;
-use ottla_core::security::{AclFilter, ScramMechanism};
+use ottla_core::security::{AclFilter, ScramMechanism, WILDCARD};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -57,6 +57,9 @@ pub enum UserCommand {
         /// The user's name.
         #[arg(value_parser = user_name)]
         name: String,
+        /// Delete the user even if this command logs in as that user.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
@@ -112,7 +115,16 @@ impl UserCommand {
                 report.add(section);
                 print.report(&report)?;
             }
-            UserCommand::Delete { name, reach, print } => delete(&mut reach.client(), &name, &print)?,
+            UserCommand::Delete { name, force, reach, print } => {
+                let mut client = reach.client();
+                if !force && client.security().user() == Some(name.as_str()) {
+                    return Err(Failed(format!(
+                        "this command logs in as {name}, so deleting that user could lock you out; \
+                         log in as another administrator, or add --force"
+                    )));
+                }
+                delete(&mut client, &name, &print)?;
+            }
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -184,6 +196,15 @@ fn delete(client: &mut Client, name: &str, print: &Print) -> Result<(), Failed> 
     let mut deleted = Section::new("deleted", &["user", "acls left", "tokens left"]);
     deleted.row(vec![name.into(), acls.into(), tokens.into()]);
     print.acknowledge(&lines.join("\n"), deleted)
+}
+
+/// Points out a user's name that may be misspelt. Says nothing if the cluster has no SCRAM users, or does not show them.
+pub(super) fn note_if_unknown(client: &mut Client, principal: &str) {
+    if let Some(name) = principal.strip_prefix("User:").filter(|name| ![WILDCARD, "ANONYMOUS"].contains(name))
+        && client.users().is_ok_and(|users| !users.is_empty() && !users.contains_key(name))
+    {
+        eprintln!("No SCRAM user has the name {name}. Unless it logs in another way, check the spelling with `ottla user list`.");
+    }
 }
 
 fn missing(name: &str) -> Failed {

@@ -50,6 +50,8 @@ pub struct Encryption {
     config: Arc<ClientConfig>,
     /// Whether the client has a certificate of its own.
     pub has_certificate: bool,
+    /// The source of the trusted CAs, in words.
+    pub trusted: Arc<str>,
 }
 
 impl Encryption {
@@ -59,7 +61,8 @@ impl Encryption {
         let trusted = trust_store(&settings)?.unwrap_or_else(system_authorities);
         let key = key_store(&settings)?;
         let has_certificate = key.is_some();
-        Ok(Encryption { config: client_config(&settings, Trust::new(trusted, &Arc::new(provider())), key)?, has_certificate })
+        let config = client_config(&settings, Trust::new(trusted, &Arc::new(provider())), key)?;
+        Ok(Encryption { config, has_certificate, trusted: source_of_trust(setting).into() })
     }
 
     /// Does the handshake with the broker at this address.
@@ -73,6 +76,15 @@ impl fmt::Debug for Encryption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Encryption").field("has_certificate", &self.has_certificate).finish_non_exhaustive()
     }
+}
+
+/// Names the setting or the file from which the trusted CAs come.
+fn source_of_trust(setting: Lookup<'_>) -> String {
+    let filled = |name: &str| setting(name).filter(|value| !value.is_empty() && value != "probe");
+    let file = |name: &str| filled(name).map(|path| format!("the CAs in {path}"));
+    let inline = |name: &str| filled(name).map(|_| format!("the CAs in the setting {name}"));
+    let source = file(TRUST_STORE).or_else(|| inline(INLINE_TRUST)).or_else(|| file("ssl.ca.location"));
+    source.or_else(|| inline("ssl.ca.pem")).unwrap_or_else(|| "the system's CAs, or those in SSL_CERT_FILE".to_owned())
 }
 
 /// If a file has both names of a setting, Java's counts.

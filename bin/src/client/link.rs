@@ -218,7 +218,7 @@ impl Link {
         self.stream.read_exact(&mut size).map_err(|why| self.broken(why))?;
         // The first bytes of a TLS alert.
         if matches!(size, [0x15, 3, ..]) && !self.security.has_tls() {
-            return Err(Mistake::tls_missing(&self.address).into());
+            return Err(Mistake::tls_missing(&self.address, self.security.has_login()).into());
         }
         let size = usize::try_from(i32::from_be_bytes(size)).ok().filter(|size| *size <= RESPONSE_BYTES_MAX);
         let foreign = || Error::new(ErrorKind::InvalidData, "its answer is not in Kafka's protocol; check the port");
@@ -271,7 +271,7 @@ fn broken(address: &str, security: &Security, why: Error) -> Failure {
     if let Some(encryption) = &security.encryption
         && let Some(error) = why.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>())
     {
-        return Mistake::of_tls(address, error, encryption.has_certificate).into();
+        return Mistake::of_tls(address, error, encryption.has_certificate, &encryption.trusted).into();
     }
     let why = if is_late(&why) {
         Error::new(ErrorKind::TimedOut, "it took too long")

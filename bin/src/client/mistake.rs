@@ -38,10 +38,11 @@ impl Mistake {
     }
 
     /// A client without TLS has met a listener with TLS.
-    pub fn tls_missing(address: &str) -> Mistake {
+    pub fn tls_missing(address: &str, has_login: bool) -> Mistake {
+        let protocol = if has_login { "SASL_SSL" } else { "SSL or SASL_SSL" };
         Mistake::of_channel(
             format!("{address} speaks TLS, but this client does not."),
-            format!("Set security.protocol=SSL or SASL_SSL in {FILE}, or use the port of a listener without TLS."),
+            format!("Set security.protocol={protocol} in {FILE}, or use the port of a listener without TLS."),
         )
     }
 
@@ -53,10 +54,10 @@ impl Mistake {
         )
     }
 
-    /// The TLS handshake has failed.
-    pub fn of_tls(address: &str, error: &rustls::Error, has_certificate: bool) -> Mistake {
+    /// The TLS handshake has failed. `trusted` says where the client's CAs come from.
+    pub fn of_tls(address: &str, error: &rustls::Error, has_certificate: bool, trusted: &str) -> Mistake {
         if let rustls::Error::InvalidCertificate(error) = error {
-            return Mistake::of_certificate(address, error);
+            return Mistake::of_certificate(address, error, trusted);
         }
         if matches!(error, rustls::Error::InvalidMessage(_)) {
             return Mistake::tls_unexpected(address);
@@ -73,7 +74,7 @@ impl Mistake {
         )
     }
 
-    fn of_certificate(address: &str, error: &CertificateError) -> Mistake {
+    fn of_certificate(address: &str, error: &CertificateError, trusted: &str) -> Mistake {
         let certificate = format!("The certificate of {address}");
         if let CertificateError::NotValidForNameContext { presented, .. } = error {
             let host = Address::parse(address).map_or_else(|_| address.to_owned(), |address| address.host);
@@ -105,7 +106,7 @@ impl Mistake {
         // Another CA with the same name gives a bad signature.
         if matches!(error, CertificateError::UnknownIssuer | CertificateError::BadSignature) {
             return Mistake::of_channel(
-                format!("{certificate} is signed by a CA that this client does not trust."),
+                format!("{certificate} is signed by a CA that this client does not trust; it has tried {trusted}."),
                 format!("Set ssl.truststore.location in {FILE} to the certificate of the cluster's CA, such as ca.pem."),
             );
         }

@@ -56,6 +56,7 @@ use crate::signals::Stop;
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};
 use ottla_core::protocol::{ErrorCode, Request, Text};
 use std::collections::BTreeMap;
+use std::sync::Once;
 use std::time::Duration;
 
 /// Patience of requests after the user stopped the program.
@@ -158,6 +159,18 @@ impl Client {
     /// Sends a request that has no answer: Produce with acks=0.
     pub fn tell<R: Request>(&mut self, target: Target, request: &R) -> Result<(), Failure> {
         self.with_link(target, |link| link.tell(request))
+    }
+
+    /// Reports the first answer of this process that a quota has delayed.
+    pub fn note_throttle(throttle_time_ms: i32) {
+        static FIRST: Once = Once::new();
+        if throttle_time_ms > 0 {
+            FIRST.call_once(|| {
+                eprintln!(
+                    "A quota slows this client down: the broker pauses it for {throttle_time_ms} ms. See `ottla quota list`."
+                )
+            });
+        }
     }
 
     /// Whether the broker supports this API.

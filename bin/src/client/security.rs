@@ -67,6 +67,19 @@ impl Security {
     pub fn has_tls(&self) -> bool {
         self.encryption.is_some()
     }
+
+    /// Whether the client logs in with SASL.
+    pub fn has_login(&self) -> bool {
+        self.login.is_some()
+    }
+
+    /// The user as whom the client logs in, unless it has a token or no login.
+    pub fn user(&self) -> Option<&str> {
+        match self.login.as_deref()? {
+            Login::Plain { user, .. } | Login::Scram { user, is_token: false, .. } => Some(user),
+            Login::Scram { is_token: true, .. } | Login::Bearer { .. } => None,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ mod rules;
 mod why;
 
 use super::output::{Format, Report, Section};
+use super::user::note_if_unknown;
 use super::{Failed, Print, Reach};
 use crate::client::Failure;
 use clap::ArgGroup;
@@ -125,11 +126,18 @@ impl AclCommand {
 impl Addition {
     fn run(self, permission: Permission) -> Result<(), Failed> {
         let acls = self.rules.acls(&self.name, permission)?;
-        self.reach.client().create_acls(&acls).map_err(explain)?;
+        let mut client = self.reach.client();
+        client.create_acls(&acls).map_err(explain)?;
         changed(&self.print, "Added these ACLs:", table("added", &acls))?;
         if permission == Permission::Allow && self.rules.application.consumer && !self.rules.resources.has(ResourceType::Group) {
             eprintln!("A consumer that joins a group or commits offsets also needs an ACL for that group: add --group.");
         }
+        if permission == Permission::Deny && self.rules.application.producer && !self.rules.application.consumer {
+            eprintln!(
+                "--producer also denies DESCRIBE, which stops reading, too. To stop only writing, deny --operation write instead."
+            );
+        }
+        note_if_unknown(&mut client, &self.name);
         Ok(())
     }
 }

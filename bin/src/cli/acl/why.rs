@@ -48,7 +48,23 @@ impl Why {
         let group = |name: &String| format!("Group:{}", name.strip_prefix("Group:").unwrap_or(name));
         let groups: Vec<String> = self.oauth_group.iter().map(group).collect();
         let mut client = self.reach.client();
-        let verdict = client.decide(&self.user, &groups, &question).map_err(super::explain)?;
+        let mut verdict = client.decide(&self.user, &groups, &question).map_err(super::explain)?;
+        // A client looks up a topic's leaders or a group's coordinator before it reads or writes.
+        if verdict.is_allowed
+            && [Operation::Read, Operation::Write].contains(&self.operation)
+            && [ResourceType::Topic, ResourceType::Group].contains(&kind)
+        {
+            let describe = AclFilter { operation: Some(Operation::Describe), ..question.clone() };
+            let lookup = client.decide(&self.user, &groups, &describe)?;
+            if !lookup.is_allowed {
+                verdict = lookup;
+                let (operation, kind) = (self.operation.name(), word(kind.name()));
+                verdict.sentence = format!(
+                    "{}. {operation} itself is allowed, but a client also needs DESCRIBE to find the {kind}.",
+                    verdict.sentence.trim_end_matches('.')
+                );
+            }
+        }
         if self.print.output == Format::Table {
             print(&format!("{}\n", verdict.sentence))?;
         } else {

@@ -122,7 +122,10 @@ impl Reader {
         let (leader, partitions) = after.or_else(|| self.leaders.first_key_value()).expect("there is a leader");
         self.asked = Some(*leader);
         let answer = match client.ask(Target::Broker(*leader), &self.request(partitions)) {
-            Ok(answer) => answer,
+            Ok(answer) => {
+                Client::note_throttle(answer.throttle_time_ms);
+                answer
+            }
             Err(failure) if failure.may_pass() => {
                 self.leaders.clear();
                 return Ok(Flow::More);

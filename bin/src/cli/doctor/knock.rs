@@ -56,7 +56,7 @@ pub fn knock(address: &Address, security: &Security, patience: Duration) -> Answ
     for place in &resolved {
         match TcpStream::connect_timeout(place, patience) {
             Ok(stream) => {
-                let trouble = if security.has_tls() { None } else { speak(stream, place, address, patience) };
+                let trouble = if security.has_tls() { None } else { speak(stream, place, address, security, patience) };
                 return Answer { resolved, trouble };
             }
             Err(error) => last = error,
@@ -65,7 +65,7 @@ pub fn knock(address: &Address, security: &Security, patience: Duration) -> Answ
     Answer { resolved, trouble: Some(Trouble::not_connected(address, &last)) }
 }
 
-fn speak(stream: TcpStream, place: &SocketAddr, address: &Address, patience: Duration) -> Option<Trouble> {
+fn speak(stream: TcpStream, place: &SocketAddr, address: &Address, security: &Security, patience: Duration) -> Option<Trouble> {
     const CORRELATION: i32 = 0x0d0c;
     // Version 0 has the same form for everybody.
     let frame = encode_request(&ApiVersionsRequest::default(), 0, CORRELATION, "ottla-doctor").concat();
@@ -85,7 +85,7 @@ fn speak(stream: TcpStream, place: &SocketAddr, address: &Address, patience: Dur
             matches!(answer, Some(Heard::Bytes(bytes)) if is_tls(&bytes))
         }
     };
-    Some(if speaks_tls { Trouble::tls(address) } else { Trouble::not_kafka(address, &heard) })
+    Some(if speaks_tls { Trouble::tls(address, security.has_login()) } else { Trouble::not_kafka(address, &heard) })
 }
 
 /// Whether these are the first bytes of a TLS handshake or of an alert.

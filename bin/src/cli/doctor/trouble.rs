@@ -61,8 +61,8 @@ impl Trouble {
     }
 
     /// The port speaks TLS.
-    pub fn tls(address: &Address) -> Trouble {
-        let Mistake { wrong, remedy, .. } = Mistake::tls_missing(&address.to_string());
+    pub fn tls(address: &Address, has_login: bool) -> Trouble {
+        let Mistake { wrong, remedy, .. } = Mistake::tls_missing(&address.to_string(), has_login);
         Trouble { wrong, remedy }
     }
 

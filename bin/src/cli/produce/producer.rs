@@ -234,6 +234,7 @@ fn send(
             client.tell(Target::Broker(leader), &request).map(|()| numbers.into_iter().map(|number| (number, None)).collect())
         } else {
             client.ask(Target::Broker(leader), &request).map(|answer| {
+                Client::note_throttle(answer.throttle_time_ms);
                 let all = answer.responses.into_iter().flat_map(|topic| topic.partition_responses);
                 all.map(|partition| (partition.index, Some(partition))).collect()
             })

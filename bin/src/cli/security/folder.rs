@@ -63,6 +63,11 @@ pub struct Plan<'a> {
 pub struct SecurityFolder(PathBuf);
 
 impl Hosts {
+    /// The names, without the addresses that `localhost` brings along.
+    pub fn names(&self) -> Vec<&str> {
+        self.0.iter().map(String::as_str).filter(|host| !["127.0.0.1", "::1"].contains(host)).collect()
+    }
+
     /// Reads names with commas between them. `localhost` brings its addresses along.
     pub fn parse(text: &str) -> Result<Hosts, String> {
         let mut hosts: Vec<String> = text.split(',').map(|host| host.trim().to_ascii_lowercase()).collect();

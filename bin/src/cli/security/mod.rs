@@ -79,6 +79,15 @@ impl SecurityCommand {
     pub fn run(self) -> Result<ExitCode, Failed> {
         let SecurityCommand::Init(init) = self;
         print(&init.write().map_err(Failed)?)?;
+        if let [hosts] = init.broker.as_slice()
+            && let names @ [_, _, ..] = hosts.names().as_slice()
+        {
+            eprintln!(
+                "These files are for ONE broker with the names {}. For several brokers, use a new --dir and repeat the option: --broker {}",
+                names.join(", "),
+                names.join(" --broker ")
+            );
+        }
         Ok(ExitCode::SUCCESS)
     }
 }
