@@ -97,8 +97,9 @@ impl ConsumerGroup {
                 }
             }
             Record::ConsumerGroupTargetAssignmentMetadata(_, value) => {
+                // As in a new group: compaction may leave this tombstone of an earlier group with the same id.
                 (self.assignment_epoch, self.assignment_timestamp) =
-                    value.map_or((-1, 0), |value| (value.assignment_epoch, value.assignment_timestamp));
+                    value.map_or((FIRST_EPOCH, 0), |value| (value.assignment_epoch, value.assignment_timestamp));
             }
             Record::ConsumerGroupTargetAssignmentMember(key, Some(value)) => {
                 let topics = value.topic_partitions.into_iter();
