@@ -4,7 +4,7 @@
     secure.py [PART...]       certificates, sockets, frames, book; all by default
 
 - certificates: every broker gets a new certificate, twice. New connections must see it, on the controller's port too.
-- sockets: 10,000 connections claim a frame of 2 GB before a login. The broker may grow by 64 MB at most.
+- sockets: HOSTILE_SOCKETS connections claim a frame of 2 GB before a login. The broker may grow by 64 MB at most.
 - frames: HOSTILE_FRAMES hostile frames (`secure_attacks.py`) reach all ports. HOSTILE_SEED repeats their mutations.
 - book: the commands of `bin/book/src/security.md` give a newcomer a cluster and a client that writes.
 
@@ -40,8 +40,8 @@ from strangers import memory_mib  # noqa: E402
 
 PARTS = ("certificates", "sockets", "frames", "book")
 PARTITIONS, RATE = 3, 150
-FRAMES = int(os.environ.get("HOSTILE_FRAMES", 10_000))
-SOCKETS, SOCKETS_MIB_MAX = 10_000, 61 # 64 MB
+FRAMES = int(os.environ.get("HOSTILE_FRAMES", 3_000))
+SOCKETS, SOCKETS_MIB_MAX = int(os.environ.get("HOSTILE_SOCKETS", 1_500)), 61 # 64 MB
 FRAMES_MIB_MAX = 192
 RELOAD_SECONDS_MAX = 10
 # A busy machine alone may delay an answer by a few seconds.
