@@ -54,7 +54,7 @@ pub struct Reception {
 }
 
 impl Reception {
-    /// Nobody must be able to guess `seed`.
+    /// The caller passes a secret, random `seed`.
     #[must_use]
     pub fn new(settings: ReceptionSettings, seed: [u64; 4], log: Logger, audit: Logger) -> Reception {
         let random = Secret::of_seed(seed);

@@ -143,7 +143,7 @@ pub struct ClientRequest {
     pub listener: ListenerId,
     /// The client's address, if the shell says it.
     pub address: Option<IpAddr>,
-    /// Who the client is; `None` if it has not authenticated.
+    /// The client's identity; `None` if it has not authenticated.
     pub identity: Option<Arc<Identity>>,
     /// The data folders, if the API needs them and the shell describes them.
     pub folders: Box<[Folder]>,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Milliseconds between two requests for the first users.
 const FIRST_USERS_MS: u64 = 1_000;
 
-/// What the host knows.
+/// The credentials and quotas that the broker has sent to its host.
 #[derive(Debug, Default)]
 pub(super) struct SecurityTold {
     revision: Option<u64>,

@@ -3,7 +3,7 @@
 /// The principal of a client that has proved nothing.
 const ANONYMOUS: &str = "User:ANONYMOUS";
 
-/// Who a client is.
+/// A client's user and OAuth groups.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Identity {
     /// As ACLs name it: `User:alice`.

@@ -99,7 +99,7 @@ impl Session {
         &self.policy
     }
 
-    /// Who the client is; `None` before its first login.
+    /// The client's identity; `None` before its first login.
     #[must_use]
     pub fn identity(&self) -> Option<&Arc<Identity>> {
         self.grant.as_ref().map(|grant| &grant.identity)

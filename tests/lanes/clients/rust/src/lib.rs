@@ -16,7 +16,7 @@ pub struct Record {
     pub headers: Vec<(&'static str, Option<Bytes>)>,
 }
 
-/// What the README's section "TLS and logins" gives a client.
+/// A client's settings, as in the README's section "TLS and logins".
 pub struct Login {
     pub ca: String,
     pub user: String,
