@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 fn documents() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package lies in the workspace");
-    let pages = std::fs::read_dir(root.join("bin/book/src")).expect("the book is there");
-    pages.map(|page| page.expect("a page").path()).chain([root.join("README.md")]).collect()
+    let contents = std::fs::read_to_string(root.join("bin/book/src/SUMMARY.md")).expect("the book is there");
+    let pages = contents.lines().filter_map(|line| line.split_once("](")?.1.strip_suffix(')'));
+    pages.map(|page| root.join("bin/book/src").join(page)).chain([root.join("README.md")]).collect()
 }
 
 /// The words after each `ottla` in a text, and Kafka's commands, up to the end of the line, of the quoted words, or of the command.

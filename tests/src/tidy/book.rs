@@ -1,4 +1,4 @@
-//! The book is whole: every link leads somewhere, every page is in the table of contents and on the README, and every story is listed.
+//! The book is whole: every link leads somewhere, every page is in the table of contents, and every story is listed.
 
 use super::markdown::{Link, anchors, links};
 use super::readme::documents;
@@ -37,7 +37,8 @@ pub fn dead_links(tree: &Tree) -> Findings {
     findings
 }
 
-/// Pages that the table of contents or the README does not link, and pages whose heading differs from their title in the table of contents.
+/// Pages that the table of contents does not link, and pages whose heading differs from their title there. The README must link the
+/// table of contents.
 #[must_use]
 pub fn lost_pages(tree: &Tree) -> Findings {
     let linked = |from: &str| -> Vec<(String, String)> {
@@ -54,9 +55,9 @@ pub fn lost_pages(tree: &Tree) -> Findings {
             }
             Some(_) => {}
         }
-        if !front.iter().any(|(path, _)| *path == page.path) {
-            findings.push(format!("{}: README.md does not link it", page.path));
-        }
+    }
+    if !front.iter().any(|(path, _)| path == SUMMARY) {
+        findings.push(format!("README.md: does not link {SUMMARY}"));
     }
     if contents.len() < 2 {
         findings.push(format!("{SUMMARY}: lists {} pages", contents.len()));
@@ -135,8 +136,7 @@ fn resolved(from: &str, target: &str) -> String {
 mod tests {
     use super::*;
 
-    const FRONT: (&str, &str) =
-        ("README.md", "[a](bin/book/src/a.md) [p](bin/book/src/rely-on.md#p) [p](bin/book/src/rely-on.md)");
+    const FRONT: (&str, &str) = ("README.md", "[a](bin/book/src/a.md) [p](bin/book/src/rely-on.md#p)");
     const CONTENTS: (&str, &str) = (SUMMARY, "# Summary\n- [A](a.md)\n- [P](rely-on.md)\n");
     const LIST: &str = "# P\n- [A record stays.](../../../tests/scenarios/a.txt)\n";
     const STORY: (&str, &str) = ("tests/scenarios/a.txt", "# You may rely on: a record stays.\n# Always.\n\ncluster\n");
@@ -165,10 +165,12 @@ mod tests {
     #[test]
     fn a_page_that_nothing_links_is_found() {
         let page = ("bin/book/src/a.md", "# A\n");
-        assert_eq!(found(lost_pages, &[FRONT, CONTENTS, page, (PROMISES, LIST)]), 0);
-        assert_eq!(found(lost_pages, &[FRONT, CONTENTS, page, (PROMISES, LIST), ("bin/book/src/b.md", "# B\n")]), 2);
-        assert_eq!(found(lost_pages, &[FRONT, CONTENTS, ("bin/book/src/a.md", "# B\n"), (PROMISES, LIST)]), 1);
-        assert_eq!(found(lost_pages, &[FRONT]), 1);
+        assert_eq!(found(lost_pages, &[FRONT, CONTENTS, page, (PROMISES, LIST)]), 1);
+        let front = ("README.md", "[all](bin/book/src/SUMMARY.md)");
+        assert_eq!(found(lost_pages, &[front, CONTENTS, page, (PROMISES, LIST)]), 0);
+        assert_eq!(found(lost_pages, &[front, CONTENTS, page, (PROMISES, LIST), ("bin/book/src/b.md", "# B\n")]), 1);
+        assert_eq!(found(lost_pages, &[front, CONTENTS, ("bin/book/src/a.md", "# B\n"), (PROMISES, LIST)]), 1);
+        assert_eq!(found(lost_pages, &[front]), 1);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The README and the book name only things that exist: settings, error codes, APIs and metrics.
 //!
 //! Each kind has its spelling: `log.dirs`, NOT_LEADER_OR_FOLLOWER, ListOffsets, `ottla_disk_full`. The commands are checked against the program,
-//! in `bin/tests/manual.rs`.
+//! in `bin/tests/manual.rs`. A page lists the names of other programs in comments: `<!-- other names: connector.class StatefulSet -->`.
 
 use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;
@@ -22,7 +22,7 @@ const CLIENT_SETTINGS: [&str; 2] = ["processing.guarantee", "transaction.timeout
 /// Endings by which a word with dots is a file and no setting.
 const FILE_ENDINGS: [&str; 8] = ["pem", "key", "properties", "toml", "md", "rs", "py", "txt"];
 /// Words with inner capitals that name no API.
-const OTHER_NAMES: &[&str] = &["DumpLogSegments"];
+const OTHER_NAMES: &[&str] = &["DumpLogSegments", "JavaScript", "MirrorMaker", "ZooKeeper"];
 
 /// Names in the README and the book that nothing has.
 #[must_use]
@@ -48,8 +48,10 @@ pub fn unknown_names(tree: &Tree) -> Findings {
     let is_api = |name: &str| ApiKey::all().any(|key| key.name() == name) || OTHER_NAMES.contains(&name);
     let mut findings = Findings::new();
     for file in manual(tree) {
+        let comments = file.text.split("<!-- other names:").skip(1).filter_map(|rest| rest.split("-->").next());
+        let others: Vec<&str> = comments.flat_map(str::split_whitespace).collect();
         let mut judge = |kind: &str, names: Vec<(usize, String)>, exists: &dyn Fn(&str) -> bool| {
-            let unknown = names.into_iter().filter(|(_, name)| !exists(name));
+            let unknown = names.into_iter().filter(|(_, name)| !exists(name) && !others.contains(&name.as_str()));
             findings.extend(unknown.map(|(line, name)| format!("{}:{line}: there is no {kind} {name}", file.path)));
         };
         judge("setting", settings(file), &is_setting);
@@ -138,6 +140,7 @@ mod tests {
         let text = "`log.dirs`, `ottla.own=1`, `server.toml`, ListOffsets, INVALID_REQUEST, DumpLogSegments, LibreSSL, MiB\n\
             `ottla_up`, `kafka_bytes_total{topic}`\n```sh\nottla serve --set log.dirs=x 127.0.0.1:1\n```\n";
         assert_eq!(found(text), Findings::new());
+        assert_eq!(found("`tasks.max`, StatefulSet\n<!-- other names: tasks.max\nStatefulSet -->\n"), Findings::new());
     }
 
     #[test]
