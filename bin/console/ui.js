@@ -104,24 +104,27 @@ export function Field({ label, hint, options, onValue, class: extra = '', ...res
 }
 
 // A modal dialog, open while it is rendered. With `onSubmit(values)` it has a button named `submit`, and shows a refusal.
-export function Dialog({ title, onClose, onSubmit, submit, danger, disabled, wide, children }) {
-  const ref = useRef(), id = useId(), action = useAction();
+export function Dialog({ title, onClose, onSubmit, submit, cancel, danger, disabled, wide, children }) {
+  const ref = useRef(), isOver = useRef(), id = useId(), action = useAction();
   useLayoutEffect(() => {
-    const opener = document.activeElement, dialog = ref.current;
+    const dialog = ref.current;
     dialog.showModal();
+    // A table in front of the first field would get the focus otherwise.
+    dialog.querySelector('input:enabled, select:enabled, textarea:enabled')?.focus();
+    // Closing returns the focus to the opener. The event of this closing must not close a dialog that takes this one's place.
     return () => {
+      isOver.current = true;
       dialog.close();
-      setTimeout(() => document.activeElement === document.body && (opener.isConnected ? opener : document.querySelector('h1'))?.focus());
     };
   }, []);
   const send = (event) => {
     event.preventDefault();
     if (onSubmit && !disabled) action.run(() => onSubmit(Object.fromEntries(new FormData(event.target))));
   };
-  return html`<dialog ref=${ref} class=${wide ? 'wide' : null} aria-labelledby=${id} onClose=${onClose}><form onSubmit=${send}>
+  return html`<dialog ref=${ref} class=${wide ? 'wide' : null} aria-labelledby=${id} onClose=${() => isOver.current || onClose()}><form onSubmit=${send}>
     <h2 id=${id}>${title}</h2>${children}<${Problem} error=${action.error} always />
     <div class="actions">
-      <button type="button" onClick=${onClose}>${onSubmit ? 'Cancel' : 'Close'}</button>
+      <button type="button" onClick=${onClose}>${cancel ?? (onSubmit ? 'Cancel' : 'Close')}</button>
       ${onSubmit && html`<button class=${danger ? 'danger solid' : 'primary'} disabled=${disabled} aria-busy=${action.busy}>${submit}</button>`}
     </div></form></dialog>`;
 }

@@ -1,0 +1,30 @@
+// The first screen: one sentence of health, counts, plots, brokers and advice.
+import { url, usePoll } from '../api.js';
+import { Links } from '../lists.js';
+import { Brokers, TONES } from '../tables.js';
+import { html, count, Empty, Facts, Page, Problem, Section } from '../ui.js';
+
+export default function Overview() {
+  const { data: cluster, error } = usePoll(url(['cluster']), 500);
+  const counts = cluster?.counts;
+  const problems = (n, problem) => (n ? html`<a href=${'#/brokers?problem=' + problem}>${count(n)}</a>` : count(n));
+  return html`<${Page} title="Overview" actions=${cluster && html`<span class="muted">Cluster <code>${cluster.id}</code></span>`}>
+    <${Problem} error=${error} />
+    ${cluster && html`
+      <p class="health card ${error ? '' : TONES[cluster.health.level]}" role="status">${error && 'Last known state: '}${cluster.health.sentence}</p>
+      <${Facts} items=${[
+        ['Brokers up', html`<a href="#/brokers">${counts.brokers_up} of ${counts.brokers}</a>`],
+        ['Topics', html`<a href="#/topics">${count(counts.topics)}</a>`],
+        ['Groups', html`<a href="#/groups">${count(counts.groups)}</a>`],
+        ['Partitions', count(counts.partitions)],
+        ['Under-replicated', problems(counts.under_replicated, 'under_replicated')],
+        ['Without a leader', problems(counts.without_leader, 'no_leader')],
+      ]} />
+      ${counts.topics === 0 && html`<${Empty} title="This cluster has no topics yet"
+        command=${`echo hello | ottla produce greetings --bootstrap ${cluster.brokers[0]?.address}`}>
+        <a href="#/topics">Create a topic</a> here, or write the first record from a terminal:<//>`}
+      <${Section} title="Brokers"><${Brokers} cluster=${cluster} /><//>
+      ${cluster.advice.length > 0 && html`<${Section} title="Advice"><ul class="card advice">${cluster.advice.map((advice) => html`<li key=${advice.kind}>
+        <span>${advice.sentence}</span><span><${Links} kind=${advice.about + 's'} names=${advice.names.slice(0, 5)} most=${5} />${advice.count > 5 && ' …'}</span></li>`)}</ul><//>`}`}
+  <//>`;
+}
