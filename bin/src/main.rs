@@ -6,6 +6,7 @@ mod background;
 mod cli;
 mod client;
 mod configuration;
+mod console;
 mod cpu_ticks;
 mod data_folder;
 mod data_folders;
@@ -23,6 +24,8 @@ mod host_limits_tests;
 mod host_tests;
 #[cfg(test)]
 mod host_work_tests;
+mod http;
+mod http_ports;
 mod kafka;
 mod logs;
 mod metrics;

@@ -6,7 +6,7 @@
 use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
 use crate::configuration::AUDIT_FILE;
 use crate::configuration::{
-    Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, MetricsPlace, NodeConfiguration,
+    CONSOLE_LISTENER, Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, NodeConfiguration,
     SECRET_FILE, Sources, Thoroughness,
 };
 use crate::data_folder::cluster_id_of;
@@ -14,8 +14,10 @@ use crate::data_folders::DataFolders;
 use crate::disk::{Folders, FoundDisk, Layout};
 use crate::entropy::entropy;
 use crate::host::TokioHost;
+use crate::http::Here;
+use crate::http_ports::HttpPorts;
 use crate::logs::{self, Dropped, Logs};
-use crate::metrics::{Counted, Guard, Metrics};
+use crate::metrics::Counted;
 use crate::ports::Ports;
 use crate::sockets::PeerTls;
 use crate::threads::{self, NetworkThreads, Plan};
@@ -64,6 +66,9 @@ pub struct Serve {
     /// ottla.metrics.listener.
     #[arg(long, value_name = "HOST:PORT")]
     metrics: Option<String>,
+    /// Serve the console and its API at this address; `off` disables them. This option sets ottla.console.listener.
+    #[arg(long, value_name = "HOST:PORT")]
+    console: Option<String>,
     /// Format of the broker's log messages on standard error. With `json`, the broker writes one JSON object per line, and
     /// nothing to standard output. This option sets ottla.log.format.
     #[arg(long, value_name = "FORMAT", value_parser = ["human", "json"])]
@@ -111,10 +116,15 @@ impl Serve {
         }
     }
 
-    /// The sources of the settings. `--metrics`, `--log-format` and `--log-level` are short for `--set`.
+    /// The sources of the settings. `--metrics`, `--console`, `--log-format` and `--log-level` are short for `--set`.
     fn sources(&self) -> Sources {
         let level = self.log_level.clone().or_else(|| self.verbose.then(|| "debug".to_string()));
-        let options = [(METRICS_LISTENER, self.metrics.clone()), (LOG_FORMAT, self.log_format.clone()), (LOG_LEVEL, level)];
+        let options = [
+            (METRICS_LISTENER, self.metrics.clone()),
+            (CONSOLE_LISTENER, self.console.clone()),
+            (LOG_FORMAT, self.log_format.clone()),
+            (LOG_LEVEL, level),
+        ];
         let options = options.into_iter().filter_map(|(name, value)| Some((name.to_string(), value?)));
         Sources::of_process(self.config.clone(), self.set.iter().cloned().chain(options).collect())
     }
@@ -205,7 +215,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
     let Ports { clients, peers, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads)).await?;
-    let (metrics, metrics_place) = serve_metrics(&node.metrics, Guard::load(&node.http, &credentials)?, log)?.unzip();
+    let http = HttpPorts::bind(&node, &credentials, log)?;
     let mut config = broker_config(&node, &cluster_id, boot[1]);
     config.security.first_users.extend(crate::first_users::read(&node.data)?);
     let (layout, broker) = recover(&host, &config, &mut folders, log)?;
@@ -252,12 +262,12 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
         audit: shell.audit.clone(),
     };
     let running = Node::start(host, broker, disk, (inbox, receiver), settings);
-    if let Some(metrics) = metrics {
-        metrics.running(lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials });
-    }
-    info!(log, "ready: the broker accepts connections"; "metrics" => metrics_place.as_deref());
+    let (metrics_place, console_place) = (http.metrics_url(), http.console_url());
+    let here = Here::new(node.broker.0, lookout.clone(), http.runtime());
+    http.running(&node, here, lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials })?;
+    info!(log, "ready: the broker accepts connections"; "console" => console_place.as_deref(), "metrics" => metrics_place.as_deref());
     if !shell.is_quiet {
-        announce(&node, &cluster_id, metrics_place.as_deref());
+        announce(&node, &cluster_id, metrics_place.as_deref(), console_place.as_deref());
     }
     match running.run().await {
         Ended::Stopped => {
@@ -312,34 +322,6 @@ fn start_threads(node: &NodeConfiguration, has_tls: bool) -> Result<(Plan, Netwo
         node.settings.iter().find(|(name, _)| name == "num.network.threads").and_then(|(_, value)| value.trim().parse().ok());
     let plan = Plan::of(std::thread::available_parallelism().map_or(1, usize::from), given, has_tls);
     Ok((plan, NetworkThreads::start(plan.threads).map_err(|error| format!("A network thread can't start: {error}."))?))
-}
-
-/// Serves metrics at the configured address, and returns their URL.
-fn serve_metrics(place: &MetricsPlace, guard: Guard, log: &Logger) -> Result<Option<(Metrics, String)>, String> {
-    let address = match place {
-        MetricsPlace::Off => return Ok(None),
-        MetricsPlace::At(address) | MetricsPlace::ByDefault(address) => address,
-    };
-    let bound = std::net::TcpListener::bind(address.to_bind());
-    let listener = match (bound, place) {
-        (Ok(listener), _) => listener,
-        (Err(error), MetricsPlace::ByDefault(_)) => {
-            warn!(
-                log,
-                "the broker does not serve /metrics and /health, because it can't listen on {address} ({error}); \
-                 set {METRICS_LISTENER} to another address, or to off"
-            );
-            return Ok(None);
-        }
-        (Err(error), _) => return Err(format!("{METRICS_LISTENER}: the broker can't listen on {address}: {error}.")),
-    };
-    let shown = listener.local_addr().map_or_else(|_| address.to_string(), |address| address.to_string());
-    if let Some(warning) = listener.local_addr().ok().and_then(|bound| guard.warning(bound)) {
-        warn!(log, "{warning}");
-    }
-    let url = format!("{}://{shown}/metrics", guard.scheme());
-    let metrics = Metrics::serve(listener, guard).map_err(|error| format!("The metrics thread can't start: {error}."))?;
-    Ok(Some((metrics, url)))
 }
 
 fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> BrokerConfig {
@@ -428,16 +410,17 @@ fn stop_on_signals(inbox: &Inbox, with_parent: bool, log: &Logger) -> Result<(),
 }
 
 /// Prints the line that scripts wait for.
-fn announce(node: &NodeConfiguration, cluster_id: &str, metrics: Option<&str>) {
+fn announce(node: &NodeConfiguration, cluster_id: &str, metrics: Option<&str>, console: Option<&str>) {
     let peers = node.peers.as_ref().map_or_else(String::new, |address| format!(", brokers {}", address.to_bind()));
     let metrics = metrics.map_or_else(String::new, |url| format!(", metrics {url}"));
+    let console = console.map_or_else(String::new, |url| format!(", console {url}"));
     let clients: Vec<String> = match node.clients.as_slice() {
         [] => vec!["none".to_string()],
         [alone] => vec![alone.address.to_bind()],
         several => several.iter().map(|listener| format!("{}://{}", listener.name, listener.address.to_bind())).collect(),
     };
     let clients = clients.join(" ");
-    let line = format!("Broker {} is ready: clients {clients}{peers}{metrics}, cluster {cluster_id}", node.broker.0);
+    let line = format!("Broker {} is ready: clients {clients}{peers}{metrics}{console}, cluster {cluster_id}", node.broker.0);
     let mut out = std::io::stdout();
     // A closed pipe does not stop the broker.
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());

@@ -9,6 +9,7 @@ mod client;
 mod command_tree;
 mod commands;
 mod committed_records;
+mod console_server;
 mod controller_log;
 mod doctor;
 mod doctor_security;

@@ -1,11 +1,46 @@
-//! [`HttpSettings`]: the login and the TLS of the broker's HTTP listener.
+//! [`HttpSettings`]: the login and the TLS of the broker's HTTP listeners. [`HttpPlace`]: the address of one.
 
-use super::ListenerSettings;
 use super::layers::Counting;
-use super::own::{HTTP_TLS, HTTP_USERS_FILE};
+use super::own::{HTTP_TLS, HTTP_USERS_FILE, own_setting};
+use super::{Address, ListenerSettings};
 
 /// The name of the HTTP listener in settings that begin with `listener.name.`.
 pub const HTTP_LISTENER: &str = "HTTP";
+
+/// The address of an HTTP listener.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum HttpPlace {
+    /// No listener.
+    Off,
+    /// The configured address. If it is taken, the broker does not start.
+    At(Address),
+    /// The default address. If it is taken, as for a second broker on the machine, the broker runs without this listener.
+    ByDefault(Address),
+}
+
+impl HttpPlace {
+    /// Reads the setting of this name. The error has the setting's name and a sentence.
+    pub fn read(counting: &Counting<'_>, name: &'static str) -> Result<HttpPlace, (&'static str, String)> {
+        let Some(text) = counting.get(name).map(|entry| entry.value.trim()).filter(|text| !text.is_empty()) else {
+            let default = own_setting(name).and_then(|own| own.default).and_then(|text| Address::parse(text).ok());
+            return Ok(default.map_or(HttpPlace::Off, HttpPlace::ByDefault));
+        };
+        if text.eq_ignore_ascii_case("off") {
+            return Ok(HttpPlace::Off);
+        }
+        // Also accepts NAME://host:port, and ignores the name.
+        let address = Address::parse(text.split_once("://").map_or(text, |(_, address)| address));
+        address.map(HttpPlace::At).map_err(|reason| (name, format!("{name}: {reason}; use host:port or off.")))
+    }
+
+    /// The address, unless the listener is off.
+    pub fn address(&self) -> Option<&Address> {
+        match self {
+            HttpPlace::Off => None,
+            HttpPlace::At(address) | HttpPlace::ByDefault(address) => Some(address),
+        }
+    }
+}
 
 /// The settings.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -10,6 +10,7 @@ mod address;
 mod authorization;
 mod cluster_id;
 mod cluster_secret;
+mod console;
 mod entry;
 mod environment;
 mod finding;
@@ -31,18 +32,20 @@ mod toml_file;
 
 pub use address::Address;
 pub use cluster_id::id_text;
+pub use console::Anonymous;
 pub use entry::{Entry, Origin};
 pub use environment::belongs_to_kafka;
 pub use finding::Finding;
-pub use http::{HTTP_LISTENER, HttpSettings};
+pub use http::{HTTP_LISTENER, HttpPlace, HttpSettings};
 pub use jaas::LoginModule;
 pub use java_properties::{parse_pairs, property};
 pub use layers::{Layers, Thoroughness};
 pub use listener_settings::{ListenerSettings, setting_behind_prefix};
 pub use log_settings::{LogFormat, LogSettings, level_word};
-pub use node::{MetricsPlace, NodeConfiguration};
+pub use node::NodeConfiguration;
 pub use own::{
-    AUDIT_FILE, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting,
+    AUDIT_FILE, CONSOLE_ANONYMOUS, CONSOLE_HOSTS, CONSOLE_LISTENER, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL,
+    METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting,
 };
 pub use protocol::{CLIENT_AUTH, Protocol};
 pub use sasl::reception;

@@ -6,7 +6,8 @@
 use super::address::{Address, Listener};
 use super::authorization::read_authorization;
 use super::cluster_secret::read_secret;
-use super::http::HttpSettings;
+use super::console::ConsoleSettings;
+use super::http::{HttpPlace, HttpSettings};
 use super::layers::Counting;
 use super::log_settings::LogSettings;
 use super::own::AUDIT_FILE;
@@ -51,17 +52,6 @@ const OWN: [&str; 20] = [
     BALANCER,
     BALANCER_RATE,
 ];
-
-/// The address of metrics and health.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum MetricsPlace {
-    /// No metrics.
-    Off,
-    /// The configured address. If it is taken, the broker does not start.
-    At(Address),
-    /// The default address. If it is taken, as for a second broker on the machine, the broker runs without metrics.
-    ByDefault(Address),
-}
 
 /// A listener for clients.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -112,8 +102,10 @@ pub struct NodeConfiguration {
     /// `broker.rack`.
     pub rack: Option<String>,
     /// `ottla.metrics.listener`.
-    pub metrics: MetricsPlace,
-    /// The login and the TLS of that listener.
+    pub metrics: HttpPlace,
+    /// The settings that begin with `ottla.console.`.
+    pub console: ConsoleSettings,
+    /// The TLS of the HTTP listeners, and the login for metrics.
     pub http: HttpSettings,
     /// `ottla.disk.reserve.bytes`.
     pub disk_reserve: u64,
@@ -149,7 +141,8 @@ impl NodeConfiguration {
         let upkeep = reader.upkeep();
         let data = reader.data();
         let (cluster_id, rack) = (reader.filled(CLUSTER_ID), reader.filled("broker.rack"));
-        let metrics = reader.metrics();
+        let metrics = HttpPlace::read(counting, METRICS_LISTENER).map_err(|(name, sentence)| reader.note(name, sentence));
+        let console = ConsoleSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
@@ -183,7 +176,8 @@ impl NodeConfiguration {
             security,
             audit_file,
             rack: rack.map(str::to_string),
-            metrics: metrics?,
+            metrics: metrics.ok()?,
+            console: console.ok()?,
             http: http.ok()?,
             disk_reserve: disk_reserve?,
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
@@ -455,21 +449,6 @@ impl<'a> Reader<'a> {
         };
         servers.retain(|server| !own.is_some_and(|own| own == server || own.port == server.port && is_here(server)));
         servers
-    }
-
-    fn metrics(&mut self) -> Option<MetricsPlace> {
-        let default = own_setting(METRICS_LISTENER).and_then(|own| own.default).map(Address::parse);
-        let Some(text) = self.filled(METRICS_LISTENER) else {
-            return Some(default.and_then(Result::ok).map_or(MetricsPlace::Off, MetricsPlace::ByDefault));
-        };
-        if text.eq_ignore_ascii_case("off") {
-            return Some(MetricsPlace::Off);
-        }
-        // Also accepts NAME://host:port, and ignores the name.
-        match Address::parse(text.split_once("://").map_or(text, |(_, address)| address)) {
-            Ok(address) => Some(MetricsPlace::At(address)),
-            Err(reason) => self.fault(METRICS_LISTENER, format!("{METRICS_LISTENER}: {reason}; use host:port or off.")),
-        }
     }
 
     fn disk_reserve(&mut self) -> Option<u64> {

@@ -70,9 +70,9 @@ fn the_cluster_id_follows_from_the_voters_in_any_order() {
 #[test]
 fn metrics_are_on_loopback_unless_the_operator_says_otherwise() {
     let place = |text: &str| parse(&format!("node.id=1\nlog.dirs=x\n{text}")).metrics;
-    assert_eq!(place(""), MetricsPlace::ByDefault(Address { host: "127.0.0.1".into(), port: 9404 }));
-    assert_eq!(place("ottla.metrics.listener=off"), MetricsPlace::Off);
-    let everywhere = MetricsPlace::At(Address { host: String::new(), port: 80 });
+    assert_eq!(place(""), HttpPlace::ByDefault(Address { host: "127.0.0.1".into(), port: 9404 }));
+    assert_eq!(place("ottla.metrics.listener=off"), HttpPlace::Off);
+    let everywhere = HttpPlace::At(Address { host: String::new(), port: 80 });
     assert_eq!(place("ottla.metrics.listener=:80"), everywhere);
     assert_eq!(place("ottla.metrics.listener=HTTP://:80"), everywhere);
 }

@@ -19,8 +19,16 @@ pub const CLUSTER_ID: &str = "cluster.id";
 pub const METRICS_LISTENER: &str = "ottla.metrics.listener";
 /// A file with the names and passwords of that listener's users.
 pub const HTTP_USERS_FILE: &str = "ottla.http.users.file";
-/// Whether that listener has TLS.
+/// Whether the HTTP listeners have TLS.
 pub const HTTP_TLS: &str = "ottla.http.tls.enable";
+/// Address of the console and its API: `host:port`, or `off`.
+pub const CONSOLE_LISTENER: &str = "ottla.console.listener";
+/// What a visitor of the console may do in a cluster without logins: `read` or `write`.
+pub const CONSOLE_ANONYMOUS: &str = "ottla.console.anonymous";
+/// Further host names under which browsers reach the console.
+pub const CONSOLE_HOSTS: &str = "ottla.console.hosts";
+/// A folder from which the console serves its page.
+pub const CONSOLE_ASSETS: &str = "ottla.console.assets";
 
 /// Free bytes on the volume of `log.dirs`. With less, the broker refuses new records with KAFKA_STORAGE_ERROR, so that deletions, metadata and
 /// elections still have space.
@@ -56,23 +64,33 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 17] = [
+pub const OWN_SETTINGS: [OwnSetting; 21] = [
     setting(
         CLUSTER_ID,
         None,
         "Id of the cluster. Set the same id on all brokers, or none: then it follows from controller.quorum.voters.",
     ),
     setting(METRICS_LISTENER, Some("127.0.0.1:9404"), "Address of /metrics and /health: host:port, or off."),
-    setting(
-        HTTP_USERS_FILE,
-        None,
-        "File with lines NAME=PASSWORD. If it is set, all HTTP pages except /health need one of these logins.",
-    ),
+    setting(HTTP_USERS_FILE, None, "File with lines NAME=PASSWORD. If it is set, /metrics needs one of these logins."),
     setting(
         HTTP_TLS,
         Some("false"),
         "Serves the HTTP pages with TLS. The listener uses the settings listener.name.http.ssl.*, or else ssl.*.",
     ),
+    setting(CONSOLE_LISTENER, Some("127.0.0.1:8080"), "Address of the console and its API: host:port, or off."),
+    setting(
+        CONSOLE_ANONYMOUS,
+        None,
+        "Opens the console without a login, if a listener for clients needs none: read or write. Without it, such a console must \
+         be on loopback.",
+    ),
+    setting(
+        CONSOLE_HOSTS,
+        None,
+        "Further host names under which browsers reach the console, with commas between them. IP addresses, localhost and the \
+         advertised hosts always work.",
+    ),
+    setting(CONSOLE_ASSETS, None, "Folder from which the console serves its page, instead of the files in the program."),
     setting(
         DISK_RESERVE,
         Some("67108864"),

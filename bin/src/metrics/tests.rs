@@ -1,13 +1,15 @@
 //! The server against sockets; what it says of a broker is tested with the real program in `bin/tests/metrics.rs`.
 
 use super::*;
+use crate::http::limits::{HEAD_BYTES_MAX, HEAD_MAX};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream as Socket};
+use std::thread;
 
 fn served() -> (Metrics, SocketAddr) {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("bound");
-    (Metrics::serve(listener, Guard::default()).expect("a thread"), address)
+    (Metrics::serve(&Server::start().expect("a thread"), listener, Guard::default()).expect("a listener"), address)
 }
 
 /// The whole response to these bytes.

@@ -2,6 +2,8 @@
 
 #![allow(dead_code, reason = "each test uses a part of it")]
 
+pub mod http;
+
 use std::io::Write;
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -59,6 +61,12 @@ impl Broker {
              controller.quorum.voters=1@127.0.0.1:{peers}\n{settings}"
         );
         Broker::start_with(name, clients, ("broker.properties", &properties), &[])
+    }
+
+    /// Starts one with a console and these settings besides. Returns a client of the console, too.
+    pub fn with_console(name: &str, settings: &str) -> (Broker, http::Http) {
+        let address = format!("127.0.0.1:{}", free_port());
+        (Broker::start_set(name, &format!("ottla.console.listener={address}\n{settings}")), http::Http::at(&address))
     }
 
     /// A broker with this file and these variables, whose clients come to this port.

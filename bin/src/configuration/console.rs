@@ -1,0 +1,48 @@
+//! [`ConsoleSettings`]: the address of the console, and who may use it.
+
+use super::HttpPlace;
+use super::layers::Counting;
+use super::own::{CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_HOSTS, CONSOLE_LISTENER};
+use std::path::PathBuf;
+
+/// What a visitor without a login may do.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Anonymous {
+    /// The console refuses every change.
+    Read,
+    /// Everything that `User:ANONYMOUS` may do as a Kafka client.
+    Write,
+}
+
+/// The settings.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ConsoleSettings {
+    /// `ottla.console.listener`.
+    pub place: HttpPlace,
+    /// `ottla.console.anonymous`.
+    pub anonymous: Option<Anonymous>,
+    /// `ottla.console.hosts`.
+    pub hosts: Vec<String>,
+    /// `ottla.console.assets`.
+    pub assets: Option<PathBuf>,
+}
+
+impl ConsoleSettings {
+    /// Reads them. The error has the setting's name and a sentence.
+    pub fn read(counting: &Counting<'_>) -> Result<ConsoleSettings, (&'static str, String)> {
+        let filled = |name: &str| counting.get(name).map(|entry| entry.value.trim()).filter(|text| !text.is_empty());
+        let anonymous = match filled(CONSOLE_ANONYMOUS) {
+            None => None,
+            Some(text) if text.eq_ignore_ascii_case("read") => Some(Anonymous::Read),
+            Some(text) if text.eq_ignore_ascii_case("write") => Some(Anonymous::Write),
+            Some(text) => return Err((CONSOLE_ANONYMOUS, format!("{CONSOLE_ANONYMOUS}={text} is not read or write."))),
+        };
+        let hosts = filled(CONSOLE_HOSTS).unwrap_or_default().split(',').map(str::trim).filter(|host| !host.is_empty());
+        Ok(ConsoleSettings {
+            place: HttpPlace::read(counting, CONSOLE_LISTENER)?,
+            anonymous,
+            hosts: hosts.map(str::to_owned).collect(),
+            assets: filled(CONSOLE_ASSETS).map(PathBuf::from),
+        })
+    }
+}

@@ -1,0 +1,38 @@
+//! The bounds of the HTTP server. Each names the answer that a client gets beyond it.
+
+use std::time::Duration;
+
+/// Open connections of the console. The server closes further ones.
+pub const CONNECTIONS_MAX: usize = 256;
+/// Bytes of a request's head: 431.
+pub const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// Time for the TLS handshake, and for the head of a request. The server closes the connection.
+pub const HEAD_MAX: Duration = Duration::from_secs(5);
+/// Bytes of a request's body: 413.
+pub const BODY_BYTES_MAX: usize = 1024 * 1024;
+/// Bytes of all bodies in memory. A further request waits up to [`BODY_MAX`]: 408.
+pub const BODIES_BYTES_MAX: usize = 16 * BODY_BYTES_MAX;
+/// Time for the body of a request: 408.
+pub const BODY_MAX: Duration = Duration::from_secs(10);
+/// Time in which a client reads nothing of its answer. The server closes the connection.
+pub const STALL_MAX: Duration = Duration::from_secs(30);
+/// Age of a connection after which the server closes it behind the current answer.
+pub const REUSE_MAX: Duration = Duration::from_secs(60);
+/// Handlers that run at the same time. A further request waits up to [`QUEUE_MAX`]: 503.
+pub const HANDLERS_MAX: usize = 16;
+/// Time that a request waits for a thread.
+pub const QUEUE_MAX: Duration = Duration::from_secs(5);
+/// Streams at the same time. Each has a thread of its own: 503.
+pub const STREAMS_MAX: usize = 32;
+/// Duration of a stream. The server ends it.
+pub const STREAM_MAX: Duration = Duration::from_secs(3600);
+/// Bytes of one piece of a stream.
+pub const PIECE_BYTES_MAX: usize = 64 * 1024;
+/// Pieces of a stream that wait for the reader. The handler waits with further ones.
+pub const PIECES_MAX: usize = 16;
+/// Bytes of the stack of a handler's thread.
+pub const STACK_BYTES: usize = 8 * 1024 * 1024;
+/// Time that the server waits for the broker's loop.
+pub const LOOK_MAX: Duration = Duration::from_secs(2);
+/// Time that a handler waits for another broker.
+pub const BROKER_MAX: Duration = Duration::from_secs(1);

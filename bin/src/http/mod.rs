@@ -1,0 +1,42 @@
+//! The broker's one HTTP server, and everything that stands between a request and a handler.
+//!
+//! Follow one request to the console. The [`Server`] accepts it on its own thread. The [`Front`] checks its origin and its login, and finds
+//! its [`Route`]. The handler runs on a pool of threads with a [`Call`], and reaches the brokers as a Kafka client through the [`Gateway`].
+//! It returns a [`Reply`] or a [`Refusal`].
+//!
+//! This folder does not know topics or groups: the handlers are in `console/`. All bounds are in [`limits`].
+
+#![allow(dead_code, unused_imports, reason = "the console's handlers are not all there yet")]
+
+mod assets;
+mod body;
+mod call;
+mod front;
+mod gateway;
+mod here;
+pub mod limits;
+mod origin;
+mod pool;
+mod refusal;
+mod route;
+mod server;
+mod sink;
+mod stall;
+mod tls;
+mod url;
+
+/// The folders that `build.rs` embeds.
+pub mod embedded {
+    include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
+}
+
+pub use assets::Assets;
+pub use body::Body;
+pub use call::{Call, Caller, Reply};
+pub use front::Front;
+pub use gateway::Gateway;
+pub use here::Here;
+pub use refusal::Refusal;
+pub use route::Route;
+pub use server::{Bounds, Server, Site};
+pub use sink::{Gone, Sink};

@@ -1,0 +1,55 @@
+//! Keeps the pages of other sites away from the console: the check of `Host` against DNS rebinding, and the rules against CSRF.
+//!
+//! A page of another site can send `X-Ottla` only after a CORS preflight, which the server never allows.
+
+use super::Refusal;
+use crate::configuration::{Address, CONSOLE_HOSTS, NodeConfiguration};
+use hyper::HeaderMap;
+use std::net::IpAddr;
+
+/// The media types of a body.
+const JSON: [&str; 3] = ["application/json", "application/x-ndjson", "application/jsonl"];
+
+/// The names under which browsers reach the console.
+pub(super) struct Hosts(Vec<String>);
+
+impl Hosts {
+    pub(super) fn of(node: &NodeConfiguration) -> Hosts {
+        let own = node.console.place.address().cloned().map(Address::with_host);
+        let known = node.clients.iter().map(|listener| listener.advertised.clone()).chain(own).map(|address| address.host);
+        let given = node.console.hosts.iter().map(|host| without_port(host).to_owned());
+        Hosts(known.chain(given).chain(["localhost".to_owned()]).collect())
+    }
+
+    /// DNS rebinding needs a name, so every IP address passes. The port may differ behind a tunnel or a container.
+    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), Refusal> {
+        let host = without_port(header(headers, "host").unwrap_or_default());
+        if host.parse::<IpAddr>().is_ok() || self.0.iter().any(|known| known.eq_ignore_ascii_case(host)) {
+            return Ok(());
+        }
+        Err(Refusal::new(403, "UNKNOWN_HOST", format!("The console does not know the host {host:?}. Add it to {CONSOLE_HOSTS}.")))
+    }
+}
+
+/// Refuses a change that a page of another site may have sent.
+pub(super) fn check_change(headers: &HeaderMap, has_body: bool) -> Result<(), Refusal> {
+    let media_type = header(headers, "content-type").and_then(|value| value.split(';').next()).map(str::trim);
+    let is_json = media_type.map_or(!has_body, |given| JSON.iter().any(|known| known.eq_ignore_ascii_case(given)));
+    let message = if headers.get("sec-fetch-site").is_some_and(|site| site != "same-origin") {
+        "Only the console's own page may send a change from a browser."
+    } else if header(headers, "x-ottla") != Some("1") || !is_json {
+        "A change needs the headers Content-Type: application/json and X-Ottla: 1."
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::new(403, "CROSS_SITE_REQUEST", message))
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+fn without_port(host: &str) -> &str {
+    let name = host.strip_prefix('[').map_or_else(|| host.split(':').next(), |inner| inner.split(']').next());
+    name.unwrap_or_default()
+}

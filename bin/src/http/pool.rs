@@ -1,0 +1,31 @@
+//! [`Pool`]: runs blocking work beside the HTTP thread, with a bound.
+//!
+//! The threads come from the runtime, which starts them on demand and ends idle ones. Work keeps its place until it returns, even if its
+//! client has left.
+
+use super::Refusal;
+use super::limits::QUEUE_MAX;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+/// A number of places.
+pub(super) struct Pool(Arc<Semaphore>);
+
+impl Pool {
+    pub(super) fn new(places: usize) -> Pool {
+        Pool(Arc::new(Semaphore::new(places)))
+    }
+
+    /// Runs the work as soon as a place is free. Refuses after [`QUEUE_MAX`].
+    pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+        let busy = || Refusal::busy("The console has too many requests. Try again.");
+        let Ok(Ok(place)) = timeout(QUEUE_MAX, self.0.clone().acquire_owned()).await else { return Err(busy()) };
+        let done = spawn_blocking(move || {
+            let _place = place;
+            work()
+        });
+        done.await.map_err(|_| busy())
+    }
+}

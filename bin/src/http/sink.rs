@@ -1,0 +1,48 @@
+//! [`Sink`]: carries a handler's stream to its reader, and slows the handler down to the reader's speed.
+//!
+//! Waiting bytes ≤ [`PIECES_MAX`] × [`PIECE_BYTES_MAX`]. A stream lasts at most [`STREAM_MAX`].
+
+use super::Body;
+use super::limits::{PIECE_BYTES_MAX, PIECES_MAX, STREAM_MAX};
+use bytes::Bytes;
+use serde_json::Value;
+use std::time::Instant;
+use tokio::sync::mpsc;
+
+/// The reader has left, or the stream is too old.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Gone;
+
+/// The writing end of a stream.
+#[derive(Debug)]
+pub struct Sink {
+    pieces: mpsc::Sender<Bytes>,
+    end: Instant,
+}
+
+impl Sink {
+    /// A sink, and the body that sends its bytes.
+    pub fn new() -> (Sink, Body) {
+        let (pieces, body) = mpsc::channel(PIECES_MAX);
+        (Sink { pieces, end: Instant::now() + STREAM_MAX }, Body::Pieces(body))
+    }
+
+    /// Sends bytes. Blocks while the reader is behind.
+    pub fn send(&mut self, bytes: impl AsRef<[u8]>) -> Result<(), Gone> {
+        if self.is_gone() {
+            return Err(Gone);
+        }
+        let mut pieces = bytes.as_ref().chunks(PIECE_BYTES_MAX);
+        pieces.try_for_each(|piece| self.pieces.blocking_send(Bytes::copy_from_slice(piece)).map_err(|_| Gone))
+    }
+
+    /// Sends a server-sent event.
+    pub fn event(&mut self, name: &str, data: &Value) -> Result<(), Gone> {
+        self.send(format!("event: {name}\ndata: {data}\n\n"))
+    }
+
+    /// Whether the handler must stop.
+    pub fn is_gone(&self) -> bool {
+        self.pieces.is_closed() || Instant::now() >= self.end
+    }
+}

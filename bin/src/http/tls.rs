@@ -1,0 +1,43 @@
+//! TLS in front of the HTTP server, with the same code and certificates as the Kafka listeners.
+
+use super::limits::{HEAD_MAX, STALL_MAX};
+use crate::tls::Credentials;
+use crate::tls::stream::accept;
+use bytes::BytesMut;
+use ottla_net::{Reader, Writer};
+use std::future::poll_fn;
+use std::io;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// Decrypted bytes that wait in each direction.
+pub(super) const BUFFER_BYTES: usize = 16 * 1024;
+
+/// Does the TLS handshake within [`HEAD_MAX`]. Then it carries bytes between the socket and a pipe, until the HTTP server closes its end.
+pub(super) async fn decrypt(socket: TcpStream, credentials: &Credentials, server: DuplexStream) -> io::Result<()> {
+    let (mut reader, mut writer) = accept(socket, credentials)?;
+    timeout(HEAD_MAX, reader.handshake()).await??;
+    let (mut answers, mut requests) = tokio::io::split(server);
+    let inward = async {
+        let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);
+        while poll_fn(|cx| reader.poll_read(cx, &mut buffer)).await.is_ok_and(|count| count > 0)
+            && requests.write_all(&buffer).await.is_ok()
+        {
+            buffer.clear();
+        }
+        drop(requests.shutdown().await);
+        // The server's last answer may still be on its way.
+        std::future::pending().await
+    };
+    let outward = async {
+        loop {
+            let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);
+            if answers.read_buf(&mut buffer).await? == 0 {
+                return Ok(());
+            }
+            timeout(STALL_MAX, writer.write_all(vec![buffer.freeze()])).await??;
+        }
+    };
+    tokio::select! { outcome = inward => outcome, outcome = outward => outcome }
+}
