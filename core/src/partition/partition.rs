@@ -1,11 +1,11 @@
-//! Holds the Kafka state of one replica on this broker: its topic and partition, its settings, its producers, and the requests
-//! that wait for it.
+//! [`Partition`]: one replica of a topic partition on this broker, with its settings, its idempotent producers and its waiting requests.
 //!
-//! The raft group owns the log, the high watermark and the role; none of them is copied here. A partition collects the batches of
-//! a round, so that the round makes one proposal of them. It keeps those who wait: askers for their batch, fetch requests for the
-//! high watermark.
+//! On the leader, a partition collects the record batches that arrive in one pass of the broker's loop (a round). Then it appends them to the
+//! log together. A produce request with acks=all waits here until its batch is committed. A fetch request waits here for new records.
 //!
-//! Invariant: a batch is in the round's collection or in the log or answered, never two of these.
+//! The partition's raft group owns the log and the high watermark, and knows which broker leads.
+//!
+//! Invariant: a batch is in exactly one state: collected in this round, appended to the log, or answered.
 
 use super::{AckQueue, Asker, Producers, Round, Traffic};
 use crate::config::{CompressionType, TimestampType, TopicSettings};
