@@ -5,7 +5,7 @@
 
 - certificates: every broker gets a new certificate, twice. New connections must see it, on the controller's port too.
 - sockets: HOSTILE_SOCKETS connections claim a frame of 2 GB before a login. The broker may grow by 64 MB at most.
-- frames: HOSTILE_FRAMES hostile frames (`secure_attacks.py`) reach all ports. HOSTILE_SEED repeats their mutations.
+- frames: HOSTILE_FRAMES hostile frames (`attacker.rs`) reach all ports. HOSTILE_SEED repeats their mutations.
 - book: the commands of `bin/book/src/security.md` give a newcomer a cluster and a client that writes.
 
 During the first three, idempotent producers and a consumer work with librdkafka. Two more clients per broker never retry: one keeps
@@ -40,7 +40,7 @@ from strangers import memory_mib  # noqa: E402
 
 PARTS = ("certificates", "sockets", "frames", "book")
 PARTITIONS, RATE = 3, 150
-FRAMES = int(os.environ.get("HOSTILE_FRAMES", 3_000))
+FRAMES = int(os.environ.get("HOSTILE_FRAMES", 20_000))
 SOCKETS, SOCKETS_MIB_MAX = int(os.environ.get("HOSTILE_SOCKETS", 1_500)), 61 # 64 MB
 FRAMES_MIB_MAX = 192
 RELOAD_SECONDS_MAX = 10
@@ -178,7 +178,8 @@ def sockets(cluster, _):
         raise LaneFailed("sockets: connection %d failed before its claim: %r" % (len(held) + 1, e)) from e
     finally:
         for sock in held:
-            secure_attacks.abort(sock)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)) # a reset frees the port at once
+            sock.close()
     say("sockets: %d connections claimed 2 GB each, and the broker grew by %d MiB" % (len(held), grown))
     if grown >= SOCKETS_MIB_MAX:
         raise LaneFailed("sockets: the broker must grow by less than %d MiB" % SOCKETS_MIB_MAX)
@@ -189,9 +190,8 @@ def frames(cluster, authority):
     say("frames: HOSTILE_SEED=%d" % seed)
 
     def attack():
-        counts = secure_attacks.attack(cluster.brokers, authority.context(), FRAMES, seed)
-        say("frames: %d in %.0f s: %s" % (sum(counts[way] for way in secure_attacks.WAYS), time.monotonic() - started,
-                                          ", ".join("%s %d" % pair for pair in sorted(counts.items()))))
+        sent, counts = secure_attacks.attack(cluster.brokers, authority.certificate, FRAMES, seed)
+        say("frames: %d in %.0f s: %s" % (sent, time.monotonic() - started, ", ".join("%s %d" % pair for pair in sorted(counts.items()))))
     grown = growth_mib(cluster.brokers, attack)
     say("frames: the brokers grew by %s MiB" % grown)
     if max(grown) > FRAMES_MIB_MAX:
