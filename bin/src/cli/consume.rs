@@ -3,17 +3,15 @@
 //! Without a group, it starts where `--from` says and commits no offsets. With `--group`, the group gives it partitions, and it continues at
 //! the committed offsets.
 
-mod reader;
 mod session;
 mod subscription;
 
 use super::names::TopicName;
 use super::output::{Cell, Format, object};
 use super::{Failed, Print, Reach};
-use crate::client::{Client, Committed, EARLIEST, LATEST, TopicPartition};
+use crate::client::{Client, Committed, EARLIEST, Found, LATEST, OutOfRange, Reader, TopicPartition};
 use crate::signals::Stop;
 use ottla_core::protocol::Text;
-pub use reader::{Flow, Found, OutOfRange, Reader};
 pub use session::{End, Limits, Session};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;

@@ -3,18 +3,13 @@
 //! Works with groups of both protocols, whichever clients their members are. The flags of Kafka's `kafka-consumer-groups` have the same
 //! names here.
 
-pub mod lag;
-pub mod reset;
-mod scope;
-
 use super::names::GroupName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
-use crate::client::{Assignment, Client, Committer, Failure, Group, TopicPartition};
+use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
+use crate::client::{Assignment, Client, Committer, Failure, Group, Scope, TopicPartition, lag};
 use crate::datetime::{datetime, duration, now_ms};
 use ottla_core::protocol::ErrorCode;
-use reset::{Adjusted, Goal, Move, NoPlan};
-pub use scope::Scope;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -1,8 +1,8 @@
 //! `ottla quota`: sets, removes and lists the quotas of users, client ids and IP addresses.
 
 use super::output::{Cell, Report, Section};
-use super::user::user_name;
 use super::{Failed, Print, Reach};
+use crate::client::access::user_name;
 use ottla_core::security::{QuotaEntity, QuotaKind, QuotaName, QuotaValue};
 use std::net::IpAddr;
 use std::process::ExitCode;

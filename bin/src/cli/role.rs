@@ -1,14 +1,12 @@
 //! `ottla role`: grants and revokes roles, and lists their rules and members.
-//!
-//! The cluster stores a role as ACLs only. Its rules are the ACLs of the principal `Role:NAME`. Each member has an ACL that allows
-//! ALL on the resource of type USER with the name `Role:NAME`.
 
-use super::acl::{any_principal, explain, principal, table};
+use super::acl::{explain, table};
 use super::output::{Report, Section};
 use super::user::note_if_unknown;
 use super::{Failed, Print, Reach};
 use crate::client::Client;
-use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ROLE, ResourceType, WILDCARD};
+use crate::client::access::{any_principal, grants, member, membership, memberships, role};
+use ottla_core::security::{Acl, AclFilter, ROLE};
 use std::process::ExitCode;
 
 pub(super) const EXAMPLES: &str = "\
@@ -67,13 +65,7 @@ impl RoleCommand {
         match self {
             RoleCommand::Grant { role, name, reach, print } => grant(&mut reach.client(), &role, &name, &print)?,
             RoleCommand::Revoke { role, name, reach, print } => {
-                let granted = AclFilter {
-                    name: Some(role.clone()),
-                    principal: Some(name.clone()),
-                    permission: Some(Permission::Allow),
-                    ..memberships()
-                };
-                let revoked = reach.client().delete_acls(&[granted]).map_err(explain)?;
+                let revoked = reach.client().delete_acls(&[grants(&role, &name)]).map_err(explain)?;
                 if revoked.is_empty() {
                     return Err(Failed(format!("no ACL grants {role} to {name}; `ottla role list` shows the members")));
                 }
@@ -96,15 +88,7 @@ impl RoleCommand {
 
 fn grant(client: &mut Client, role: &str, name: &str, print: &Print) -> Result<(), Failed> {
     let rules = client.acls(&[AclFilter { principal: Some(role.to_owned()), ..AclFilter::default() }]).map_err(explain)?;
-    let membership = Acl {
-        resource_type: ResourceType::User,
-        pattern: PatternType::Literal,
-        name: role.to_owned(),
-        principal: name.to_owned(),
-        host: WILDCARD.to_owned(),
-        operation: Operation::All,
-        permission: Permission::Allow,
-    };
+    let membership = membership(role, name);
     client.create_acls(&[membership.clone()].into())?;
     print.acknowledge(&format!("Granted {role} to {name}."), members("granted", [&membership]))?;
     note_if_unknown(client, name);
@@ -114,33 +98,10 @@ fn grant(client: &mut Client, role: &str, name: &str, print: &Print) -> Result<(
     Ok(())
 }
 
-/// Selects the ACLs that grant or deny roles, if their resource is a role.
-fn memberships() -> AclFilter {
-    AclFilter {
-        resource_type: Some(ResourceType::User),
-        pattern: Some(PatternType::Literal),
-        operation: Some(Operation::All),
-        ..AclFilter::default()
-    }
-}
-
 fn members<'a>(title: &'static str, acls: impl IntoIterator<Item = &'a Acl>) -> Section {
     let mut section = Section::new(title, &["role", "member", "permission", "host"]);
     for acl in acls {
         section.row([&acl.name, &acl.principal, acl.permission.name(), &acl.host].map(Into::into).into());
     }
     section
-}
-
-/// `Role:readers` for `readers`.
-fn role(text: &str) -> Result<String, String> {
-    match text.strip_prefix(ROLE).unwrap_or(text) {
-        "" => Err("the name is empty".to_owned()),
-        name if name.starts_with("User:") || name.starts_with("Group:") => Err("name the role first, then its member".to_owned()),
-        name => Ok(format!("{ROLE}{name}")),
-    }
-}
-
-fn member(text: &str) -> Result<String, String> {
-    if text.starts_with(ROLE) { Err("a role can't have roles".to_owned()) } else { principal(text) }
 }

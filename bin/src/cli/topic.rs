@@ -296,7 +296,7 @@ fn settings(client: &mut Client, topics: &[response::Topics]) -> Result<Section,
         return Ok(section);
     }
     let names: Vec<&str> = topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
-    for result in &client.configs_of_topics(&names)? {
+    for result in &client.configs_of_topics(&names, &[])? {
         for config in result.configs.iter().filter(|config| config.config_source == SOURCE_TOPIC) {
             let value = config.value.as_deref().map_or(Cell::None, Cell::from);
             section.row(vec![result.resource_name.as_str().into(), config.name.as_str().into(), value]);

@@ -4,12 +4,12 @@
 
 use super::output::{Format, Report, Section};
 use super::{Failed, Print, Reach, print};
-use crate::client::{Client, Password};
+use crate::client::access::user_name;
+use crate::client::{Client, Remains};
 use crate::configuration::property;
 use crate::entropy::random_secret;
 use crate::private_file;
-use ottla_core::protocol::ErrorCode;
-use ottla_core::security::{AclFilter, ScramMechanism, WILDCARD};
+use ottla_core::security::{ScramMechanism, WILDCARD};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -138,9 +138,7 @@ impl Credentials {
             private_file::create(path, &self.config(&password))
                 .map_err(|error| Failed(format!("{} can't be created: {error}", path.display())))?;
         }
-        let iterations = *ScramMechanism::ITERATIONS.start();
-        let edits = ScramMechanism::ALL.map(|mechanism| (mechanism, Some(Password { text: &password, iterations })));
-        if let Err(failure) = client.alter_user(&self.name, &edits) {
+        if let Err(failure) = client.set_password(&self.name, &password) {
             drop(self.write_config.as_ref().map(fs::remove_file));
             let advice = "; one mechanism may have the new password, so set it again with `ottla user password`";
             return Err(Failed(format!("{failure}{}", if failure.may_pass() { advice } else { "" })));
@@ -170,15 +168,7 @@ impl Credentials {
 }
 
 fn delete(client: &mut Client, name: &str, print: &Print) -> Result<(), Failed> {
-    let mechanisms = client.users()?.remove(name).ok_or_else(|| missing(name))?;
-    let principal = format!("User:{name}");
-    // A cluster may have ACLs and tokens turned off, and answers with an error then.
-    let acls =
-        client.acls(&[AclFilter { principal: Some(principal.clone()), ..AclFilter::default() }]).ok().map(|acls| acls.len());
-    let tokens = client.tokens(std::slice::from_ref(&principal));
-    let needs_login = tokens.as_ref().is_err_and(|failure| failure.is(ErrorCode::DelegationTokenRequestNotAllowed));
-    let tokens = tokens.ok().map(|tokens| tokens.iter().filter(|token| token.facts.owner == principal).count());
-    client.alter_user(name, &mechanisms.into_keys().map(|mechanism| (mechanism, None)).collect::<Vec<_>>())?;
+    let Remains { acls, tokens, needs_login } = client.delete_user(name)?.ok_or_else(|| missing(name))?;
     let mut lines = vec![format!("Deleted user {name}.")];
     if acls.is_some_and(|count| count > 0) {
         lines.push(format!(
@@ -209,14 +199,6 @@ pub(super) fn note_if_unknown(client: &mut Client, principal: &str) {
 
 fn missing(name: &str) -> Failed {
     Failed(format!("user {name} does not exist; `ottla user list` shows all users"))
-}
-
-/// `alice` for `alice` and for `User:alice`.
-pub(super) fn user_name(text: &str) -> Result<String, String> {
-    match text.strip_prefix("User:").unwrap_or(text) {
-        "" => Err("the name is empty".to_owned()),
-        name => Ok(name.to_owned()),
-    }
 }
 
 fn read_password(path: &Path) -> Result<String, Failed> {

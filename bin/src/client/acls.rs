@@ -1,12 +1,13 @@
 //! Sends the requests that list, create and delete ACLs, and asks a broker for its decision about an operation.
 
+use super::access::word;
 use super::{Client, Failure, Target};
 use ottla_core::api::{ANY, MATCH, WHY, WHY_ALLOWED};
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::create_acls::{self, CreateAclsRequest};
 use ottla_core::protocol::messages::delete_acls::{self, DeleteAclsRequest};
 use ottla_core::protocol::messages::describe_acls::DescribeAclsRequest;
-use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
+use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::collections::BTreeSet;
 
 /// A broker's decision about one operation.
@@ -81,8 +82,39 @@ impl Client {
         Ok(deleted)
     }
 
-    /// Asks an Ottla broker to decide the operation, resource and host of `question` for a user and its OAuth groups.
-    pub fn decide(&mut self, user: &str, groups: &[String], question: &AclFilter) -> Result<Verdict, Failure> {
+    /// Asks an Ottla broker whether a client of this user, with these OAuth groups, can do the operation of `question` on its
+    /// resource, from its host.
+    pub fn why(&mut self, user: &str, groups: &[String], question: &AclFilter) -> Result<Verdict, Failure> {
+        let group = |name: &String| format!("Group:{}", name.strip_prefix("Group:").unwrap_or(name));
+        let groups: Vec<String> = groups.iter().map(group).collect();
+        let verdict = self.decide(user, &groups, question)?;
+        // A client looks up a topic's leaders or a group's coordinator before it reads or writes.
+        if verdict.is_allowed
+            && let Some(operation @ (Operation::Read | Operation::Write)) = question.operation
+            && let Some(kind @ (ResourceType::Topic | ResourceType::Group)) = question.resource_type
+        {
+            let lookup = self.decide(user, &groups, &AclFilter { operation: Some(Operation::Describe), ..question.clone() })?;
+            if !lookup.is_allowed {
+                let (denial, operation, kind) = (lookup.sentence.trim_end_matches('.'), operation.name(), word(kind.name()));
+                let sentence =
+                    format!("{denial}. {operation} itself is allowed, but a client also needs DESCRIBE to find the {kind}.");
+                return Ok(Verdict { sentence, ..lookup });
+            }
+        }
+        Ok(verdict)
+    }
+
+    /// Whether `question` has no host, although ACLs with a host could change the answer of [`Client::why`].
+    pub fn lacks_host(&mut self, question: &AclFilter) -> Result<bool, Failure> {
+        // ACLs on users grant roles.
+        let deciding = [
+            AclFilter { is_match: true, operation: None, ..question.clone() },
+            AclFilter { resource_type: Some(ResourceType::User), ..AclFilter::default() },
+        ];
+        Ok(question.host.is_none() && self.acls(&deciding)?.iter().any(|acl| acl.host != WILDCARD))
+    }
+
+    fn decide(&mut self, user: &str, groups: &[String], question: &AclFilter) -> Result<Verdict, Failure> {
         let principals: Vec<&str> = [user].into_iter().chain(groups.iter().map(String::as_str)).collect();
         let principal_filter = Some(principals.join("\n").into());
         let request = DescribeAclsRequest { pattern_type_filter: WHY, principal_filter, ..describe(question) };

@@ -136,31 +136,47 @@ impl Client {
         })
     }
 
-    /// The settings of topics. A topic that disappeared meanwhile has none.
-    pub fn configs_of_topics(&mut self, topics: &[&str]) -> Result<Vec<describe_configs::response::Results>, Failure> {
+    /// The settings of topics: those of these names, or all. A topic that disappeared meanwhile has none.
+    pub fn configs_of_topics(
+        &mut self,
+        topics: &[&str],
+        names: &[String],
+    ) -> Result<Vec<describe_configs::response::Results>, Failure> {
         let resources: Vec<Resource> = topics.iter().map(|name| Resource::topic(name)).collect();
-        let request = describe(&resources, None);
+        let request = describe(&resources, (!names.is_empty()).then_some(names));
         Ok(self.persist(|client| client.ask(Target::Any, &request))?.results)
     }
 
     /// Sets settings to these values, and removes those without a value. The broker accepts all of them or none.
     pub fn alter_configs(&mut self, resource: &Resource, edits: &[(&str, Option<&str>)]) -> Result<(), Failure> {
-        let configs = edits.iter().map(|(name, value)| incremental_alter_configs::request::Configs {
-            name: Text::from(*name),
-            config_operation: if value.is_some() { SET } else { DELETE },
-            value: value.map(Text::from),
-        });
-        let altered = incremental_alter_configs::request::Resources {
-            resource_type: resource.kind,
-            resource_name: Text::from(&resource.name),
-            configs: configs.collect(),
-        };
-        let request = IncrementalAlterConfigsRequest { resources: vec![altered], validate_only: false };
+        self.send_edits(resource, &alteration(resource, edits))
+    }
+
+    /// Fails as [`Client::alter_configs`] would, but changes nothing.
+    pub fn check_configs(&mut self, resource: &Resource, edits: &[(&str, Option<&str>)]) -> Result<(), Failure> {
+        self.send_edits(resource, &IncrementalAlterConfigsRequest { validate_only: true, ..alteration(resource, edits) })
+    }
+
+    fn send_edits(&mut self, resource: &Resource, request: &IncrementalAlterConfigsRequest) -> Result<(), Failure> {
         self.persist(|client| {
-            let altered = only(client.ask(resource.target(), &request)?.responses, || resource.about())?;
+            let altered = only(client.ask(resource.target(), request)?.responses, || resource.about())?;
             Failure::check(altered.error_code, altered.error_message.as_ref(), || resource.about())
         })
     }
+}
+
+fn alteration(resource: &Resource, edits: &[(&str, Option<&str>)]) -> IncrementalAlterConfigsRequest {
+    let configs = edits.iter().map(|(name, value)| incremental_alter_configs::request::Configs {
+        name: Text::from(*name),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.map(Text::from),
+    });
+    let altered = incremental_alter_configs::request::Resources {
+        resource_type: resource.kind,
+        resource_name: Text::from(&resource.name),
+        configs: configs.collect(),
+    };
+    IncrementalAlterConfigsRequest { resources: vec![altered], validate_only: false }
 }
 
 fn describe(resources: &[Resource], names: Option<&[String]>) -> DescribeConfigsRequest {

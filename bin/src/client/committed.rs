@@ -1,9 +1,9 @@
 //! The committed offsets of a consumer group: fetches and commits them.
 
-use super::{Client, Failure, TopicPartition};
+use super::{Client, Failure, Target, TopicPartition};
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::offset_commit::{self, OffsetCommitRequest, OffsetCommitResponse};
-use ottla_core::protocol::messages::offset_fetch::{self, OffsetFetchRequest, OffsetFetchResponse};
+use ottla_core::protocol::messages::offset_fetch::{self, OffsetFetchRequest};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The position of a group in a partition.
@@ -45,7 +45,22 @@ impl Client {
         let asked = offset_fetch::request::Groups { group_id: Text::from(group), topics, ..Default::default() };
         // With a transaction that is not decided yet, the answer is an error that passes.
         let request = OffsetFetchRequest { groups: vec![asked], require_stable: partitions.is_some(), ..Default::default() };
-        self.ask_coordinator(group, &request, |answer| read(group, answer))
+        self.ask_coordinator(group, &request, |answer| {
+            let answered = answer.groups.iter().find(|answered| answered.group_id == group);
+            read(answered.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention the offsets of group {group}")))?)
+        })
+    }
+
+    /// Asks one coordinator once for all committed offsets of its groups. Leaves out the groups for which it has an error.
+    pub fn committed_at(
+        &mut self,
+        coordinator: i32,
+        groups: &[Text],
+    ) -> Result<BTreeMap<Text, BTreeMap<TopicPartition, Committed>>, Failure> {
+        let one = |group: &Text| offset_fetch::request::Groups { group_id: group.clone(), topics: None, ..Default::default() };
+        let request = OffsetFetchRequest { groups: groups.iter().map(one).collect(), ..Default::default() };
+        let answer = self.ask(Target::Broker(coordinator), &request)?;
+        Ok(answer.groups.iter().filter_map(|group| Some((group.group_id.clone(), read(group).ok()?))).collect())
     }
 
     /// Commits offsets for a group. All are committed, or the failure is that of one partition.
@@ -82,14 +97,12 @@ impl Client {
     }
 }
 
-fn read(group: &str, answer: OffsetFetchResponse) -> Result<BTreeMap<TopicPartition, Committed>, Failure> {
-    let about = || format!("offsets of group {group}");
-    let answered = answer.groups.into_iter().find(|answered| answered.group_id == group);
-    let answered = answered.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention the {}", about())))?;
+fn read(answered: &offset_fetch::response::Groups) -> Result<BTreeMap<TopicPartition, Committed>, Failure> {
+    let about = || format!("offsets of group {}", answered.group_id);
     Failure::check(answered.error_code, None, about)?;
     let mut offsets = BTreeMap::new();
-    for topic in answered.topics {
-        for partition in topic.partitions {
+    for topic in &answered.topics {
+        for partition in &topic.partitions {
             Failure::check(partition.error_code, None, about)?;
             let committed = Committed { offset: partition.committed_offset, leader_epoch: partition.committed_leader_epoch };
             if committed.offset >= 0 {

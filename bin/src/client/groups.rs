@@ -29,6 +29,8 @@ pub struct Group {
     pub epochs: Option<(i32, i32)>,
     /// The members.
     pub members: Vec<GroupMember>,
+    /// One bit for each operation that the client may do on the group.
+    pub operations: i32,
 }
 
 /// A member as the coordinator describes it.
@@ -53,14 +55,11 @@ pub struct GroupMember {
 impl Client {
     /// All groups of the cluster, sorted by name. Empty filters let everything pass.
     pub fn groups(&mut self, states: &[Text], types: &[Text]) -> Result<Vec<response::Groups>, Failure> {
-        let request = ListGroupsRequest { states_filter: states.to_vec(), types_filter: types.to_vec() };
         self.persist(|client| {
             let mut groups = Vec::new();
             let brokers = client.metadata(Some(&[]))?.brokers;
             for broker in brokers {
-                let answer = client.ask(Target::Broker(broker.node_id), &request)?;
-                Failure::check(answer.error_code, None, || format!("the groups of broker {}", broker.node_id))?;
-                groups.extend(answer.groups);
+                groups.extend(client.groups_at(broker.node_id, states, types)?);
             }
             groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
             // A coordinator may have moved in between.
@@ -69,73 +68,46 @@ impl Client {
         })
     }
 
+    /// Asks one broker once for the groups that it coordinates.
+    pub fn groups_at(&mut self, broker: i32, states: &[Text], types: &[Text]) -> Result<Vec<response::Groups>, Failure> {
+        let request = ListGroupsRequest { states_filter: states.to_vec(), types_filter: types.to_vec() };
+        let answer = self.ask(Target::Broker(broker), &request)?;
+        Failure::check(answer.error_code, None, || format!("the groups of broker {broker}"))?;
+        Ok(answer.groups)
+    }
+
     /// Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist.
     pub fn group(&mut self, id: &str) -> Result<Group, Failure> {
         self.persist(|client| {
             let coordinator = client.coordinator(id)?;
-            let may_be_classic =
-                |failure: &Failure| matches!(failure, Failure::Unspoken { .. }) || failure.is(ErrorCode::GroupIdNotFound);
-            match client.consumer_group(id, coordinator) {
-                Err(failure) if may_be_classic(&failure) => client.classic_group(id, coordinator),
-                outcome => outcome,
+            let described = client.describe_groups_at(coordinator, &[Text::from(id)])?.pop();
+            described.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention group {id}")))?
+        })
+    }
+
+    /// Asks one coordinator once to describe its groups. The results have no fixed order.
+    pub fn describe_groups_at(&mut self, coordinator: i32, ids: &[Text]) -> Result<Vec<Result<Group, Failure>>, Failure> {
+        let request = ConsumerGroupDescribeRequest { group_ids: ids.to_vec(), include_authorized_operations: true };
+        let (mut groups, mut classic) = (Vec::new(), Vec::new());
+        match self.ask(Target::Broker(coordinator), &request) {
+            Err(Failure::Unspoken { .. }) => classic = ids.to_vec(),
+            answer => {
+                for described in answer?.groups {
+                    if described.error_code == ErrorCode::GroupIdNotFound.code() {
+                        classic.push(described.group_id);
+                    } else {
+                        groups.push(consumer_group(described, (coordinator, self.address(coordinator)?)));
+                    }
+                }
             }
-        })
-    }
-
-    fn consumer_group(&mut self, id: &str, coordinator: i32) -> Result<Group, Failure> {
-        let request = ConsumerGroupDescribeRequest { group_ids: vec![Text::from(id)], ..Default::default() };
-        let described = only(self.ask(Target::Broker(coordinator), &request)?.groups, id)?;
-        Failure::check(described.error_code, described.error_message.as_ref(), || format!("group {id}"))?;
-        let member = |member: consumer_group_describe::response::Members| GroupMember {
-            partitions: member.assignment.topic_partitions.into_iter().map(|of| (of.topic_name, of.partitions)).collect(),
-            target: Some((
-                member.member_epoch,
-                member.target_assignment.topic_partitions.into_iter().map(|of| (of.topic_name, of.partitions)).collect(),
-            )),
-            is_upgraded: (member.member_type >= 0).then_some(member.member_type == 1),
-            id: member.member_id,
-            instance_id: member.instance_id,
-            host: member.client_host,
-            client_id: member.client_id,
-        };
-        Ok(Group {
-            id: described.group_id,
-            coordinator: (coordinator, self.address(coordinator)?),
-            state: described.group_state,
-            assignor: described.assignor_name,
-            epochs: Some((described.group_epoch, described.assignment_epoch)),
-            members: described.members.into_iter().map(member).collect(),
-        })
-    }
-
-    fn classic_group(&mut self, id: &str, coordinator: i32) -> Result<Group, Failure> {
-        let request = DescribeGroupsRequest { groups: vec![Text::from(id)], ..Default::default() };
-        let described = only(self.ask(Target::Broker(coordinator), &request)?.groups, id)?;
-        Failure::check(described.error_code, described.error_message.as_ref(), || format!("group {id}"))?;
-        if described.group_state == "Dead" {
-            // This is how versions below 6 say it.
-            let about = format!("group {id}");
-            return Err(Failure::Told { code: ErrorCode::GroupIdNotFound, message: None, about });
         }
-        // Other kinds of groups, such as those of Kafka Connect, have no partitions.
-        let has_partitions = described.protocol_type == "consumer";
-        let member = |member: describe_groups::response::Members| GroupMember {
-            partitions: read_assignment(&member.member_assignment).filter(|_| has_partitions).unwrap_or_default(),
-            target: None,
-            is_upgraded: None,
-            id: member.member_id,
-            instance_id: member.group_instance_id,
-            host: member.client_host,
-            client_id: member.client_id,
-        };
-        Ok(Group {
-            id: described.group_id,
-            coordinator: (coordinator, self.address(coordinator)?),
-            state: described.group_state,
-            assignor: described.protocol_data,
-            epochs: None,
-            members: described.members.into_iter().map(member).collect(),
-        })
+        if !classic.is_empty() {
+            let request = DescribeGroupsRequest { groups: classic, include_authorized_operations: true };
+            for described in self.ask(Target::Broker(coordinator), &request)?.groups {
+                groups.push(classic_group(described, (coordinator, self.address(coordinator)?)));
+            }
+        }
+        Ok(groups)
     }
 
     /// Deletes a group with its committed offsets. It must have no members.
@@ -172,6 +144,56 @@ impl Client {
     }
 }
 
-fn only<T>(answers: Vec<T>, id: &str) -> Result<T, Failure> {
-    answers.into_iter().next().ok_or_else(|| Failure::Nonsense(format!("the answer does not mention group {id}")))
+fn consumer_group(described: consumer_group_describe::response::Groups, coordinator: (i32, String)) -> Result<Group, Failure> {
+    Failure::check(described.error_code, described.error_message.as_ref(), || format!("group {}", described.group_id))?;
+    let member = |member: consumer_group_describe::response::Members| GroupMember {
+        partitions: member.assignment.topic_partitions.into_iter().map(|of| (of.topic_name, of.partitions)).collect(),
+        target: Some((
+            member.member_epoch,
+            member.target_assignment.topic_partitions.into_iter().map(|of| (of.topic_name, of.partitions)).collect(),
+        )),
+        is_upgraded: (member.member_type >= 0).then_some(member.member_type == 1),
+        id: member.member_id,
+        instance_id: member.instance_id,
+        host: member.client_host,
+        client_id: member.client_id,
+    };
+    Ok(Group {
+        id: described.group_id,
+        coordinator,
+        state: described.group_state,
+        assignor: described.assignor_name,
+        epochs: Some((described.group_epoch, described.assignment_epoch)),
+        members: described.members.into_iter().map(member).collect(),
+        operations: described.authorized_operations,
+    })
+}
+
+fn classic_group(described: describe_groups::response::Groups, coordinator: (i32, String)) -> Result<Group, Failure> {
+    let about = || format!("group {}", described.group_id);
+    Failure::check(described.error_code, described.error_message.as_ref(), about)?;
+    if described.group_state == "Dead" {
+        // This is how versions below 6 say it.
+        return Err(Failure::Told { code: ErrorCode::GroupIdNotFound, message: None, about: about() });
+    }
+    // Other kinds of groups, such as those of Kafka Connect, have no partitions.
+    let has_partitions = described.protocol_type == "consumer";
+    let member = |member: describe_groups::response::Members| GroupMember {
+        partitions: read_assignment(&member.member_assignment).filter(|_| has_partitions).unwrap_or_default(),
+        target: None,
+        is_upgraded: None,
+        id: member.member_id,
+        instance_id: member.group_instance_id,
+        host: member.client_host,
+        client_id: member.client_id,
+    };
+    Ok(Group {
+        id: described.group_id,
+        coordinator,
+        state: described.group_state,
+        assignor: described.protocol_data,
+        epochs: None,
+        members: described.members.into_iter().map(member).collect(),
+        operations: described.authorized_operations,
+    })
 }

@@ -9,6 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const LATEST: i64 = -1;
 /// The time that stands for the first record of a partition.
 pub const EARLIEST: i64 = -2;
+/// The time that stands for the record with the greatest timestamp.
+pub const NEWEST: i64 = -3;
+
+/// A leader's answer about one partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Place {
+    /// The offset; -1 if there is no such record.
+    pub offset: i64,
+    /// The timestamp of the record there; -1 for [`LATEST`] and [`EARLIEST`].
+    pub timestamp: i64,
+}
 
 /// Partitions by leader.
 #[derive(Debug, Default)]
@@ -72,6 +83,28 @@ impl Client {
         }
     }
 
+    /// Asks one leader once where its partitions are at a time.
+    pub fn places_at(
+        &mut self,
+        leader: i32,
+        partitions: &[TopicPartition],
+        time: i64,
+    ) -> Result<BTreeMap<TopicPartition, Result<Place, Failure>>, Failure> {
+        let one = |partition_index, ()| request::Partitions { partition_index, timestamp: time, ..Default::default() };
+        let topics = TopicPartition::by_topic(partitions.iter().map(|at| (at, ())), one);
+        let topics = topics.into_iter().map(|(name, partitions)| request::Topics { name, partitions }).collect();
+        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+        let mut places = BTreeMap::new();
+        for topic in self.ask(Target::Broker(leader), &request)?.topics {
+            for partition in topic.partitions {
+                let at = TopicPartition::new(&topic.name, partition.partition_index);
+                let judged = Failure::check(partition.error_code, None, || at.to_string());
+                places.insert(at, judged.map(|()| Place { offset: partition.offset, timestamp: partition.timestamp }));
+            }
+        }
+        Ok(places)
+    }
+
     /// One answer for each partition.
     fn log_offsets_once(
         &mut self,
@@ -81,17 +114,8 @@ impl Client {
         let ByLeader { led, leaderless } = self.by_leader(asked.iter())?;
         let mut answers: BTreeMap<_, _> = leaderless.into_iter().map(|(at, failure)| (at, Err(failure))).collect();
         for (leader, partitions) in led {
-            let one = |partition_index, ()| request::Partitions { partition_index, timestamp: time, ..Default::default() };
-            let topics = TopicPartition::by_topic(partitions.iter().map(|at| (at, ())), one);
-            let topics = topics.into_iter().map(|(name, partitions)| request::Topics { name, partitions }).collect();
-            let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-            for topic in self.ask(Target::Broker(leader), &request)?.topics {
-                for partition in topic.partitions {
-                    let at = TopicPartition::new(&topic.name, partition.partition_index);
-                    let judged = Failure::check(partition.error_code, None, || at.to_string());
-                    answers.insert(at, judged.map(|()| partition.offset));
-                }
-            }
+            let places = self.places_at(leader, &partitions, time)?;
+            answers.extend(places.into_iter().map(|(at, place)| (at, place.map(|place| place.offset))));
         }
         match asked.iter().find(|at| !answers.contains_key(at)) {
             Some(at) => Err(Failure::Nonsense(format!("the answer does not mention {at}"))),

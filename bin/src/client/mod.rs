@@ -3,9 +3,10 @@
 //! The client finds the cluster through any bootstrap server and sends each request to the right broker. It retries while an error is
 //! retriable, up to `--patience-ms`. It works with Kafka as well as with Ottla.
 //!
-//! Reports on standard error that it keeps retrying. Does not know records, data output or exit codes. No pipelining: a tool waits for
+//! Reports on standard error that it keeps retrying. Does not know data output or exit codes. No pipelining: a tool waits for
 //! each answer.
 
+pub mod access;
 mod acls;
 mod admin;
 mod classic_member;
@@ -17,6 +18,7 @@ mod encryption;
 mod failure;
 mod groups;
 mod heartbeats;
+pub mod lag;
 mod link;
 mod log_offsets;
 mod login;
@@ -25,7 +27,10 @@ mod mistake;
 mod properties;
 mod quotas;
 mod range_assignor;
+mod reader;
+pub mod reset;
 mod retries;
+mod scope;
 mod security;
 mod spread;
 mod stream;
@@ -41,16 +46,18 @@ pub use consumer_member::ConsumerMember;
 pub use failure::Failure;
 pub use groups::{Group, GroupMember};
 pub use link::Link;
-pub use log_offsets::{ByLeader, EARLIEST, LATEST};
+pub use log_offsets::{ByLeader, EARLIEST, LATEST, NEWEST, Place};
 pub use member::{Assignment, Member, Standing};
 pub use mistake::Mistake;
 pub use properties::{ClientFile, scram_login};
+pub use reader::{Flow, Found, OutOfRange, Reader};
 pub use retries::Retries;
+pub use scope::Scope;
 pub use security::{CONFIG_VARIABLE, Security};
 pub use stream::Stream;
 pub use tokens::Token;
 pub use topic_partition::TopicPartition;
-pub use users::Password;
+pub use users::{Password, Remains};
 
 use crate::signals::Stop;
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};

@@ -3,10 +3,10 @@
 use super::admin::only;
 use super::{Client, Failure, Target};
 use crate::entropy::salt;
-use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::alter_user_scram_credentials::{self as alter, request};
 use ottla_core::protocol::messages::describe_user_scram_credentials as describe;
-use ottla_core::security::ScramMechanism;
+use ottla_core::protocol::{ErrorCode, Text};
+use ottla_core::security::{AclFilter, ScramMechanism};
 use std::collections::BTreeMap;
 
 /// A user's mechanisms, each with the iterations of its credential.
@@ -20,10 +20,41 @@ pub struct Password<'a> {
     pub iterations: i32,
 }
 
+/// The things that still name a deleted user. A count is `None` if the cluster does not show them.
+#[derive(Clone, Copy, Debug)]
+pub struct Remains {
+    /// Its ACLs.
+    pub acls: Option<usize>,
+    /// Its delegation tokens.
+    pub tokens: Option<usize>,
+    /// Whether the cluster shows tokens only to a client with a login.
+    pub needs_login: bool,
+}
+
 impl Client {
     /// All SCRAM users by name.
     pub fn users(&mut self) -> Result<BTreeMap<String, Mechanisms>, Failure> {
         self.persist(|client| client.describe_users(Target::Any))
+    }
+
+    /// Sets a user's password for all mechanisms.
+    pub fn set_password(&mut self, user: &str, text: &str) -> Result<(), Failure> {
+        let iterations = *ScramMechanism::ITERATIONS.start();
+        self.alter_user(user, &ScramMechanism::ALL.map(|mechanism| (mechanism, Some(Password { text, iterations }))))
+    }
+
+    /// Deletes all credentials of a user. `None` if it has none.
+    pub fn delete_user(&mut self, name: &str) -> Result<Option<Remains>, Failure> {
+        let Some(mechanisms) = self.users()?.remove(name) else { return Ok(None) };
+        let principal = format!("User:{name}");
+        // A cluster may have ACLs and tokens turned off, and answers with an error then.
+        let acls =
+            self.acls(&[AclFilter { principal: Some(principal.clone()), ..AclFilter::default() }]).ok().map(|acls| acls.len());
+        let tokens = self.tokens(std::slice::from_ref(&principal));
+        let needs_login = tokens.as_ref().is_err_and(|failure| failure.is(ErrorCode::DelegationTokenRequestNotAllowed));
+        let tokens = tokens.ok().map(|tokens| tokens.iter().filter(|token| token.facts.owner == principal).count());
+        self.alter_user(name, &mechanisms.into_keys().map(|mechanism| (mechanism, None)).collect::<Vec<_>>())?;
+        Ok(Some(Remains { acls, tokens, needs_login }))
     }
 
     /// Sets a user's passwords, and deletes the credentials without one. Each takes a request: a request may name a user only once.

@@ -5,9 +5,10 @@
 use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
-use crate::cli::acl::resources::{Application, Resources, operation};
+use crate::cli::acl::resources::{Application, Resources};
 use crate::cli::{Failed, print};
 use crate::client::Client;
+use crate::client::access::operation;
 use clap::{ArgGroup, Parser, ValueEnum};
 use ottla_core::security::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,9 +3,9 @@
 use super::KafkaTool;
 use super::client_settings::ClientSettings;
 use super::topic_pattern::topics;
-use crate::cli::consume::{End, Limits, OutOfRange, Reader, Session, Subscription};
+use crate::cli::consume::{End, Limits, Session, Subscription};
 use crate::cli::{Failed, host_and_port, print};
-use crate::client::{EARLIEST, LATEST};
+use crate::client::{EARLIEST, LATEST, OutOfRange, Reader};
 use crate::datetime::format;
 use crate::entropy::entropy;
 use crate::signals::Stop;

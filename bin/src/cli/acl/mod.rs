@@ -8,6 +8,7 @@ use super::output::{Format, Report, Section};
 use super::user::note_if_unknown;
 use super::{Failed, Print, Reach};
 use crate::client::Failure;
+use crate::client::access::{NO_AUTHORIZER, any_principal, operation, principal};
 use clap::ArgGroup;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::security::{Acl, AclFilter, Operation, Permission, ResourceType};
@@ -78,7 +79,7 @@ pub struct Listing {
     #[command(flatten)]
     resources: Resources,
     /// Only ACLs that name one of these operations, separated by commas.
-    #[arg(long, value_delimiter = ',', value_parser = resources::operation)]
+    #[arg(long, value_delimiter = ',', value_parser = operation)]
     operation: Vec<Operation>,
     #[command(flatten)]
     reach: Reach,
@@ -192,25 +193,5 @@ pub(super) fn table<'a>(title: &'static str, acls: impl IntoIterator<Item = &'a 
 
 /// Says how to turn ACLs on, if they are off.
 pub(super) fn explain(failure: Failure) -> Failed {
-    if !failure.is(ErrorCode::SecurityDisabled) {
-        return failure.into();
-    }
-    let setting = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    Failed(format!("the brokers check no ACLs; set {setting} and super.users, or try `ottla dev --secure`"))
-}
-
-/// `User:alice` for `alice`. Refuses the types of principals that no client has.
-pub(super) fn principal(text: &str) -> Result<String, String> {
-    let principal = any_principal(text)?;
-    let is_known = ["User:", "Group:", "Role:"].iter().any(|kind| principal.starts_with(kind));
-    is_known.then_some(principal).ok_or_else(|| "write NAME, User:NAME, Group:NAME or Role:NAME".to_owned())
-}
-
-/// The same with any type, as Kafka's tools may have stored it.
-pub(super) fn any_principal(text: &str) -> Result<String, String> {
-    match text.split_once(':').map_or(text, |(_, name)| name) {
-        "" => Err("the name is empty".to_owned()),
-        name if name == text => Ok(format!("User:{name}")),
-        _ => Ok(text.to_owned()),
-    }
+    if failure.is(ErrorCode::SecurityDisabled) { Failed(NO_AUTHORIZER.to_owned()) } else { failure.into() }
 }

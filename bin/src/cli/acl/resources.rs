@@ -76,18 +76,3 @@ impl Application {
         [self.producer.then_some(producer), self.consumer.then_some(consumer)].into_iter().flatten().flatten().copied().collect()
     }
 }
-
-/// Parses `read`, `DescribeConfigs` or `describe-configs`.
-pub fn operation(text: &str) -> Result<Operation, String> {
-    Operation::of_name(text.trim()).ok_or_else(|| format!("the operations are {}", list(Operation::ALL)))
-}
-
-/// `read, describe-configs`
-pub fn list(operations: &[Operation]) -> String {
-    operations.iter().map(|operation| word(operation.name())).collect::<Vec<_>>().join(", ")
-}
-
-/// `transactional-id` for `TRANSACTIONAL_ID`.
-pub fn word(name: &str) -> String {
-    name.to_ascii_lowercase().replace('_', "-")
-}

@@ -1,12 +1,13 @@
 //! [`Rules`]: the options with which `ottla acl allow`, `deny` and `remove` describe ACLs.
-//!
-//! Refuses ACLs that could never apply. Such a DENY would protect nothing.
 
-use super::resources::{Application, Resources, list, operation, word};
+use super::resources::{Application, Resources};
 use crate::cli::Failed;
+use crate::client::access::{Wording, check_name, check_operation, operation, word};
 use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+
+const WORDING: Wording = Wording { prefixed: "--prefixed", several_topics: "repeat --topic for each topic" };
 
 /// ACLs without their principal and permission.
 #[derive(Debug, clap::Args)]
@@ -32,7 +33,7 @@ impl Rules {
     pub fn acls(&self, principal: &str, permission: Permission) -> Result<BTreeSet<Acl>, Failed> {
         let mut acls = BTreeSet::new();
         for (resource_type, name) in self.resources.named() {
-            self.check_name(resource_type, name)?;
+            check_name(resource_type, self.pattern(resource_type), name, WORDING).map_err(Failed)?;
             for operation in self.operations(resource_type)? {
                 acls.extend(or_none(&self.host).into_iter().map(|host| Acl {
                     resource_type,
@@ -75,7 +76,7 @@ impl Rules {
     fn operations(&self, kind: ResourceType) -> Result<Vec<Operation>, Failed> {
         if !self.application.is_named() {
             let mut single = self.operation.iter().filter(|operation| **operation != Operation::All);
-            single.try_for_each(|operation| check_operation(*operation, kind))?;
+            single.try_for_each(|operation| check_operation(*operation, kind)).map_err(Failed)?;
             return Ok(self.operation.clone());
         }
         let operations = self.application.operations(kind);
@@ -85,28 +86,6 @@ impl Rules {
         }
         Ok(operations)
     }
-
-    fn check_name(&self, kind: ResourceType, name: &str) -> Result<(), Failed> {
-        if name == WILDCARD && self.prefixed {
-            Err(Failed("'*' stands for all names only without --prefixed".to_owned()))
-        } else if name != WILDCARD && name.ends_with(WILDCARD) {
-            let prefix = name.trim_end_matches(WILDCARD);
-            Err(Failed(format!("ACLs have no patterns such as {name}; write {prefix} with --prefixed")))
-        } else if kind == ResourceType::Topic && name.contains(',') {
-            Err(Failed(format!("no topic can have the name {name}; repeat --topic for each topic")))
-        } else {
-            Ok(())
-        }
-    }
-}
-
-/// Fails unless the operation means something for this type of resource.
-pub fn check_operation(operation: Operation, kind: ResourceType) -> Result<(), Failed> {
-    if kind.operations().contains(&operation) {
-        return Ok(());
-    }
-    let (kind_word, operation) = (word(kind.name()), word(operation.name()));
-    Err(Failed(format!("a {kind_word} has no operation {operation}; it has {}", list(kind.operations()))))
 }
 
 /// Each of the values, or one `None` if there are none.

@@ -1,11 +1,10 @@
 //! `ottla acl why`: asks a broker whether a user may do an operation, and which rule decides that.
 
-use super::resources::{operation, word};
-use super::rules::check_operation;
-use super::{principal, table};
+use super::table;
 use crate::cli::output::{Format, Report, Section};
 use crate::cli::{Failed, Print, Reach, print};
-use ottla_core::security::{AclFilter, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
+use crate::client::access::{check_operation, operation, principal, word};
+use ottla_core::security::{AclFilter, CLUSTER_NAME, Operation, ResourceType};
 use std::net::IpAddr;
 use std::process::ExitCode;
 
@@ -37,7 +36,7 @@ impl Why {
     /// Runs it. The exit code is 0 only if the broker allows the operation.
     pub fn run(self) -> Result<ExitCode, Failed> {
         let (kind, name) = self.resource;
-        check_operation(self.operation, kind)?;
+        check_operation(self.operation, kind).map_err(Failed)?;
         let question = AclFilter {
             resource_type: Some(kind),
             name: Some(name),
@@ -45,26 +44,8 @@ impl Why {
             host: self.host.map(|host| host.to_string()),
             ..AclFilter::default()
         };
-        let group = |name: &String| format!("Group:{}", name.strip_prefix("Group:").unwrap_or(name));
-        let groups: Vec<String> = self.oauth_group.iter().map(group).collect();
         let mut client = self.reach.client();
-        let mut verdict = client.decide(&self.user, &groups, &question).map_err(super::explain)?;
-        // A client looks up a topic's leaders or a group's coordinator before it reads or writes.
-        if verdict.is_allowed
-            && [Operation::Read, Operation::Write].contains(&self.operation)
-            && [ResourceType::Topic, ResourceType::Group].contains(&kind)
-        {
-            let describe = AclFilter { operation: Some(Operation::Describe), ..question.clone() };
-            let lookup = client.decide(&self.user, &groups, &describe)?;
-            if !lookup.is_allowed {
-                verdict = lookup;
-                let (operation, kind) = (self.operation.name(), word(kind.name()));
-                verdict.sentence = format!(
-                    "{}. {operation} itself is allowed, but a client also needs DESCRIBE to find the {kind}.",
-                    verdict.sentence.trim_end_matches('.')
-                );
-            }
-        }
+        let verdict = client.why(&self.user, &self.oauth_group, &question).map_err(super::explain)?;
         if self.print.output == Format::Table {
             print(&format!("{}\n", verdict.sentence))?;
         } else {
@@ -75,12 +56,7 @@ impl Why {
             report.add(table("acls", &verdict.acl));
             self.print.report(&report)?;
         }
-        // ACLs on users grant roles.
-        let deciding = [
-            AclFilter { is_match: true, operation: None, ..question },
-            AclFilter { resource_type: Some(ResourceType::User), ..AclFilter::default() },
-        ];
-        if self.host.is_none() && client.acls(&deciding)?.iter().any(|acl| acl.host != WILDCARD) {
+        if client.lacks_host(&question)? {
             eprintln!("The broker did not consider ACLs with a host. Name the client's address with --host.");
         }
         Ok(if verdict.is_allowed { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -1,9 +1,8 @@
 //! [`Session`]: prints records until it reaches the record limit, it times out, or the user stops the program.
 
 use super::super::{Failed, print_bytes};
-use super::reader::{Flow, Found, Reader};
 use super::subscription::Subscription;
-use crate::client::Client;
+use crate::client::{Client, Flow, Found, Reader};
 use crate::signals::{Signal, Stop};
 use std::cell::Cell;
 use std::rc::Rc;

@@ -3,8 +3,7 @@
 //! Only offsets of printed records are committed, so a record is printed at least once: again, if the tool ends before the next commit.
 
 use super::super::Failed;
-use super::reader::Reader;
-use crate::client::{ClassicMember, Client, Committed, EARLIEST, LATEST, Member, Standing, TopicPartition};
+use crate::client::{ClassicMember, Client, Committed, EARLIEST, LATEST, Member, Reader, Standing, TopicPartition};
 use ottla_core::protocol::Text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

@@ -2,7 +2,7 @@
 
 use super::deserializer::Deserializer;
 use crate::cli::Failed;
-use crate::cli::consume::Found;
+use crate::client::Found;
 
 /// The settings of the formatter, and their defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -2,8 +2,8 @@
 //! objects.
 
 use crate::cli::Failed;
-use crate::cli::consume::Found;
 use crate::cli::output::json_text;
+use crate::client::Found;
 use ottla_core::protocol::messages::stored::group_metadata_key::GroupMetadataKey;
 use ottla_core::protocol::messages::stored::group_metadata_value::{GroupMetadataValue, Members};
 use ottla_core::protocol::messages::stored::offset_commit_key::OffsetCommitKey;

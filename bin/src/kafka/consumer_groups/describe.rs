@@ -2,9 +2,9 @@
 
 use super::Trouble;
 use super::table::Table;
-use crate::cli::group::{lag, partitions};
-use crate::cli::print;
-use crate::client::{Assignment, Client, Group, GroupMember, TopicPartition};
+use crate::cli::group::partitions;
+use crate::cli::{Failed, print};
+use crate::client::{Assignment, Client, Group, GroupMember, TopicPartition, lag};
 use std::cmp::Reverse;
 use std::fmt::Write;
 
@@ -29,7 +29,7 @@ fn remark(group: &Group) {
 /// Offsets and lag: the partitions of members first, then those without a member.
 pub fn offsets(client: &mut Client, group: &Group, is_verbose: bool) -> Result<(), Trouble> {
     remark(group);
-    let mut lags = lag::of(client, group)?;
+    let mut lags = lag::of(client, group).map_err(Failed::from)?;
     let mut members: Vec<&GroupMember> = group.members.iter().collect();
     members.sort_by_key(|member| Reverse(member.partitions.values().map(Vec::len).sum::<usize>()));
     let owned = members.into_iter().flat_map(|member| own(member).into_iter().map(move |at| (at, Some(member))));

@@ -55,7 +55,7 @@ impl Selection {
         }
         let topics = self.topics(client, names)?;
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let configs = client.configs_of_topics(&names)?;
+        let configs = client.configs_of_topics(&names, &[])?;
         let online: BTreeSet<i32> = client.metadata(Some(&[]))?.brokers.iter().map(|broker| broker.node_id).collect();
         let reassignments = reassignments(client)?;
         let mut out = String::new();

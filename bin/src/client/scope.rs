@@ -1,6 +1,6 @@
 //! [`Scope`]: selects the partitions for a command about committed offsets, such as `orders` or `orders:0,2`.
 
-use crate::client::{Client, Failure, TopicPartition};
+use super::{Client, Failure, TopicPartition};
 use ottla_core::protocol::Text;
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ impl std::str::FromStr for Scope {
     fn from_str(text: &str) -> Result<Scope, String> {
         let invalid = |_| format!("{text} is neither a topic nor a topic with partitions, such as orders:0,2");
         let Some((topic, numbers)) = text.split_once(':') else {
-            return Ok(Scope { topic: Text::from(text), partitions: Vec::new() });
+            return Ok(Scope::whole(text));
         };
         let partitions = numbers.split(',').map(str::parse).collect::<Result<_, _>>().map_err(invalid)?;
         Ok(Scope { topic: Text::from(topic), partitions })
@@ -27,6 +27,11 @@ impl std::str::FromStr for Scope {
 }
 
 impl Scope {
+    /// All partitions of a topic.
+    pub fn whole(topic: &str) -> Scope {
+        Scope { topic: Text::from(topic), partitions: Vec::new() }
+    }
+
     /// All partitions of several scopes. Fails if a topic does not exist.
     pub fn partitions(client: &mut Client, scopes: &[Scope]) -> Result<BTreeSet<TopicPartition>, Failure> {
         let mut found = BTreeSet::new();

@@ -2,7 +2,7 @@
 //!
 //! The new offset of a partition is one that a consumer can read next: `log start ≤ then ≤ log end`. Only [`Goal::Current`] keeps others.
 
-use crate::client::{Client, Committed, EARLIEST, Failure, LATEST, TopicPartition};
+use super::{Client, Committed, EARLIEST, Failure, LATEST, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 

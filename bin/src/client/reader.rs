@@ -2,8 +2,7 @@
 //!
 //! The records of a partition come in the order of their offsets. Does not know groups or output.
 
-use super::super::Failed;
-use crate::client::{ByLeader, Client, Committed, Failure, Target, TopicPartition};
+use super::{ByLeader, Client, Committed, Failure, Target, TopicPartition};
 use ottla_core::limits;
 use ottla_core::protocol::messages::fetch::{FetchRequest, request, response};
 use ottla_core::protocol::{Bytes, ErrorCode};
@@ -108,7 +107,7 @@ impl Reader {
     }
 
     /// Fetches once from the next leader, and gives each record to `take`.
-    pub fn poll(&mut self, client: &mut Client, take: &mut dyn FnMut(&Found<'_>) -> Flow) -> Result<Flow, Failed> {
+    pub fn poll(&mut self, client: &mut Client, take: &mut dyn FnMut(&Found<'_>) -> Flow) -> Result<Flow, Failure> {
         if self.positions.is_empty() {
             std::thread::sleep(PAUSE);
             return Ok(Flow::More);
@@ -130,7 +129,7 @@ impl Reader {
                 self.leaders.clear();
                 return Ok(Flow::More);
             }
-            Err(failure) => return Err(failure.into()),
+            Err(failure) => return Err(failure),
         };
         Failure::check(answer.error_code, None, || "a fetch".to_owned())?;
         for topic in answer.responses {
@@ -170,13 +169,13 @@ impl Reader {
         at: &TopicPartition,
         answer: response::Partitions,
         take: &mut dyn FnMut(&Found<'_>) -> Flow,
-    ) -> Result<Flow, Failed> {
+    ) -> Result<Flow, Failure> {
         if answer.error_code == ErrorCode::OffsetOutOfRange.code() {
             return self.out_of_range(client, at);
         }
         if let Err(failure) = Failure::check(answer.error_code, None, || at.to_string()) {
             if !failure.may_pass() {
-                return Err(failure.into());
+                return Err(failure);
             }
             // The leader is moving; the next call finds the new one.
             self.leaders.clear();
@@ -185,7 +184,7 @@ impl Reader {
         }
         let mut aborted = Aborted::new(answer.aborted_transactions.unwrap_or_default());
         let mut rest = answer.records.unwrap_or_default().into_bytes();
-        while let Some((header, body)) = next_batch(&mut rest).map_err(|what| Failed(format!("{at}: {what}")))? {
+        while let Some((header, body)) = next_batch(&mut rest).map_err(|what| Failure::Nonsense(format!("{at}: {what}")))? {
             let is_skipped = aborted.skips(&header, &body);
             let flow = if is_skipped { Flow::More } else { self.batch(at, &header, &body, take)? };
             if flow == Flow::Enough {
@@ -196,10 +195,12 @@ impl Reader {
         Ok(Flow::More)
     }
 
-    fn out_of_range(&mut self, client: &mut Client, at: &TopicPartition) -> Result<Flow, Failed> {
+    fn out_of_range(&mut self, client: &mut Client, at: &TopicPartition) -> Result<Flow, Failure> {
         let offset = self.positions[at].offset;
         let OutOfRange::ContinueAt(time) = self.out_of_range else {
-            return Err(Failed(format!("{at}: there is no offset {offset}; --from earliest starts at the first record")));
+            return Err(Failure::Nonsense(format!(
+                "{at}: there is no offset {offset}; --from earliest starts at the first record"
+            )));
         };
         let found = client.log_offsets(&BTreeSet::from([at.clone()]), time)?.remove(at).expect("it was asked about")?;
         eprintln!("{at}: there is no offset {offset}; continuing at {found}");
@@ -213,8 +214,8 @@ impl Reader {
         header: &BatchHeader,
         body: &Bytes,
         take: &mut dyn FnMut(&Found<'_>) -> Flow,
-    ) -> Result<Flow, Failed> {
-        let broken = |what: String| Failed(format!("{at}: {what}"));
+    ) -> Result<Flow, Failure> {
+        let broken = |what: String| Failure::Nonsense(format!("{at}: {what}"));
         let codec = header.codec().map_err(|number| broken(format!("compression {number} does not exist")))?;
         let body = decompress_body(codec, body, limits::DECOMPRESSED_BYTES_MAX)
             .map_err(|fault| broken(format!("a batch can't be decompressed: {fault:?}")))?;
