@@ -3,6 +3,24 @@
 //! A handler does not know the broker's state machine. It is a Kafka client with the caller's principal, so ACLs, quotas and the audit
 //! log exist once.
 
+mod acls;
+mod cluster;
+mod groups;
+mod health;
+mod input;
+mod listing;
+mod nodes;
+mod outlook;
+mod partitions;
+mod reset;
+mod roles;
+mod round;
 mod routes;
+mod settings;
+mod sizes;
+mod standings;
+mod survey;
+mod topics;
+mod users;
 
 pub use routes::ROUTES;

@@ -4,6 +4,7 @@
 
 use super::limits::LOOK_MAX;
 use ottla_net::{Lookout, NodeMetrics};
+use std::time::Instant;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
@@ -11,6 +12,8 @@ use tokio::time::timeout;
 pub struct Here {
     /// Its `node.id`.
     pub id: i32,
+    /// When it started.
+    pub started: Instant,
     lookout: Lookout,
     runtime: Handle,
 }
@@ -18,7 +21,7 @@ pub struct Here {
 impl Here {
     /// The broker with this id. The runtime is that of the HTTP thread.
     pub fn new(id: i32, lookout: Lookout, runtime: Handle) -> Here {
-        Here { id, lookout, runtime }
+        Here { id, started: Instant::now(), lookout, runtime }
     }
 
     /// The broker's figures; `None` if its loop has ended or does not answer within [`LOOK_MAX`]. Blocks the thread.

@@ -8,7 +8,7 @@
 
 mod exposition;
 mod guard;
-mod health;
+pub mod health;
 mod page;
 mod process;
 mod users;

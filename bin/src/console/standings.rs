@@ -1,0 +1,184 @@
+//! [`Standings`]: the consumer groups, and where each stands in its partitions.
+//!
+//! The facts come in three steps, each dearer than the one before: [`Standings::list`], [`describe`] and [`measure`]. A handler
+//! takes the later steps only for the groups that it shows, or by which it sorts.
+
+use super::round::Round;
+use super::sizes::{Sizes, sum};
+use super::survey::{Partition, Survey};
+use crate::client::lag::{self, Lag};
+use crate::client::{Client, Committed, Group, TopicPartition};
+use ottla_core::coordinator::group::TOPIC as OFFSETS_TOPIC;
+use ottla_core::protocol::Text;
+use ottla_core::security::Operation;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// Groups in one request to a coordinator.
+const GROUPS_PER_REQUEST: usize = 100;
+/// The lag in time costs one fetch for each partition that lags. After this time, or so many fetches, further ones stay unknown.
+const TIMING_MAX: Duration = Duration::from_secs(2);
+const FETCHES_MAX: usize = 1000;
+
+/// The groups that the caller may list.
+#[derive(Debug)]
+pub struct Standings {
+    /// The groups, sorted by name.
+    pub all: Vec<Standing>,
+    /// The brokers whose groups are missing.
+    pub silent: BTreeSet<i32>,
+}
+
+/// One group.
+#[derive(Debug)]
+pub struct Standing {
+    /// Its name.
+    pub name: Text,
+    /// Kafka's name of its state.
+    pub state: Text,
+    protocol: String,
+    coordinator: i32,
+    /// Its members, after [`describe`].
+    pub described: Option<Group>,
+    /// The partitions that have a committed offset or a member, after [`describe`].
+    pub partitions: BTreeMap<TopicPartition, Position>,
+}
+
+/// A group's place in one partition.
+#[derive(Clone, Copy, Debug)]
+pub struct Position {
+    /// The offsets. Those of the log come with [`measure`].
+    pub lag: Lag,
+    /// The age of the first record that the group has not read, after [`measure`].
+    pub seconds: Option<i64>,
+}
+
+impl Standings {
+    /// Asks each broker for the names and states of its groups.
+    pub fn list(client: &mut Client, round: &mut Round, survey: &Survey) -> Standings {
+        let (mut all, mut silent) = (BTreeMap::new(), BTreeSet::new());
+        for &coordinator in &survey.brokers {
+            let Some(groups) = round.ask(client, coordinator, |client| client.groups_at(coordinator, &[], &[])) else {
+                silent.insert(coordinator);
+                continue;
+            };
+            for group in groups {
+                let (name, state, protocol) = (group.group_id, group.group_state, group.group_type.to_lowercase());
+                all.insert(
+                    name.clone(),
+                    Standing { name, state, protocol, coordinator, described: None, partitions: BTreeMap::new() },
+                );
+            }
+        }
+        // No broker lists the groups whose partition of the offsets topic has no leader.
+        let offsets = survey.topic(OFFSETS_TOPIC).into_iter().flat_map(|topic| &topic.partitions);
+        silent.extend(offsets.filter(|partition| partition.leader.is_none()).flat_map(|partition| &partition.offline));
+        Standings { all: all.into_values().collect(), silent }
+    }
+}
+
+/// Asks the coordinators for the members and the committed offsets of groups.
+pub fn describe(client: &mut Client, round: &mut Round, groups: &mut [Standing]) {
+    for coordinator in groups.iter().map(|group| group.coordinator).collect::<BTreeSet<_>>() {
+        let mut there: Vec<&mut Standing> = groups.iter_mut().filter(|group| group.coordinator == coordinator).collect();
+        for some in there.chunks_mut(GROUPS_PER_REQUEST) {
+            let names: Vec<Text> = some.iter().map(|group| group.name.clone()).collect();
+            let ask = |client: &mut Client| {
+                Ok((client.describe_groups_at(coordinator, &names)?, client.committed_at(coordinator, &names)?))
+            };
+            let Some((described, committed)) = round.ask(client, coordinator, ask) else { break };
+            for group in described.into_iter().flatten() {
+                if let Some(standing) = some.iter_mut().find(|standing| standing.name == group.id)
+                    && let Some(committed) = committed.get(&group.id)
+                {
+                    **standing = Standing::of(group, committed);
+                }
+            }
+        }
+    }
+}
+
+/// Asks the leaders for the lag of described groups.
+pub fn measure(client: &mut Client, round: &mut Round, survey: &Survey, groups: &mut [Standing]) {
+    let named: BTreeSet<&TopicPartition> = groups.iter().flat_map(|group| group.partitions.keys()).collect();
+    let partitions: Vec<&Partition> = named.into_iter().filter_map(|at| survey.partition(at)).collect();
+    let sizes = Sizes::of_logs(client, round, &partitions);
+    let (begun, mut fetches) = (Instant::now(), 0);
+    for (at, position) in groups.iter_mut().flat_map(|group| &mut group.partitions) {
+        position.lag.log = sizes.log(at);
+        let (Some(records), Some(leader)) = (position.records(), survey.partition(at).and_then(|partition| partition.leader))
+        else {
+            continue;
+        };
+        let may_read = survey.topic(&at.topic).is_some_and(|topic| topic.operations.contains(&Operation::Read));
+        if records == 0 {
+            position.seconds = Some(0);
+        } else if may_read && fetches < FETCHES_MAX && begun.elapsed() < TIMING_MAX {
+            fetches += 1;
+            position.seconds = round.ask(client, leader, |client| lag::seconds(client, at, position.lag)).flatten();
+        }
+    }
+}
+
+impl Standing {
+    /// A described group with its committed offsets.
+    pub fn of(group: Group, committed: &BTreeMap<TopicPartition, Committed>) -> Standing {
+        let position = |at: TopicPartition| {
+            let lag = Lag { committed: committed.get(&at).copied(), log: None };
+            (at, Position { lag, seconds: None })
+        };
+        Standing {
+            name: group.id.clone(),
+            state: group.state.clone(),
+            protocol: if group.epochs.is_some() { "consumer" } else { "classic" }.to_owned(),
+            coordinator: group.coordinator.0,
+            partitions: lag::partitions(&group, committed).into_iter().map(position).collect(),
+            described: Some(group),
+        }
+    }
+
+    /// Whether it has a committed offset or a member in this topic.
+    pub fn consumes(&self, topic: &str) -> bool {
+        self.partitions.keys().any(|at| at.topic == topic)
+    }
+
+    /// The number of its members.
+    pub fn members(&self) -> Option<usize> {
+        self.described.as_ref().map(|group| group.members.len())
+    }
+
+    /// The sum of the known lags.
+    pub fn lag(&self) -> Option<i64> {
+        sum(self.partitions.values().map(Position::records))
+    }
+
+    /// The longest lag in time; `None` unless each partition in [`Standing::lag`] has one.
+    pub fn lag_seconds(&self) -> Option<i64> {
+        let counted = self.partitions.values().filter(|position| position.records().is_some());
+        counted.map(|position| position.seconds).collect::<Option<Vec<_>>>()?.into_iter().max()
+    }
+
+    /// The group as an item of a list.
+    pub fn summary(&self) -> Value {
+        let topics: BTreeSet<&str> = self.partitions.keys().map(|at| at.topic.as_str()).collect();
+        json!({
+            "name": self.name.as_str(),
+            "state": self.state.as_str(),
+            "protocol": self.protocol,
+            "coordinator": self.coordinator,
+            "members": self.members(),
+            "topics": topics,
+            "lag": self.lag(),
+            "lag_seconds": self.lag_seconds(),
+            "is_partial": self.described.is_none() || self.partitions.values().any(|position| position.lag.log.is_none()),
+        })
+    }
+}
+
+impl Position {
+    /// The records that the group has not read. A client may commit an offset beyond the end.
+    pub fn records(&self) -> Option<i64> {
+        self.lag.records().map(|records| records.max(0))
+    }
+}
