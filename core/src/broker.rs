@@ -21,6 +21,7 @@ mod admin_tests;
 mod appends;
 mod balancer;
 pub(crate) mod before_registration;
+mod changes;
 mod codecs;
 mod compaction;
 mod config;
@@ -51,6 +52,7 @@ mod peers;
 mod quotas;
 mod reads;
 mod recovery;
+mod replica_news;
 mod requests;
 mod retention;
 #[cfg(test)]
@@ -62,6 +64,7 @@ mod stopping;
 mod tally;
 mod throttles;
 mod told;
+mod totals;
 mod upkeep;
 mod verification;
 mod verification_messages;
@@ -69,6 +72,7 @@ mod voters;
 pub(crate) mod work;
 mod write_marker;
 
+pub use changes::{Author, Changed, ClientChanges};
 pub use compaction::CompactionTotals;
 pub use config::{Balancer, BrokerConfig, BrokerView, Deadline, Upkeep};
 pub use coordinator_news::CoordinatorNews;
@@ -76,7 +80,9 @@ pub use group_lag::GroupMetrics;
 pub use metrics::{BrokerMetrics, ReplicaMetrics, TopicMetrics};
 pub use notices::Notices;
 pub use recovery::Recovery;
-pub use status::{LeaderChange, LeaderChanges, RefusedTopic, Status};
+pub use replica_news::{ReplicaChange, ReplicaNews};
+pub use status::{RefusedTopic, Status};
+pub use totals::ReplicaTotals;
 
 pub use crate::coordinator::{CoordinatorChange, MemberName, Why};
 pub use crate::raft::{RaftSettings, Recalling, RecoveryStep};
@@ -152,8 +158,11 @@ pub struct Broker {
     elections_won: u64,
     /// New leaders of the logs that this broker has a replica of.
     leader_changes: u64,
-    /// Leader changes for the operator's log, until the shell takes them.
-    leader_news: LeaderChanges,
+    /// How often a broker was registered, fenced or unfenced.
+    broker_changes: u64,
+    /// Changes of partitions for the timeline, until the shell takes them.
+    replica_news: ReplicaNews,
+    changes: changes::Changes,
     /// A topic for the operator's log, until the shell takes it.
     refused_topic: Option<RefusedTopic>,
     /// Changes of groups and transactions for the operator's log, until the shell takes them.

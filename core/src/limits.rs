@@ -119,8 +119,11 @@ pub const LISTENERS_MAX: usize = 16;
 /// Partitions, and topics, that [`crate::Broker::metrics`] lists one by one, because each adds several lines to every scrape. The
 /// rest is only part of the sums.
 pub const METRICS_PARTITIONS_MAX: usize = 5_000;
-/// Partitions with a new leader that [`crate::Broker::take_leader_changes`] lists. The rest is only counted.
-pub const LEADER_CHANGES_MAX: usize = 64;
+/// Changes of partitions that [`crate::Broker::take_replica_news`] lists: one round may change every replica of a broker. The
+/// timeline misses further ones.
+pub const REPLICA_NEWS_MAX: usize = 1 << 17;
+/// Changes by clients that [`crate::Broker::take_client_changes`] lists. The rest is only counted.
+pub const CLIENT_CHANGES_MAX: usize = 64;
 /// Changes of groups and transactions that [`crate::Broker::take_coordinator_news`] lists. The rest is only counted.
 pub const COORDINATOR_NEWS_MAX: usize = 64;
 /// Milliseconds that a graceful stop waits until other brokers have taken over its leaderships.

@@ -1,15 +1,36 @@
-//! [`Chronicle`]: logs changes of the broker: registration, fencing, the active controller, leaders, the steps of a shutdown.
+//! [`Chronicle`]: makes [`Event`]s of the changes of a broker: registration, fencing, the active controller, leaders, replicas, the
+//! disk, changes by clients, the steps of a shutdown.
 //!
-//! After each round it compares the broker's state with the one before. It logs at most one line about leaders per second. Single partitions
-//! appear at debug level only, [`ottla_core::limits::LEADER_CHANGES_MAX`] per round.
+//! After each round it compares the broker's state with the one before. It writes each event to the log, and keeps those of the
+//! timeline until its owner takes them. It only watches: the broker decides the same without it. The log has at most one line
+//! about leaders per second, and single partitions at debug level only.
 
+mod changes;
+mod disk_probe;
+mod partitions;
+mod rows;
+
+use self::disk_probe::DiskProbe;
+use self::partitions::Partitions;
+use self::rows::{Rows, Sort};
 use crate::coordinator_chronicle::CoordinatorChronicle;
+use crate::event::Event;
+use crate::event_line::Recorded;
 use ottla_core::Broker;
 use ottla_core::broker::{CompactionTotals, Recalling, RefusedTopic, Status};
+use ottla_core::disk::FolderNews;
+use ottla_core::error::Fatal;
+use ottla_core::ids::{BrokerId, LogId};
 use ottla_core::input::Input;
-use ottla_core::time::Instant;
-use slog::{Logger, debug, info, o, warn};
+use ottla_core::output::Output;
+use ottla_core::time::{Instant, Now};
+use slog::{Logger, o};
+use std::collections::BTreeSet;
 
+/// Milliseconds between two looks at counts and at waits.
+const COUNTS_EVERY_MS: u64 = 250;
+/// A broker has a round at each raft tick. So many milliseconds between two rounds are a pause.
+const PAUSE_MS: u64 = 1_000;
 /// Milliseconds between lines about leaderships.
 const LEADERS_EVERY_MS: u64 = 1_000;
 /// Milliseconds between lines about lost votes and acknowledgements.
@@ -21,11 +42,13 @@ const REFUSED_TOPICS_EVERY_MS: u64 = 60_000;
 /// Milliseconds between lines about compactions.
 const COMPACTIONS_EVERY_MS: u64 = 10_000;
 
-/// The state that the log shows so far.
+/// The state that the events show so far.
 #[derive(Debug)]
-pub(crate) struct Chronicle {
-    log: Logger,
+pub struct Chronicle {
+    rows: Rows,
     last: Status,
+    /// When to look at counts and waits next. `None` before the first round.
+    counts_at: Option<Instant>,
     /// Counters and time of the last line about leaders.
     told: (u64, u64, Instant),
     stopping: Option<Instant>,
@@ -36,161 +59,259 @@ pub(crate) struct Chronicle {
     coordinators: CoordinatorChronicle,
     /// Compactions and time of the last line about them.
     compacted: (CompactionTotals, Instant),
+    /// The other brokers that are fenced.
+    fenced: BTreeSet<BrokerId>,
+    partitions: Partitions,
+    disk: DiskProbe,
+    is_disk_full: bool,
+    is_folder_full: bool,
 }
 
 impl Chronicle {
-    pub(crate) fn new(log: &Logger) -> Chronicle {
+    /// For a broker that starts.
+    #[must_use]
+    pub fn new(log: &Logger) -> Chronicle {
         let log = log.new(o!("component" => "broker"));
-        let (last, coordinators) = (Status::default(), CoordinatorChronicle::new(&log));
         Chronicle {
-            log,
-            last,
+            coordinators: CoordinatorChronicle::new(&log),
+            rows: Rows::new(log),
+            last: Status::default(),
+            counts_at: None,
             told: (0, 0, Instant(0)),
             stopping: None,
             asked: None,
             refused: None,
-            coordinators,
             compacted: Default::default(),
+            fenced: BTreeSet::new(),
+            partitions: Partitions::default(),
+            disk: DiskProbe::default(),
+            is_disk_full: false,
+            is_folder_full: false,
+        }
+    }
+
+    /// An input goes to the broker.
+    #[inline]
+    pub fn sees(&mut self, input: &Input, now: Now) {
+        if !matches!(input, Input::Request { .. }) {
+            self.advance(now);
+            self.watch(input);
         }
     }
 
     /// A round is over.
-    pub(crate) fn round(&mut self, broker: &mut Broker, now: Instant) {
+    pub fn round(&mut self, broker: &mut Broker, now: Now) {
+        self.advance(now);
         let status = broker.status();
-        self.compare(status, now);
-        // Taken at every level, so that a later debug line shows the latest changes.
-        let changes = broker.take_leader_changes();
-        for change in changes.listed {
-            let leader = change.leader.map(|leader| leader.0);
-            debug!(self.log, "leader changed"; "epoch" => change.term.0, "leader" => leader, "partition" => change.log_id);
+        if status.is_registered && (status.broker_changes != self.last.broker_changes || !self.last.is_registered) {
+            self.compare_fenced(broker);
         }
-        if changes.left_out > 0 {
-            debug!(self.log, "more leaders changed"; "count" => changes.left_out);
-        }
+        self.compare(status, now.monotonic);
+        self.take_replica_news(broker);
         if let Some(refused) = broker.take_refused_topic() {
-            self.refused_topic(&refused, now);
+            self.refused_topic(refused, now.monotonic);
         }
         let notices = broker.take_notices();
-        notices.warnings.iter().for_each(|sentence| warn!(self.log, "{}", sentence));
-        notices.news.iter().for_each(|sentence| info!(self.log, "{}", sentence));
+        notices.warnings.into_iter().for_each(|detail| self.rows.tell_or_count(Sort::Other, Event::ReplicaWarning { detail }));
+        notices.news.into_iter().for_each(|detail| self.rows.tell(Event::ReplicaNote { detail }));
         if notices.left_out > 0 {
-            warn!(self.log, "replicas changed too often to log each change"; "count" => notices.left_out);
+            self.rows.tell(Event::ReplicaNotesLeftOut { count: notices.left_out });
         }
-        self.coordinators.round(broker.take_coordinator_news(), now);
+        let made = broker.take_client_changes();
+        made.listed.into_iter().for_each(|(author, what)| self.rows.tell_or_count(Sort::Changes, changes::event(author, what)));
+        if made.left_out > 0 {
+            self.rows.count("change", None, made.left_out);
+        }
+        self.coordinators.round(broker.take_coordinator_news(), now.monotonic);
+        if self.counts_at.is_none_or(|at| at <= now.monotonic) {
+            self.counts_at = Some(now.monotonic.plus_ms(COUNTS_EVERY_MS));
+            self.tell_counts();
+        }
     }
 
-    /// Logs why clients wait for a topic, for example for the offsets of their consumer groups.
-    fn refused_topic(&mut self, refused: &RefusedTopic, now: Instant) {
-        if self.refused.is_some_and(|at| now.since_us(at) < REFUSED_TOPICS_EVERY_MS * 1000) {
-            return;
+    /// An output of the last round leaves the broker.
+    #[inline]
+    pub fn hands_out(&mut self, output: &Output) {
+        if let Output::Disk(operation) = output {
+            self.disk.issued(operation, self.rows.now.monotonic);
+        } else if let Output::Halt(fatal) = output {
+            self.halts(fatal);
+        } else if let Output::Stopped = output {
+            self.ends();
         }
-        self.refused = Some(now);
-        warn!(
-            self.log,
-            "clients wait for topic {}, but the cluster has too few brokers to create it: start more, or lower {} in the configuration",
-            refused.topic, refused.setting; "reason" => &refused.message
-        );
+    }
+
+    /// Takes out the events for the timeline.
+    pub fn take(&mut self) -> impl Iterator<Item = Recorded> {
+        self.rows.ready.drain(..)
+    }
+
+    /// Logs whether all clients read their last replies.
+    pub(crate) fn said_goodbye(&mut self, is_all_written: bool) {
+        if !is_all_written {
+            self.rows.tell(Event::RepliesUnread {});
+        }
+    }
+
+    fn advance(&mut self, now: Now) {
+        let took_us = now.monotonic.since_us(core::mem::replace(&mut self.rows.now, now).monotonic);
+        if took_us >= PAUSE_MS * 1000 && self.counts_at.is_some() {
+            self.disk.excuse(now.monotonic);
+            self.rows.tell(Event::Paused { took_ms: took_us / 1000 });
+        }
+    }
+
+    fn watch(&mut self, input: &Input) {
+        let (now, rows) = (self.rows.now.monotonic, &mut self.rows);
+        match input {
+            Input::Tick
+            | Input::Opened { .. }
+            | Input::Closed { .. }
+            | Input::Request { .. }
+            | Input::Searched { .. }
+            | Input::Computed(_) => {}
+            Input::Disk(done) => self.disk.done(done, rows),
+            Input::Peer { from, .. } => self.partitions.contacts.entry(*from).or_default().heard = now,
+            Input::PeerUp { peer } => {
+                let contact = self.partitions.contacts.entry(*peer).or_default();
+                (contact.is_up, contact.heard) = (true, now);
+                if contact.gone.take().is_some() {
+                    rows.tell_or_count(Sort::Other, Event::PeerBack { peer: peer.0 });
+                }
+            }
+            Input::PeerDown { peer } => {
+                if let Some(contact) = self.partitions.contacts.get_mut(peer).filter(|contact| contact.is_up) {
+                    (contact.is_up, contact.gone) = (false, Some(now));
+                    rows.tell_or_count(Sort::Other, Event::PeerGone { peer: peer.0 });
+                }
+            }
+            Input::DiskFull { is_full } => {
+                self.is_disk_full = *is_full;
+                rows.tell(if *is_full { Event::DiskFull {} } else { Event::DiskRoom {} });
+            }
+            Input::Folders(FolderNews::Offline(logs)) => rows.tell(Event::FolderFailed { partitions: logs.len() as u64 }),
+            Input::Folders(FolderNews::Full(logs)) => {
+                let is_full = !logs.is_empty();
+                if core::mem::replace(&mut self.is_folder_full, is_full) != is_full {
+                    rows.tell(if is_full { Event::FolderFull { partitions: logs.len() as u64 } } else { Event::FolderRoom {} });
+                }
+            }
+            Input::Stop => {
+                if self.stopping.is_none() {
+                    self.stopping = Some(now);
+                    rows.tell(Event::Stopping {});
+                }
+            }
+        }
+    }
+
+    /// Before its registration, a broker applies old commands of the controller: those are no news.
+    fn compare_fenced(&mut self, broker: &Broker) {
+        let fenced = broker.cluster().brokers().filter(|one| one.is_fenced).map(|one| one.registration.id);
+        let before = core::mem::replace(&mut self.fenced, fenced.filter(|id| *id != broker.id()).collect());
+        if self.last.is_registered {
+            self.fenced.difference(&before).for_each(|peer| self.rows.tell(Event::PeerFenced { peer: peer.0 }));
+            let back = before.difference(&self.fenced).filter(|peer| broker.cluster().broker(**peer).is_some());
+            back.for_each(|peer| self.rows.tell(Event::PeerUnfenced { peer: peer.0 }));
+        }
+    }
+
+    fn take_replica_news(&mut self, broker: &mut Broker) {
+        if self.counts_at.is_none() {
+            let logs = broker.logs().map(|(log_id, _)| log_id).filter(|log_id| *log_id != LogId::CONTROLLER);
+            logs.for_each(|log_id| self.partitions.lose_leader(log_id, self.rows.now.monotonic));
+        }
+        for (log_id, change) in broker.take_replica_news().0 {
+            let names = |log_id| broker.cluster().place_of(log_id).map(|(topic, number, _)| (topic.name.clone(), number));
+            self.partitions.change(&mut self.rows, broker.id(), &names, log_id, change);
+        }
+    }
+
+    fn tell_counts(&mut self) {
+        self.partitions.tell_counts(&mut self.rows);
+        self.rows.tell_counts();
+        if self.is_disk_full || self.is_folder_full {
+            self.disk.excuse(self.rows.now.monotonic);
+        }
+        self.disk.look(&mut self.rows);
+    }
+
+    /// Reports why clients wait for a topic, for example for the offsets of their consumer groups.
+    fn refused_topic(&mut self, RefusedTopic { topic, setting, message }: RefusedTopic, now: Instant) {
+        if self.refused.is_none_or(|at| now.since_us(at) >= REFUSED_TOPICS_EVERY_MS * 1000) {
+            self.refused = Some(now);
+            self.rows.tell(Event::TopicRefused { topic, setting, reason: message });
+        }
     }
 
     fn compare(&mut self, status: Status, now: Instant) {
         let last = std::mem::replace(&mut self.last, status);
         self.recalls(last.recalling, status.recalling, now);
+        let rows = &mut self.rows;
         if status.is_registered && !last.is_registered {
-            info!(self.log, "registered with the controller: the broker answers clients");
+            rows.tell(Event::Ready {});
         }
         if status.is_registered && (status.is_fenced != last.is_fenced || !last.is_registered) {
             if status.is_fenced {
-                warn!(
-                    self.log,
-                    "the controller fenced this broker, because it received no heartbeats; the broker leads no partition until they arrive"
-                );
+                rows.tell(Event::Fenced {});
             } else if last.is_registered {
-                info!(self.log, "the controller unfenced this broker");
+                rows.tell(Event::Unfenced {});
             }
         }
         if status.controller != last.controller {
-            match status.controller {
-                Some(controller) => info!(self.log, "the cluster has an active controller"; "controller" => controller.0),
-                None => {
-                    warn!(self.log, "this broker knows no active controller: it can't create or change topics until there is one")
-                }
-            }
+            rows.tell(status.controller.map_or(Event::ControllerLost {}, |id| Event::ControllerChanged { controller: id.0 }));
         }
         if status.is_controller != last.is_controller {
-            let what = if status.is_controller { "this broker is" } else { "this broker is no longer" };
-            info!(self.log, "{} the active controller", what);
+            rows.tell(if status.is_controller { Event::ControllerHere {} } else { Event::ControllerLeft {} });
         }
         let (before, at) = self.compacted;
         let all = status.compactions;
         if all != before && (at == Instant(0) || now.since_us(at) >= COMPACTIONS_EVERY_MS * 1000) {
             self.compacted = (all, now);
-            info!(
-                self.log, "the broker compacted partitions";
-                "bytes_after" => all.bytes_after - before.bytes_after,
-                "bytes_before" => all.bytes_before - before.bytes_before,
-                "compactions" => all.count - before.count
-            );
+            rows.tell(Event::Compacted {
+                compactions: all.count - before.count,
+                bytes_before: all.bytes_before - before.bytes_before,
+                bytes_after: all.bytes_after - before.bytes_after,
+            });
         }
         let (won, heard, at) = self.told;
         let has_news = (won, heard) != (status.elections_won, status.leader_changes);
         if has_news && (at == Instant(0) || now.since_us(at) >= LEADERS_EVERY_MS * 1000) {
             self.told = (status.elections_won, status.leader_changes, now);
             let (won, heard) = (status.elections_won - won, status.leader_changes - heard);
-            info!(self.log, "partitions elected new leaders"; "elected_elsewhere" => heard - won, "elected_here" => won);
+            rows.tell(Event::Elections { elected_here: won, elected_elsewhere: heard - won });
         }
     }
 
-    /// Logs replicas that lost their votes and acknowledgements with the disk. In a new cluster, there is nothing to log.
+    /// Reports replicas that lost their votes and acknowledgements with the disk. In a new cluster, there is nothing to report.
     fn recalls(&mut self, last: Recalling, here: Recalling, now: Instant) {
         let is_due = self.asked.is_none_or(|at| now.since_us(at) >= RECALLS_EVERY_MS * 1000);
         if here.has_past && here.asking > 0 && is_due {
             self.asked = Some(now);
-            let waits_for = here.waits_for.map(|broker| broker.0);
-            warn!(
-                self.log,
-                "the data folder is empty, but the cluster knows this broker: the broker asks the other replicas which \
-                 Raft votes and acknowledgements it sent before it lost its data";
-                "replicas" => here.asking, "waits_for" => waits_for
-            );
+            self.rows.tell(Event::FolderEmpty { waits_for: here.waits_for.map(|broker| broker.0), replicas: here.asking as u64 });
         }
         if here.lost > last.lost {
-            warn!(self.log, "partitions with a single replica lost all records"; "partitions" => here.lost - last.lost);
+            self.rows.tell(Event::RecordsLost { partitions: here.lost - last.lost });
         }
         if here.asking + here.below == 0 && last.asking + last.below > 0 && here.has_past {
             self.asked = None;
-            info!(self.log, "all replicas on this broker recovered their lost Raft state"; "replicas" => here.recalled);
+            self.rows.tell(Event::StateRecovered { replicas: here.recalled });
         }
     }
 
-    /// Logs a full disk, and notes the time of the first request for a shutdown.
-    pub(crate) fn sees(&mut self, input: &Input, now: Instant) {
-        if let Input::DiskFull { is_full } = input {
-            if *is_full {
-                warn!(
-                    self.log,
-                    "the volume of log.dirs is almost full: the broker refuses new records with KAFKA_STORAGE_ERROR until there is space"
-                );
-            } else {
-                info!(self.log, "the volume of log.dirs has space again: the broker accepts new records");
-            }
-        }
-        if matches!(input, Input::Stop) && self.stopping.is_none() {
-            self.stopping = Some(now);
-        }
+    fn halts(&mut self, fatal: &Fatal) {
+        self.tell_counts();
+        self.rows.tell(match fatal {
+            Fatal::Corrupt(detail) => Event::Damage { detail: detail.clone() },
+            Fatal::Disk(_) | Fatal::Unusable(_) | Fatal::Unregistered => Event::Halted { detail: fatal.to_string() },
+        });
     }
 
-    /// Logs the end of the controlled shutdown. Replies may still be on their way.
-    pub(crate) fn ends(&self, now: Instant) {
+    /// Reports the end of the controlled shutdown. Replies may still be on their way.
+    fn ends(&mut self) {
         if let Some(since) = self.stopping {
-            let took_ms = now.since_us(since) / 1000;
-            info!(self.log, "shutdown: the broker has finished handing over partition leadership"; "took_ms" => took_ms);
-        }
-    }
-
-    /// Logs whether all clients read their last replies.
-    pub(crate) fn said_goodbye(&self, is_all_written: bool) {
-        if !is_all_written {
-            warn!(self.log, "shutdown: some clients did not read their last replies");
+            self.tell_counts();
+            self.rows.tell(Event::Stopped { took_ms: self.rows.now.monotonic.since_us(since) / 1000 });
         }
     }
 }
@@ -198,7 +319,6 @@ impl Chronicle {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use ottla_core::ids::BrokerId;
     use slog::{Drain, OwnedKVList, Record};
     use std::sync::{Arc, Mutex};
 
@@ -217,7 +337,9 @@ pub(crate) mod tests {
         type Ok = ();
         type Err = slog::Never;
         fn log(&self, record: &Record<'_>, _: &OwnedKVList) -> Result<(), slog::Never> {
-            self.0.lock().expect("one thread").push(format!("{} {}", record.level(), record.msg()));
+            if record.level().is_at_least(slog::Level::Info) {
+                self.0.lock().expect("one thread").push(format!("{} {}", record.level(), record.msg()));
+            }
             Ok(())
         }
     }
@@ -288,15 +410,15 @@ pub(crate) mod tests {
             assert!(lines.len() == expected.len() && is_as_expected, "{lines:?} instead of {expected:?}");
         };
         for is_full in [true, false, true] {
-            chronicle.sees(&Input::DiskFull { is_full }, Instant(1));
+            chronicle.sees(&Input::DiskFull { is_full }, Now::default());
         }
         said(&["WARN the volume of log.dirs is almost full", "INFO the volume of log.dirs has space", "WARN"]);
-        chronicle.ends(Instant(1));
+        chronicle.ends();
         said(&[]);
         for input in [Input::Tick, Input::Stop, Input::Stop] {
-            chronicle.sees(&input, Instant(1));
+            chronicle.sees(&input, Now::default());
         }
-        chronicle.ends(Instant(2));
+        chronicle.ends();
         chronicle.said_goodbye(true);
         chronicle.said_goodbye(false);
         said(&["INFO shutdown: the broker has finished", "WARN shutdown: some clients"]);
@@ -312,7 +434,7 @@ pub(crate) mod tests {
             message: "only 1 broker".to_owned(),
         };
         for second in 1..=61 {
-            chronicle.refused_topic(&refused, Instant(0).plus_ms(second * 1_000));
+            chronicle.refused_topic(refused.clone(), Instant(0).plus_ms(second * 1_000));
         }
         let lines = memory.0.lock().expect("one thread");
         assert_eq!(lines.len(), 2);

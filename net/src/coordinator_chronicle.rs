@@ -100,7 +100,7 @@ fn reason(why: Why) -> String {
 }
 
 /// The beginning of an id that a client chose. It can't begin a new line of the log.
-fn cut(id: &str) -> String {
+pub(crate) fn cut(id: &str) -> String {
     id[..id.floor_char_boundary(ID_BYTES_MAX)].replace(char::is_control, "\u{fffd}")
 }
 

@@ -6,7 +6,7 @@
 //! Frames of peers: [`crate::limits::PEER_UNREAD_BYTES_MAX`]. Disk completions: the operations that the core issued. Requests for
 //! metrics: each reader waits for its answer.
 
-use crate::metrics::NodeMetrics;
+use crate::metrics::{Glance, Look, NodeMetrics};
 use futures_channel::{mpsc, oneshot};
 use ottla_core::input::Input;
 
@@ -16,7 +16,7 @@ pub(crate) enum Fact {
     /// For the core.
     Input(Input),
     /// A request for the node's metrics.
-    Look(oneshot::Sender<NodeMetrics>),
+    Look(Look),
 }
 
 /// Puts facts in; cheap to clone, usable from any thread.
@@ -53,7 +53,14 @@ impl Lookout {
     /// The metrics after the next round; `None` if the node has ended. Waits without a timeout: callers set one.
     pub async fn look(&self) -> Option<NodeMetrics> {
         let (sender, seen) = oneshot::channel();
-        self.0.unbounded_send(Fact::Look(sender)).ok()?;
+        self.0.unbounded_send(Fact::Look(Look::All(sender))).ok()?;
+        seen.await.ok()
+    }
+
+    /// The same for a few sums, which cost the node little even with many partitions.
+    pub async fn glance(&self) -> Option<Glance> {
+        let (sender, seen) = oneshot::channel();
+        self.0.unbounded_send(Fact::Look(Look::Sums(sender))).ok()?;
         seen.await.ok()
     }
 }

@@ -78,3 +78,5 @@ pub const PEER_SILENCE_MS_MAX: u64 = 3_000;
 pub const PEER_RETRY_MS_MIN: u64 = 50;
 /// Milliseconds between tries at most.
 pub const PEER_RETRY_MS_MAX: u64 = 1_000;
+/// Events of one sort, such as elections, that a broker lists on the timeline in one second. It only counts further ones.
+pub const EVENT_ROWS_MAX: u32 = 32;

@@ -4,9 +4,10 @@
 
 use crate::timing::Timing;
 use futures_channel::oneshot;
-use ottla_core::broker::BrokerMetrics;
+use ottla_core::broker::{BrokerMetrics, ReplicaTotals};
 use ottla_core::disk::{DiskDone, DiskStage, FolderNews};
 use ottla_core::input::Input;
+use ottla_core::partition::Traffic;
 use ottla_core::protocol::ApiKey;
 use ottla_core::time::Instant;
 use std::collections::BTreeMap;
@@ -28,6 +29,30 @@ pub struct NodeMetrics {
     pub disk: DiskMetrics,
     /// Rounds of the loop.
     pub rounds: u64,
+}
+
+/// The sums of a node at one moment.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Glance {
+    /// The records and bytes of all partitions since the start.
+    pub traffic: Traffic,
+    /// Its replicas. With thousands of them, the sums are a few seconds old.
+    pub replicas: ReplicaTotals,
+    /// Elections won, over all logs.
+    pub elections_won: u64,
+    /// Its clients.
+    pub clients: ClientMetrics,
+    /// Its connections to other brokers.
+    pub peers: PeerMetrics,
+    /// Open disk operations.
+    pub disk_open: u64,
+}
+
+/// A reader that waits for the end of the round.
+#[derive(Debug)]
+pub(crate) enum Look {
+    All(oneshot::Sender<NodeMetrics>),
+    Sums(oneshot::Sender<Glance>),
 }
 
 /// Clients and their requests.
@@ -139,12 +164,14 @@ pub(crate) struct Watch {
     is_waiting: bool,
     pub(crate) rounds: u64,
     /// Answered after the round.
-    pub(crate) looks: Vec<oneshot::Sender<NodeMetrics>>,
+    pub(crate) looks: Vec<Look>,
+    /// The sums over all replicas, and when they expire.
+    pub(crate) totals: (ReplicaTotals, Instant),
 }
 
 impl Watch {
     /// A round is over; who wants to see the node?
-    pub(crate) fn end_round(&mut self) -> Vec<oneshot::Sender<NodeMetrics>> {
+    pub(crate) fn end_round(&mut self) -> Vec<Look> {
         self.rounds += 1;
         std::mem::take(&mut self.looks)
     }

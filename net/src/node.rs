@@ -12,6 +12,7 @@ pub use start::NodeSettings;
 use crate::bell::yield_once;
 use crate::chronicle::Chronicle;
 use crate::client::{Order, Shards};
+use crate::event_line::Recorded;
 use crate::host::{Disk, Host};
 use crate::inbox::{Fact, InboxReceiver};
 use crate::limits::ROUND_INPUTS_MAX;
@@ -53,9 +54,16 @@ pub struct Node<H: Host> {
     watch: Watch,
     chronicle: Chronicle,
     audit: Logger,
+    timeline: Box<dyn FnMut(Recorded)>,
 }
 
 impl<H: Host> Node<H> {
+    /// Gives each event of the timeline to `keep`, on the node's thread. `keep` must not wait.
+    #[must_use]
+    pub fn with_timeline(self, keep: impl FnMut(Recorded) + 'static) -> Node<H> {
+        Node { timeline: Box::new(keep), ..self }
+    }
+
     /// Runs rounds until the broker stops or halts.
     pub async fn run(mut self) -> Ended {
         let mut first = None;
@@ -88,7 +96,7 @@ impl<H: Host> Node<H> {
                     } else if let Input::Closed { connection } = &input {
                         self.clients.home.release(*connection);
                     }
-                    self.chronicle.sees(&input, now.monotonic);
+                    self.chronicle.sees(&input, now);
                     self.watch.sees(&input, now.monotonic);
                     self.broker.step(now, input, &mut self.outputs);
                 }
@@ -103,10 +111,11 @@ impl<H: Host> Node<H> {
             self.broker.round_took(after, after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
         }
         crate::audit::write(&self.audit, self.broker.take_audit(now));
-        self.chronicle.round(&mut self.broker, now.monotonic);
+        self.chronicle.round(&mut self.broker, now);
         let ended = self.hand_out();
+        self.chronicle.take().for_each(&mut self.timeline);
         for look in self.watch.end_round() {
-            self.clients.report(&self.host, self.metrics(), look);
+            self.show(look);
         }
         ended
     }
@@ -114,6 +123,7 @@ impl<H: Host> Node<H> {
     fn hand_out(&mut self) -> Option<Ended> {
         let (mut ended, now) = (None, self.host.now().monotonic);
         for output in self.outputs.drain() {
+            self.chronicle.hands_out(&output);
             match output {
                 Output::Reply { connection, number, frame } => {
                     self.clients.address(&self.host, connection, Order::Reply { connection, number, frame }, now)
@@ -158,8 +168,8 @@ impl<H: Host> Node<H> {
     }
 
     /// Waits until the clients have read their last replies, up to [`GOODBYE_MS_MAX`].
-    async fn say_goodbye(&self) {
-        self.chronicle.ends(self.host.now().monotonic);
-        self.chronicle.said_goodbye(self.clients.write_all_within(&self.host, GOODBYE_MS_MAX).await);
+    async fn say_goodbye(&mut self) {
+        let is_all_written = self.clients.write_all_within(&self.host, GOODBYE_MS_MAX).await;
+        self.chronicle.said_goodbye(is_all_written);
     }
 }

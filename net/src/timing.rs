@@ -90,17 +90,26 @@ impl Timing {
     /// Microseconds below which the given share, in thousandths, of the last minute or two stayed; `None` if there were none.
     #[must_use]
     pub fn recent_us(&self, thousandths: u64) -> Option<u64> {
-        let in_bucket = |bucket: usize| u64::from(self.recent[0][bucket]) + u64::from(self.recent[1][bucket]);
-        let count: u64 = (0..BUCKETS).map(in_bucket).sum();
-        let rank = (count * thousandths).div_ceil(1000).max(1);
-        let mut seen = 0;
-        (0..BUCKETS)
-            .find(|bucket| {
-                seen += in_bucket(*bucket);
-                seen >= rank
-            })
-            .map(bucket_end)
+        quantile(|bucket| u64::from(self.recent[0][bucket]) + u64::from(self.recent[1][bucket]), thousandths)
     }
+
+    /// The same for the times that were added after `earlier`, a copy of this value.
+    #[must_use]
+    pub fn since_us(&self, earlier: &Timing, thousandths: u64) -> Option<u64> {
+        quantile(|bucket| self.total[bucket].saturating_sub(earlier.total[bucket]), thousandths)
+    }
+}
+
+fn quantile(in_bucket: impl Fn(usize) -> u64, thousandths: u64) -> Option<u64> {
+    let count: u64 = (0..BUCKETS).map(&in_bucket).sum();
+    let rank = (count * thousandths).div_ceil(1000).max(1);
+    let mut seen = 0;
+    (0..BUCKETS)
+        .find(|bucket| {
+            seen += in_bucket(*bucket);
+            seen >= rank
+        })
+        .map(bucket_end)
 }
 
 fn bucket_of(us: u64) -> usize {
@@ -140,7 +149,10 @@ mod tests {
         let median = timing.recent_us(500).expect("some");
         assert!((500..=640).contains(&median), "{median}");
         assert!((999..=1280).contains(&timing.recent_us(999).expect("some")));
+        let earlier = timing.clone();
+        assert_eq!(timing.since_us(&earlier, 990), None);
         timing.record(8, 61);
+        assert_eq!(timing.since_us(&earlier, 990), Some(10));
         assert!(timing.recent_us(500).expect("still there") >= 500);
         timing.turn(125);
         assert_eq!(timing.recent_us(990), Some(10), "the old window is gone");

@@ -1,6 +1,7 @@
 //! Forwards admin requests to the controller, and asks the controller to auto-create topics that a client needs.
 
 use super::Broker;
+use super::changes::Open;
 use super::parking::Parked;
 use super::work::Work;
 use crate::api::View;
@@ -14,13 +15,21 @@ use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
 use crate::protocol::messages::metadata::MetadataRequest;
 use crate::security::Audited;
 use crate::time::Now;
+use core::net::IpAddr;
 
 /// Milliseconds that the controller has for an automatic creation; the client asks again anyway.
 const AUTO_CREATE_MS: i32 = 5_000;
 
 impl Broker {
     /// Asks the controller and parks the request until the response comes. The controller keeps the client's deadline.
-    pub(super) fn ask_controller(&mut self, now: Now, mut reply: ReplyTo, job: ControllerJob, out: &mut Outputs) {
+    pub(super) fn ask_controller(
+        &mut self,
+        now: Now,
+        mut reply: ReplyTo,
+        address: Option<IpAddr>,
+        job: ControllerJob,
+        out: &mut Outputs,
+    ) {
         let Some((asked, notes)) = job.plan(&self.local.view_for(now, reply), reply, out) else { return };
         let is_audited = |view: View<'_>| {
             let ControllerRequest::EditAccess(change) = &asked else { return true };
@@ -38,6 +47,7 @@ impl Broker {
             return job.respond(&View { notes: Some(&notes), ..self.local.view_for(now, reply) }, refusal, reply, out);
         }
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::Admin(Box::new((job, notes))) });
+        self.changes.open(number, Open::of_controller(&self.local.view_of(now, reply), address, &asked));
         self.local.controller.submit(now, asked, Some(Asker::Request { number, part: 0 }));
     }
 

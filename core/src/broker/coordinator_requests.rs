@@ -4,6 +4,7 @@
 //! A question that may need a new producer id gets one from the controller first.
 
 use super::Broker;
+use super::changes::Changes;
 use super::coordinator_work::{CoordinatorWork, Part};
 use super::coordinators::{Coordinators, Kind, OfKind};
 use super::parking::Parked;
@@ -89,9 +90,14 @@ impl Broker {
         if questions.is_empty() {
             return job.respond(&self.local.view_for(now, reply), Vec::new(), reply, out);
         }
+        let open = self.changes.is_change(reply.connection, &job).then(|| {
+            let groups = questions.first().and_then(|(log_id, _)| self.groups(log_id.ok()?));
+            Changes::of_groups(&self.local.view_of(now, reply), client.address, &job, groups)
+        });
         let parts = questions.iter().map(|(log_id, _)| Part::Asked(log_id.unwrap_or_default())).collect();
         let work = Box::new(CoordinatorWork { job, missing: questions.len(), parts });
         let request = self.parking.park(Parked { reply, deadline: None, work: Work::Coordinators(work) });
+        self.changes.open(request, open);
         for (part, (log_id, question)) in questions.into_iter().enumerate() {
             let caller = Caller { request, part };
             match (log_id, question) {
@@ -151,12 +157,15 @@ impl Broker {
                 Part::Answered(answer) => answer,
                 Part::Asked(_) | Part::NeedsProducerId(_) => unreachable!("{part:?} is not answered"),
             });
-            job.respond(&self.local.view_for(now, reply), answers.collect(), reply, out);
+            let answers: Vec<_> = answers.collect();
+            self.changes.groups_answered(caller.request, self.local.controller.state(), &answers);
+            job.respond(&self.local.view_for(now, reply), answers, reply, out);
         }
     }
 
     /// The client of a request disconnected: no coordinator needs to answer it.
     pub(super) fn forget_questions(&mut self, request: u64, work: &CoordinatorWork) {
+        self.changes.forget_request(request);
         for (part, log_id) in work.open() {
             self.coordinators.forget(log_id, Caller { request, part });
         }

@@ -1,8 +1,8 @@
 //! The broker reacts to changes of its logs and of the cluster metadata: it acknowledges batches, wakes waiting Fetch requests,
 //! and creates and removes replicas.
 
-use super::Broker;
 use super::told::Told;
+use super::{Broker, ReplicaChange};
 use crate::controller::{ClusterChange, ControllerOutput};
 use crate::error::Fatal;
 use crate::ids::{LogId, Term, TopicPartition};
@@ -43,7 +43,8 @@ impl Broker {
                         self.upkeep_at = self.upkeep_at.min(now.monotonic.plus_ms(NEW_LEADER_NEWS_MS));
                     }
                 }
-                self.note_leader(log_id, leader, term);
+                let is_handed_over = is_ours && self.local.replicas.group(log_id).is_some_and(RaftGroup::is_handed_over);
+                self.replica_news.note(log_id, ReplicaChange::Leader { leader, term, is_handed_over });
                 self.lose_earlier(now, log_id, term, is_ours, out);
                 self.verification.leadership_changed(log_id);
                 self.look_at_coordinator(now, log_id, out);
@@ -309,8 +310,12 @@ impl Broker {
                 Err(fatal) => out.push(Output::Halt(fatal)),
             },
             ClusterChange::LostEpochMax { epoch } => self.local.replicas.lost_term_known(now, epoch.term()),
-            ClusterChange::BrokerChanged { broker } if broker == self.config.broker => self.check_roles(out),
-            ClusterChange::BrokerChanged { .. } => {}
+            ClusterChange::BrokerChanged { broker } => {
+                self.broker_changes += 1;
+                if broker == self.config.broker {
+                    self.check_roles(out);
+                }
+            }
         }
     }
 }

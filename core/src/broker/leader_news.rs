@@ -27,6 +27,12 @@ impl Broker {
         if !is_leader && is_known {
             return;
         }
+        if let Some(known) = self.local.leaders.get(log_id)
+            && is_leader
+            && (known.term, known.leader) == (seen.term, seen.leader)
+        {
+            self.replica_news.note_in_sync(log_id, &known.in_sync, &seen.in_sync);
+        }
         self.local.leaders.observe(log_id, seen, if is_leader { Tell::Everyone } else { Tell::Nobody });
     }
 

@@ -3,8 +3,8 @@
 //!
 //! The controller has decided all of it. `raft/group/membership.rs` has the rules for a replica that goes on.
 
-use super::Broker;
 use super::notices::listed;
+use super::{Broker, ReplicaChange};
 use crate::ids::LogId;
 use crate::log::Members;
 use crate::output::Outputs;
@@ -41,6 +41,9 @@ impl Broker {
                 self.notices.tell(format!("the voters of {label} change from brokers {old} to {new}"));
             }
         }
+        if raft.is_leader() {
+            self.replica_news.note_members(log_id, before, members, raft.log().bytes());
+        }
         if raft.is_leader() && members.list.len() > before.list.len() {
             // A new learner needs its throttle before it answers.
             self.upkeep_at = now.monotonic;
@@ -69,6 +72,7 @@ impl Broker {
         end: impl FnOnce(&mut Replicas, &mut Outputs),
         out: &mut Outputs,
     ) {
+        self.replica_news.note(log_id, ReplicaChange::Ended);
         self.wake(log_id);
         self.lose_partition(now, log_id, out);
         self.verification.leadership_changed(log_id);

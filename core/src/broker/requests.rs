@@ -66,7 +66,7 @@ impl Broker {
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
             Ask::AlterReplicaLogDirs(request) => self.move_replicas(now, reply, &request, &folders, out),
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
-            Ask::Controller(job) => self.ask_controller(now, reply, job, out),
+            Ask::Controller(job) => self.ask_controller(now, reply, address, job, out),
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),
             Ask::Coordinators(job) => {
                 let client =
@@ -174,6 +174,9 @@ impl Broker {
 
     /// Gives a parked request the outcome of something that it waits for. Answers the request when nothing is missing.
     pub(super) fn request_told(&mut self, now: Now, number: u64, part: usize, what: Told, out: &mut Outputs) {
+        if let Told::Controller(response) = &what {
+            self.changes.controller_answered(number, response);
+        }
         let Some(parked) = self.parking.get_mut(number) else { return };
         match (&mut parked.work, what) {
             (Work::Produce(job), Told::Append(log_id, end)) => {
@@ -244,6 +247,7 @@ impl Broker {
         self.before_registration.drop_connection(connection);
         self.local.gate.forget(connection);
         self.throttling.forget(connection);
+        self.changes.forget_connection(connection);
         self.verification.drop_connection(connection);
         for (number, parked) in self.parking.drop_connection(connection) {
             self.deleting.remove(&number);

@@ -2,13 +2,10 @@
 //!
 //! The core writes no log. The shell reads the status after each round and logs what changed. Reading it is cheap, unlike
 //! [`Broker::metrics`].
-//!
-//! Invariant: leader changes that the shell has not taken ≤ [`LEADER_CHANGES_MAX`].
 
 use super::{Broker, CompactionTotals};
 use crate::controller::{ControllerResponse, replicas_setting};
-use crate::ids::{BrokerId, LogId, Term};
-use crate::limits::LEADER_CHANGES_MAX;
+use crate::ids::{BrokerId, LogId};
 use crate::protocol::ErrorCode;
 use crate::raft::{RaftGroup, Recalling};
 
@@ -27,30 +24,12 @@ pub struct Status {
     pub elections_won: u64,
     /// New leaders of logs that have a replica here.
     pub leader_changes: u64,
+    /// How often a broker was registered, fenced or unfenced.
+    pub broker_changes: u64,
     /// Compactions of replicas here.
     pub compactions: CompactionTotals,
     /// Replicas that do not know what they promised, because the data folder was lost.
     pub recalling: Recalling,
-}
-
-/// A log with another leader.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LeaderChange {
-    /// The log, for people: `<topic>-<partition>` where that is known.
-    pub log_id: String,
-    /// Its leader; `None` while there is none.
-    pub leader: Option<BrokerId>,
-    /// The leader epoch.
-    pub term: Term,
-}
-
-/// Changes since they were last taken out.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct LeaderChanges {
-    /// The first of them, in order.
-    pub listed: Vec<LeaderChange>,
-    /// How many more there were.
-    pub left_out: u64,
 }
 
 /// A topic that clients need, and that the controller can't create because there are too few brokers for its replicas.
@@ -81,14 +60,10 @@ impl Broker {
             controller: local.controller.leader(),
             elections_won: self.elections_won,
             leader_changes: self.leader_changes,
+            broker_changes: self.broker_changes,
             compactions: self.compactions.totals,
             recalling: local.replicas.recalling(),
         }
-    }
-
-    /// Takes the list of logs that got another leader.
-    pub fn take_leader_changes(&mut self) -> LeaderChanges {
-        core::mem::take(&mut self.leader_news)
     }
 
     /// Takes the last topic that the controller refused since this was called before. Clients ask again every second or so.
@@ -103,14 +78,6 @@ impl Broker {
             Some(RefusedTopic { setting: replicas_setting(&creation.name), topic: creation.name, message: refusal.message })
         });
         self.refused_topic = refused.or(self.refused_topic.take());
-    }
-
-    pub(super) fn note_leader(&mut self, log_id: LogId, leader: Option<BrokerId>, term: Term) {
-        if self.leader_news.listed.len() >= LEADER_CHANGES_MAX {
-            self.leader_news.left_out += 1;
-            return;
-        }
-        self.leader_news.listed.push(LeaderChange { log_id: self.label(log_id), leader, term });
     }
 
     /// A log, for people: `<topic>-<partition>` where that is known.
@@ -141,15 +108,11 @@ mod tests {
             controller: Some(rig.broker.config.broker),
             elections_won: 2,
             leader_changes: 2,
+            broker_changes: status.broker_changes.max(1),
             compactions: CompactionTotals::default(),
             recalling: Recalling::default(),
         };
         assert_eq!(status, expected);
-        let news = rig.broker.take_leader_changes();
-        let led: Vec<&str> =
-            news.listed.iter().filter(|change| change.leader.is_some()).map(|change| change.log_id.as_str()).collect();
-        assert_eq!((led, news.left_out), (vec!["the controller", "orders-0"], 0));
-        assert_eq!(rig.broker.take_leader_changes(), LeaderChanges::default());
     }
 
     #[test]
@@ -162,17 +125,5 @@ mod tests {
         assert_eq!((refused.topic.as_str(), refused.setting), ("__consumer_offsets", "offsets.topic.replication.factor"));
         assert!(refused.message.contains("only 1 broker"), "{}", refused.message);
         assert_eq!(rig.broker.take_refused_topic(), None);
-    }
-
-    #[test]
-    fn changes_that_nobody_takes_out_have_a_bound() {
-        let mut rig = Rig::new();
-        rig.broker.take_leader_changes();
-        for number in 0..=LEADER_CHANGES_MAX as u64 {
-            rig.broker.note_leader(LogId(100 + number), None, Term(1));
-        }
-        let news = rig.broker.take_leader_changes();
-        assert_eq!((news.listed.len(), news.left_out), (LEADER_CHANGES_MAX, 1));
-        assert_eq!(news.listed[0].log_id, "log 100");
     }
 }

@@ -43,7 +43,10 @@ impl Broker {
                 Told::Read(_) | Told::Searched(_) | Told::Controller(_) => unreachable!("markers are appended only: {what:?}"),
             },
             Asker::TopicsNeeded => match what {
-                Told::Controller(response) => self.note_refused_topic(response),
+                Told::Controller(response) => {
+                    self.changes.topics(None, &response);
+                    self.note_refused_topic(response);
+                }
                 Told::Append(..) | Told::Read(_) | Told::Searched(_) => unreachable!("the controller creates topics: {what:?}"),
             },
         }

@@ -202,6 +202,8 @@ pub struct RaftGroup {
     /// Ticks for which the preferred leader keeps running for leader.
     eager: usize,
     vacancy: Option<Vacancy>,
+    /// The last term whose leader asked this replica to take over.
+    handed_in: Option<Term>,
     ticks: u64,
     lag: Lag,
     /// Bug 2 of the mutation catalogue: a vote that is recorded too late.
@@ -297,6 +299,7 @@ impl RaftGroup {
             imposed: ((0, StateRole::Follower, 0), 0),
             eager: if start.campaign { config.raft.election_ticks } else { 0 },
             vacancy: None,
+            handed_in: None,
             ticks: 0,
             lag: Lag::default(),
             late: None,
@@ -382,6 +385,12 @@ impl RaftGroup {
     #[must_use]
     pub fn written(&self) -> Index {
         self.shown_written
+    }
+
+    /// Whether the leader of the term before this one asked this replica to take over.
+    #[must_use]
+    pub fn is_handed_over(&self) -> bool {
+        self.handed_in.is_some_and(|term| term.0.checked_add(1) == Some(self.term().0))
     }
 
     /// Leader only: the in-sync replicas at `now`, ascending. These are this broker and each voter that was caught up within

@@ -9,7 +9,7 @@ use super::{Clients, EVICTED};
 use crate::client_limits::ClientLimits;
 use crate::host::{Host, within};
 use crate::inbox::Inbox;
-use crate::metrics::{ClientMetrics, NodeMetrics};
+use crate::metrics::ClientMetrics;
 use crate::reception::Reception;
 use bytes::Bytes;
 use futures_channel::{mpsc, oneshot};
@@ -141,16 +141,16 @@ impl Shards {
         }
     }
 
-    /// Adds the clients of the other shards to the metrics, and hands these to their reader, which may have gone away.
-    pub(crate) fn report<H: Host>(&self, host: &H, mut metrics: NodeMetrics, reader: oneshot::Sender<NodeMetrics>) {
+    /// Sums up the clients of all shards, and calls `then` with them.
+    pub(crate) fn report<H: Host>(&self, host: &H, then: impl FnOnce(ClientMetrics) + 'static) {
+        let mut clients = self.home.metrics(host.now().monotonic);
         if self.batches.is_empty() {
-            let _ = reader.send(metrics);
-            return;
+            return then(clients);
         }
         let parts = join_all(self.ask_others(Order::Look));
         host.spawn(async move {
-            parts.await.into_iter().flatten().for_each(|part| metrics.clients.add(&part));
-            let _ = reader.send(metrics);
+            parts.await.into_iter().flatten().for_each(|part| clients.add(&part));
+            then(clients);
         });
     }
 

@@ -2,10 +2,43 @@
 
 use super::Node;
 use crate::host::{Disk, Host};
-use crate::metrics::{DiskMetrics, NodeMetrics};
+use crate::metrics::{ClientMetrics, DiskMetrics, Glance, Look, NodeMetrics};
+
+/// The sums over all replicas stay for one millisecond per so many replicas: five seconds for 10,000.
+const REPLICAS_PER_MS: u64 = 2;
 
 impl<H: Host> Node<H> {
-    pub(super) fn metrics(&self) -> NodeMetrics {
+    /// Answers a reader, which may have gone away.
+    pub(super) fn show(&mut self, look: Look) {
+        match look {
+            Look::All(reader) => {
+                let metrics = self.metrics();
+                self.clients.report(&self.host, move |clients| _ = reader.send(NodeMetrics { clients, ..metrics }));
+            }
+            Look::Sums(reader) => {
+                let glance = self.glance();
+                self.clients.report(&self.host, move |clients| _ = reader.send(Glance { clients, ..glance }));
+            }
+        }
+    }
+
+    fn glance(&mut self) -> Glance {
+        let now = self.host.now().monotonic;
+        if now >= self.watch.totals.1 {
+            let totals = self.broker.replica_totals();
+            self.watch.totals = (totals, now.plus_ms(totals.replicas / REPLICAS_PER_MS));
+        }
+        Glance {
+            traffic: self.broker.traffic(),
+            replicas: self.watch.totals.0,
+            elections_won: self.broker.status().elections_won,
+            clients: ClientMetrics::default(),
+            peers: self.peers.metrics(),
+            disk_open: self.watch.disk(now).open,
+        }
+    }
+
+    fn metrics(&self) -> NodeMetrics {
         let now = self.host.now();
         let folders_offline = self.disk.folders().iter().filter(|folder| folder.is_offline).count();
         let (logins, logins_failed) = self.reception.counts();
@@ -13,7 +46,7 @@ impl<H: Host> Node<H> {
             logins,
             logins_failed,
             broker: self.broker.metrics(now),
-            clients: self.clients.home.metrics(now.monotonic),
+            clients: ClientMetrics::default(),
             peers: self.peers.metrics(),
             disk: DiskMetrics { folders_offline, ..self.watch.disk(now.monotonic) },
             rounds: self.watch.rounds,

@@ -69,6 +69,7 @@ impl<H: Host> Node<H> {
             watch,
             chronicle,
             audit: settings.audit,
+            timeline: Box::new(|_| ()),
         }
     }
 }

@@ -211,6 +211,12 @@ impl Groups {
         }
     }
 
+    /// The offset that a group has committed for a partition.
+    #[must_use]
+    pub fn committed(&self, group: &str, topic: &str, partition: i32) -> Option<i64> {
+        Some(self.groups.get(group)?.offsets.get(topic, partition)?.offset)
+    }
+
     /// All committed offsets: group, topic, partition, commit.
     pub fn commits<'a>(&'a self) -> impl Iterator<Item = (&'a Text, &'a Text, i32, &'a OffsetCommitValue)> {
         let of_group =

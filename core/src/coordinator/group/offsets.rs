@@ -74,6 +74,11 @@ impl Offsets {
         self.topics.iter().map(|(_, partitions)| partitions.len()).sum()
     }
 
+    /// The commit of one partition.
+    pub fn get(&self, topic: &str, partition: i32) -> Option<&OffsetCommitValue> {
+        self.topics.get(topic)?.get(&partition)
+    }
+
     /// All commits.
     pub fn iter(&self) -> impl Iterator<Item = (&Text, i32, &OffsetCommitValue)> {
         self.topics.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |(number, value)| (topic, *number, value)))

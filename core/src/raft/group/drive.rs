@@ -105,6 +105,9 @@ impl RaftGroup {
         if kind == MessageType::MsgTimeoutNow && !self.is_idle_on_disk() {
             return false;
         }
+        if kind == MessageType::MsgTimeoutNow {
+            self.handed_in = Some(crate::ids::Term(message.term));
+        }
         if kind == MessageType::MsgHeartbeat {
             // An honest leader never sends a commit index above what the follower acknowledged. Raft would panic at a higher one.
             message.commit = message.commit.min(self.raw.raft.raft_log.last_index());
