@@ -40,6 +40,7 @@ mod shell_word;
 mod signals;
 mod slices;
 mod sockets;
+mod systemd;
 mod threads;
 mod tls;
 

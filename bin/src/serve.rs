@@ -1,7 +1,8 @@
 //! `ottla serve`: runs one broker until SIGTERM.
 //!
 //! This file only puts parts together: it reads the configuration, opens the data folder, binds the ports, lets the core recover and runs the
-//! node. If the broker can't start or continue, it prints one sentence on stderr and ends with exit code 1. `kill -9` is a supported stop.
+//! node. If the broker can't start or continue, it prints one sentence on stderr and ends with exit code 1, or with
+//! [`EXIT_UNREGISTERED`]. `kill -9` is a supported stop.
 
 use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
 use crate::configuration::AUDIT_FILE;
@@ -25,6 +26,7 @@ use crate::tls::ListenerCredentials;
 use clap::Args;
 use ottla_core::config::BrokerSettings;
 use ottla_core::controller::ListenerEndpoint;
+use ottla_core::error::Fatal;
 use ottla_core::input::Input;
 use ottla_core::mutant::Mutant;
 use ottla_core::output::Outputs;
@@ -41,6 +43,9 @@ use tokio::task::LocalSet;
 const HANDLES_FOR_CLIENTS: usize = 2;
 /// The disk may keep one in this many open, and as many for files that wait for an fsync. A tenth remains for threads and other brokers.
 const HANDLES_FOR_FILES: usize = 5;
+
+/// The exit code of a broker that the operator has unregistered. A restart with the same data folder would end in the same way.
+const EXIT_UNREGISTERED: u8 = 3;
 
 const EXAMPLES: &str = "\
 --set overrides the environment, the environment overrides the file, and the file overrides the default. The environment variables are
@@ -104,15 +109,18 @@ impl Serve {
         };
         let ended = self.serve(&layers, &log, &logs);
         let log = as_serve(&log);
-        if let (Err(reason), LogFormat::Json) = (&ended, settings.format) {
+        if let (Err(Failure { reason, .. }), LogFormat::Json) = (&ended, settings.format) {
             // With JSON, stderr has JSON lines only: one for each sentence.
             reason.lines().for_each(|line| error!(log, "{}", line));
         }
         logs.finish();
         match (ended, settings.format) {
             (Ok(()), _) => ExitCode::SUCCESS,
-            (Err(_), LogFormat::Json) => ExitCode::FAILURE,
-            (Err(reason), LogFormat::Human) => complain(&reason),
+            (Err(Failure { code, .. }), LogFormat::Json) => code,
+            (Err(Failure { reason, code }), LogFormat::Human) => {
+                eprintln!("{reason}");
+                code
+            }
         }
     }
 
@@ -129,7 +137,7 @@ impl Serve {
         Sources::of_process(self.config.clone(), self.set.iter().cloned().chain(options).collect())
     }
 
-    fn serve(&self, layers: &Layers, log: &Logger, logs: &Logs) -> Result<(), String> {
+    fn serve(&self, layers: &Layers, log: &Logger, logs: &Logs) -> Result<(), Failure> {
         let node = configuration(layers, &as_serve(log))?;
         let log = log.new(o!("broker" => node.broker.0));
         let runtime = threads::runtime().map_err(|error| format!("The runtime can't start: {error}."))?;
@@ -146,6 +154,18 @@ impl Serve {
 fn start_audit(path: &Path, dropped: Dropped) -> Result<(Logger, Logs), String> {
     let started = AuditFile::open(path, FILE_BYTES_MAX).and_then(|file| logs::start_audit(file, dropped));
     started.map_err(|error| format!("{AUDIT_FILE}={} can't be written: {error}.", path.display()))
+}
+
+/// The reason why the broker did not start or did not continue.
+struct Failure {
+    reason: String,
+    code: ExitCode,
+}
+
+impl From<String> for Failure {
+    fn from(reason: String) -> Failure {
+        Failure { reason, code: ExitCode::FAILURE }
+    }
 }
 
 /// The broker's surroundings besides its configuration.
@@ -195,7 +215,7 @@ fn stop_on_panic() {
     }));
 }
 
-async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
+async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let log = &as_serve(&shell.log);
     let boot: [u64; 6] = entropy().map_err(|error| format!("The system gives no randomness: {error}."))?;
     let credentials = ListenerCredentials::load(&node)?;
@@ -269,12 +289,16 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), String> {
     if !shell.is_quiet {
         announce(&node, &cluster_id, metrics_place.as_deref(), console_place.as_deref());
     }
+    crate::systemd::notify_ready(log);
     match running.run().await {
         Ended::Stopped => {
             info!(log, "stopped");
             Ok(())
         }
-        Ended::Halted(fatal) => Err(format!("Broker {} stops: {fatal}.", node.broker.0)),
+        Ended::Halted(fatal) => Err(Failure {
+            reason: format!("Broker {} stops: {fatal}.", node.broker.0),
+            code: if matches!(fatal, Fatal::Unregistered) { EXIT_UNREGISTERED.into() } else { ExitCode::FAILURE },
+        }),
     }
 }
 

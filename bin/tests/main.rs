@@ -34,6 +34,8 @@ mod sasl;
 mod secure_client;
 mod secured;
 mod security_init;
+#[cfg(target_os = "linux")]
+mod systemd;
 mod tls;
 mod tls_client;
 mod tools;
