@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Most of the threads wait: a broker delays its answer to a failed login, and never answers half a frame.
-const THREADS: u64 = 48;
+const THREADS: u64 = 24;
 const MOMENT: Duration = Duration::from_millis(100);
 /// Patience of a handshake and of a good login.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -29,8 +29,9 @@ const EXTREMES: [&[u8]; 7] =
 type Way = fn(&mut Attacker<'_>, &Value) -> io::Result<()>;
 
 /// The attacks with their weights.
-const WAYS: [(&str, u64, Way); 8] = [
-    ("after_login", 10, after_login),
+const WAYS: [(&str, u64, Way); 9] = [
+    ("after_login", 6, after_login),
+    ("decodable", 1, decodable),
     ("before_login", 2, before_login),
     ("sasl_messages", 2, sasl_messages),
     ("tls_garbage", 3, tls_garbage),
@@ -172,13 +173,22 @@ impl Attacker<'_> {
 }
 
 fn after_login(attacker: &mut Attacker<'_>, broker: &Value) -> io::Result<()> {
+    logged_in(attacker, broker, |_| true)
+}
+
+/// A frame that the decoder rejects ends its connection. These frames pass the decoder, and reach the ACLs and the handlers.
+fn decodable(attacker: &mut Attacker<'_>, broker: &Value) -> io::Result<()> {
+    logged_in(attacker, broker, |frame| ottla_core::api::decode(frame[4..].into()).is_ok())
+}
+
+fn logged_in(attacker: &mut Attacker<'_>, broker: &Value, is_wanted: fn(&[u8]) -> bool) -> io::Result<()> {
     let mut stream = attacker.encrypted(&broker["clients"])?;
     for step in attacker.plan["login"].as_array().expect("a login is a list of requests") {
         ask(&mut stream, step)?;
     }
-    for _ in 0..100 {
+    for _ in 0..200 {
         let frame = attacker.kafka_frame();
-        if !attacker.send_encrypted(&mut stream, &frame, response) {
+        if is_wanted(&frame) && !attacker.send_encrypted(&mut stream, &frame, response) {
             break;
         }
     }

@@ -40,7 +40,7 @@ from strangers import memory_mib  # noqa: E402
 
 PARTS = ("certificates", "sockets", "frames", "book")
 PARTITIONS, RATE = 3, 150
-FRAMES = int(os.environ.get("HOSTILE_FRAMES", 20_000))
+FRAMES = int(os.environ.get("HOSTILE_FRAMES", 30_000))
 SOCKETS, SOCKETS_MIB_MAX = int(os.environ.get("HOSTILE_SOCKETS", 1_500)), 61 # 64 MB
 FRAMES_MIB_MAX = 192
 RELOAD_SECONDS_MAX = 10

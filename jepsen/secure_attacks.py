@@ -11,7 +11,7 @@ import sasl  # `secured` has added its folder to the path
 
 USER = "mallory"
 PREFIX = "pb-" # of the topics and groups in the recorded requests; mallory may read and write them
-WAYS = ("after_login", "before_login", "sasl_messages", "tls_garbage", "tls_records", "no_certificate", "controller", "http")
+WAYS = ("after_login", "decodable", "before_login", "sasl_messages", "tls_garbage", "tls_records", "no_certificate", "controller", "http")
 METRICS = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic YTpi\r\nContent-Length: 0\r\n\r\n"
 
 
@@ -63,6 +63,6 @@ def attack(brokers, authority, frames, seed):
         raise LaneFailed("the attacker often can't connect or log in: %s" % counts)
     if "no_certificate answered" in counts:
         raise LaneFailed("a broker answers a client without a certificate")
-    if idle := [way for way in WAYS + ("after_login answered", "sasl_messages answered", "http answered") if way not in counts]:
+    if idle := [way for way in WAYS + ("after_login answered", "decodable answered", "sasl_messages answered", "http answered") if way not in counts]:
         raise LaneFailed("these attacks never happened: %s" % ", ".join(idle))
     return sent, counts
