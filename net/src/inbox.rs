@@ -17,6 +17,8 @@ pub(crate) enum Fact {
     Input(Input),
     /// A request for the node's metrics.
     Look(Look),
+    /// The same, after the broker has measured the lag of its groups.
+    Scrape(Look),
 }
 
 /// Puts facts in; cheap to clone, usable from any thread.
@@ -61,6 +63,13 @@ impl Lookout {
     pub async fn glance(&self) -> Option<Glance> {
         let (sender, seen) = oneshot::channel();
         self.0.unbounded_send(Fact::Look(Look::Sums(sender))).ok()?;
+        seen.await.ok()
+    }
+
+    /// As [`Lookout::look`], with the present lag of consumer groups. The broker asks the leaders first, and waits at most 250 ms.
+    pub async fn scrape(&self) -> Option<NodeMetrics> {
+        let (sender, seen) = oneshot::channel();
+        self.0.unbounded_send(Fact::Scrape(Look::All(sender))).ok()?;
         seen.await.ok()
     }
 }

@@ -165,6 +165,8 @@ pub(crate) struct Watch {
     pub(crate) rounds: u64,
     /// Answered after the round.
     pub(crate) looks: Vec<Look>,
+    /// Answered when the lag of groups is measured.
+    pub(crate) scrapes: Vec<Look>,
     /// The sums over all replicas, and when they expire.
     pub(crate) totals: (ReplicaTotals, Instant),
 }

@@ -1,12 +1,13 @@
 //! The lag of consumer groups, for metrics: how far each committed offset is behind the end of its partition.
 //!
-//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the rest. Every [`ASK_MS`]
-//! milliseconds a broker with coordinators asks the leaders. It lists at most [`METRICS_PARTITIONS_MAX`] offsets. A lost question
-//! or answer costs one interval.
+//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the rest. A broker with
+//! coordinators asks the leaders before each scrape, and otherwise every [`ASK_MS`] milliseconds. It lists at most
+//! [`METRICS_PARTITIONS_MAX`] offsets. A [`Measure`] keeps the committed offset of its question: an old end of the partition beside a
+//! new committed offset would hide the lag of a consumer that moves. If a question or answer is lost, the previous measure stays.
 //!
-//! The lag in time is the age of the first batch that the group has not read completely. The leader reads the batch's header for
-//! it, once for each committed offset. Markers of transactions are no records: a group that has read everything may have committed
-//! the offset of the last marker.
+//! The lag in time is the age of the first record that the group has not read. The leader reads its batch, once for each committed
+//! offset. The header is enough, unless the offset lies within a batch that spans more than [`SPAN_MS_MAX`].
+//! Markers of transactions are no records: a group that has read everything may have committed the offset of the last marker.
 //!
 //! Messages, little-endian. Question: 0 u8, then for each offset: log u64, committed offset i64, 1 u8 if the time is wanted.
 //! Answer: 1 u8, then for each: log u64, committed offset i64, high watermark i64, timestamp i64 or -1, or `i64::MAX` if the group
@@ -16,8 +17,8 @@ use super::Broker;
 use crate::coordinator::group::{Groups, belongs_to};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, LogId, Offset};
-use crate::limits::METRICS_PARTITIONS_MAX;
-use crate::log::{ReadPlan, RecordRun, Stretch};
+use crate::limits::{METRICS_PARTITIONS_MAX, TIME_LOOKUP_BYTES_PER_REQUEST_MAX};
+use crate::log::{ReadPlan, RecordRun, SearchEnd, Sought, Stretch, TimeSearch, TimeSearched};
 use crate::output::{Output, Outputs};
 use crate::partition::Asker;
 use crate::protocol::Text;
@@ -25,10 +26,14 @@ use crate::raft::MessageKind;
 use crate::record::BatchHeader;
 use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-/// Milliseconds between two questions.
+/// Milliseconds between two questions without a scrape.
 const ASK_MS: u64 = 10_000;
+/// Milliseconds that a scrape waits for the answers. Scrapes within this time share one question.
+const ANSWER_MS: u64 = 250;
+/// Milliseconds between the timestamps of a batch up to which the first one stands for all.
+const SPAN_MS_MAX: i64 = 250;
 const QUESTION: u8 = 0;
 const ANSWER: u8 = 1;
 const QUESTION_BYTES: usize = 17;
@@ -49,7 +54,7 @@ pub struct GroupMetrics {
     pub topic: String,
     /// The partition.
     pub partition: i32,
-    /// The committed offset.
+    /// The committed offset when the broker measured the lag.
     pub committed: Offset,
     /// Records behind the high watermark. `None` until the leader has answered.
     pub lag: Option<i64>,
@@ -61,15 +66,50 @@ pub struct GroupMetrics {
 #[derive(Debug, Default)]
 pub(crate) struct GroupLag {
     ask_at: Instant,
-    /// High watermarks.
-    ends: BTreeMap<LogId, Offset>,
-    /// Timestamps of the batches at committed offsets.
-    times: BTreeMap<(LogId, Offset), i64>,
-    /// Reads of batches under way, for other coordinators or this one.
-    reads: BTreeMap<(BrokerId, LogId, Offset), Look>,
+    /// Until when a scrape waits for the answers to the last questions.
+    answers_until: Instant,
+    is_scrape_waiting: bool,
+    /// The questions without an answer, each with the groups that have committed this offset.
+    open: BTreeMap<(LogId, Offset), Vec<Text>>,
+    /// The last answer for each group and partition.
+    measures: BTreeMap<(Text, LogId), Measure>,
+    /// Reads and searches of batches under way, for other coordinators or this one.
+    reads: BTreeMap<Question, Look>,
 }
 
-#[derive(Debug)]
+/// The coordinator's broker, the partition's log and the committed offset.
+type Question = (BrokerId, LogId, Offset);
+
+/// The lag of a group in one partition at one moment.
+#[derive(Clone, Copy, Debug)]
+struct Measure {
+    committed: Offset,
+    /// The high watermark.
+    end: Offset,
+    /// The timestamp of the record at `committed`, or [`ALL_READ`].
+    time: Option<i64>,
+    /// When the answer arrived, by the wall clock.
+    at_ms: i64,
+}
+
+impl Measure {
+    /// The timestamp of the record at `offset`, if this measure has it.
+    fn time_at(&self, offset: Offset) -> Option<i64> {
+        self.time.filter(|time| self.committed == offset && *time != ALL_READ)
+    }
+}
+
+/// The first batch of a read.
+enum First {
+    /// The time of the first unread record.
+    Time(Option<i64>),
+    /// A marker, with the offset after it.
+    Marker(Offset),
+    /// A batch whose header does not have the time.
+    Wide,
+}
+
+#[derive(Clone, Copy, Debug)]
 struct Look {
     start: Offset,
     end: Offset,
@@ -79,32 +119,53 @@ struct Look {
 }
 
 impl Broker {
-    /// When the next question is due; never without coordinators.
+    /// A scrape wants the present lag. It should wait while [`Broker::is_measuring_group_lag`].
+    pub fn measure_group_lag(&mut self, now: Now) {
+        if self.group_lag.answers_until <= now.monotonic {
+            self.group_lag.ask_at = now.monotonic;
+        }
+        self.group_lag.is_scrape_waiting = true;
+    }
+
+    /// Whether a scrape waits for answers, at the end of a round. This lasts at most 250 ms.
+    #[must_use]
+    pub fn is_measuring_group_lag(&self) -> bool {
+        self.group_lag.is_scrape_waiting && !self.group_lag.open.is_empty()
+    }
+
+    /// When the next question is due, or a scrape stops waiting; never without coordinators.
     pub(super) fn group_lag_due(&self) -> Option<Instant> {
+        if self.is_measuring_group_lag() {
+            return Some(self.group_lag.answers_until);
+        }
         self.coordinators.groups.runtime.logs().next().map(|_| self.group_lag.ask_at)
     }
 
     /// Asks the leaders of all partitions with committed offsets, if it is time.
     pub(super) fn ask_for_group_lag(&mut self, now: Now, out: &mut Outputs) {
-        if self.group_lag_due().is_none_or(|at| at > now.monotonic) {
+        if self.group_lag.ask_at > now.monotonic || self.coordinators.groups.runtime.logs().next().is_none() {
+            self.group_lag.is_scrape_waiting &= self.group_lag.answers_until > now.monotonic;
             return;
         }
         self.group_lag.ask_at = now.monotonic.plus_ms(ASK_MS);
-        let committed: BTreeSet<(LogId, Offset)> =
-            self.commits().take(METRICS_PARTITIONS_MAX).map(|commit| (commit.log_id, commit.offset)).collect();
-        self.group_lag.times.retain(|at, _| committed.contains(at));
-        self.group_lag
-            .ends
-            .retain(|log_id, _| committed.range((*log_id, Offset(i64::MIN))..).next().is_some_and(|at| at.0 == *log_id));
+        self.group_lag.answers_until = now.monotonic.plus_ms(ANSWER_MS);
+        let (mut open, mut measures) = (BTreeMap::<_, Vec<Text>>::new(), BTreeMap::new());
+        for Commit { group, log_id, offset, .. } in self.commits().take(METRICS_PARTITIONS_MAX) {
+            open.entry((log_id, offset)).or_default().push(group.clone());
+            let key = (group.clone(), log_id);
+            measures.extend(self.group_lag.measures.get(&key).map(|measure| (key, *measure)));
+        }
         let mut questions: BTreeMap<BrokerId, BytesMut> = BTreeMap::new();
-        for (log_id, offset) in committed {
-            let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { continue };
+        open.retain(|&(log_id, offset), groups| {
+            let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { return false };
             let question = questions.entry(leader).or_insert_with(|| BytesMut::from(&[QUESTION][..]));
             question.put_u64_le(log_id.0);
             question.put_i64_le(offset.0);
-            let time = self.group_lag.times.get(&(log_id, offset));
-            question.put_u8(u8::from(time.is_none_or(|time| *time == ALL_READ)));
-        }
+            let time_of = |group: &Text| measures.get(&(group.clone(), log_id))?.time_at(offset);
+            question.put_u8(u8::from(groups.iter().any(|group| time_of(group).is_none())));
+            true
+        });
+        (self.group_lag.open, self.group_lag.measures) = (open, measures);
         for (leader, question) in questions {
             self.send_group_lag(now, leader, question.freeze(), out);
         }
@@ -135,9 +196,11 @@ impl Broker {
                 while message.len() >= ANSWER_BYTES {
                     let (log_id, offset) = (LogId(message.get_u64_le()), Offset(message.get_i64_le()));
                     let (end, time) = (Offset(message.get_i64_le()), message.get_i64_le());
-                    self.group_lag.ends.insert(log_id, end);
-                    if time != NO_TIME {
-                        self.group_lag.times.insert((log_id, offset), time);
+                    for group in self.group_lag.open.remove(&(log_id, offset)).unwrap_or_default() {
+                        let key = (group, log_id);
+                        let before = self.group_lag.measures.get(&key).and_then(|measure| measure.time_at(offset));
+                        let time = if time == NO_TIME { before } else { Some(time) };
+                        self.group_lag.measures.insert(key, Measure { committed: offset, end, time, at_ms: now.wall.0 });
                     }
                 }
             }
@@ -157,7 +220,10 @@ impl Broker {
     ) {
         let Some(raft) = self.local.replicas.group(log_id).filter(|raft| raft.is_serving()) else { return };
         // One read at a time: the bytes of a second one would be checked against the wrong stretch, and look like damage.
-        if is_time_wanted && !self.group_lag.reads.contains_key(&(from, log_id, offset)) {
+        if self.group_lag.reads.contains_key(&(from, log_id, offset)) {
+            return;
+        }
+        if is_time_wanted {
             let start = offset.max(raft.log().log_start());
             self.find_unread((from, log_id, offset), start, MARKERS_MAX, answer, out);
         } else {
@@ -168,7 +234,7 @@ impl Broker {
     /// Answers with the time of the first record at `start` or later, at once or when it is read.
     fn find_unread(
         &mut self,
-        (from, log_id, offset): (BrokerId, LogId, Offset),
+        (from, log_id, offset): Question,
         mut start: Offset,
         mut markers: u32,
         answer: &mut BytesMut,
@@ -182,31 +248,52 @@ impl Broker {
                     self.group_lag.reads.insert((from, log_id, offset), Look { start, end, stretch, markers });
                     return self.read(Asker::GroupLag { from, log_id, offset }, file, position, length, out);
                 }
-                ReadPlan::Ready(run) => match first_record(&run, markers) {
-                    Ok(time) => return put_answer(answer, log_id, offset, end, time),
-                    Err(next) => (start, markers) = (next, markers - 1),
+                ReadPlan::Ready(run) => match first_batch(&run, start, markers) {
+                    First::Time(time) => return put_answer(answer, log_id, offset, end, time),
+                    First::Marker(next) => (start, markers) = (next, markers - 1),
+                    First::Wide => return self.search_unread((from, log_id, offset), (start, end), run, out),
                 },
                 ReadPlan::Empty => return put_answer(answer, log_id, offset, end, Some(ALL_READ)),
             }
         }
     }
 
+    /// Looks for the record at `start` outside the broker's loop, because its batch may be compressed.
+    fn search_unread(&mut self, question: Question, (start, end): (Offset, Offset), run: RecordRun, out: &mut Outputs) {
+        let (from, log_id, offset) = question;
+        self.group_lag.reads.insert(question, Look { start, end, stretch: Stretch::default(), markers: 0 });
+        let search =
+            TimeSearch { run, sought: Sought::AtOrAfter(i64::MIN), from: start, bytes_left: TIME_LOOKUP_BYTES_PER_REQUEST_MAX };
+        out.push(Output::Search { token: self.read_token(Asker::GroupLag { from, log_id, offset }), search });
+    }
+
+    /// The search within a batch is complete: answers the coordinator.
+    pub(super) fn group_lag_searched(&mut self, now: Now, question: Question, found: TimeSearched, out: &mut Outputs) {
+        let (from, log_id, offset) = question;
+        let Some(Look { end, .. }) = self.group_lag.reads.remove(&question) else { return };
+        let mut answer = BytesMut::from(&[ANSWER][..]);
+        match found.end {
+            SearchEnd::Found(record) => put_answer(&mut answer, log_id, offset, end, Some(record.timestamp)),
+            // Compaction has deleted the last records of the batch.
+            SearchEnd::Passed(next) => self.find_unread(question, next, MARKERS_MAX, &mut answer, out),
+            SearchEnd::Newest(..) | SearchEnd::TooFewBytes => put_answer(&mut answer, log_id, offset, end, None),
+        }
+        if answer.len() > 1 {
+            self.send_group_lag(now, from, answer.freeze(), out);
+        }
+    }
+
     /// The batch at a committed offset was read: answers the coordinator.
-    pub(super) fn group_lag_read(
-        &mut self,
-        now: Now,
-        (from, log_id, offset): (BrokerId, LogId, Offset),
-        data: &Bytes,
-        out: &mut Outputs,
-    ) {
+    pub(super) fn group_lag_read(&mut self, now: Now, (from, log_id, offset): Question, data: &Bytes, out: &mut Outputs) {
         let Some(Look { start, end, stretch, markers }) = self.group_lag.reads.remove(&(from, log_id, offset)) else { return };
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         match raft.log().finish_read(start, end, 1, stretch, data, self.config.mutant) {
             Ok(run) => {
                 let mut answer = BytesMut::from(&[ANSWER][..]);
-                match first_record(&run, markers) {
-                    Ok(time) => put_answer(&mut answer, log_id, offset, end, time),
-                    Err(next) => self.find_unread((from, log_id, offset), next, markers - 1, &mut answer, out),
+                match first_batch(&run, start, markers) {
+                    First::Time(time) => put_answer(&mut answer, log_id, offset, end, time),
+                    First::Marker(next) => self.find_unread((from, log_id, offset), next, markers - 1, &mut answer, out),
+                    First::Wide => self.search_unread((from, log_id, offset), (start, end), run, out),
                 }
                 if answer.len() > 1 {
                     self.send_group_lag(now, from, answer.freeze(), out);
@@ -220,15 +307,16 @@ impl Broker {
     /// it lists: there may be millions.
     pub(super) fn group_metrics(&self, now: Now, listed_max: usize) -> (Vec<GroupMetrics>, usize) {
         let metrics = self.commits().take(listed_max).map(|Commit { group, topic, partition, log_id, offset }| {
+            let measure = self.group_lag.measures.get(&(group.clone(), log_id));
             // Clients choose committed offsets and timestamps of records.
-            let lag = self.group_lag.ends.get(&log_id).map(|end| end.0.saturating_sub(offset.0).max(0));
-            let time = self.group_lag.times.get(&(log_id, offset));
-            let lag_ms = match lag {
-                Some(0) => Some(0),
-                Some(_) => time.map(|time| now.wall.0.saturating_sub(*time).max(0)),
-                None => None,
-            };
-            GroupMetrics { group: group.to_string(), topic: topic.to_string(), partition, committed: offset, lag, lag_ms }
+            let lag = measure.map(|measure| measure.end.0.saturating_sub(measure.committed.0).max(0));
+            let lag_ms = measure.and_then(|measure| {
+                // The lag grows only while the group stays at its offset.
+                let until_ms = if measure.committed == offset { now.wall.0 } else { measure.at_ms };
+                if lag == Some(0) { Some(0) } else { measure.time.map(|time| until_ms.saturating_sub(time).max(0)) }
+            });
+            let committed = measure.map_or(offset, |measure| measure.committed);
+            GroupMetrics { group: group.to_string(), topic: topic.to_string(), partition, committed, lag, lag_ms }
         });
         let metrics: Vec<GroupMetrics> = metrics.collect();
         let is_all = metrics.len() < listed_max;
@@ -261,15 +349,18 @@ struct Commit<'a> {
     offset: Offset,
 }
 
-/// The time of the first batch: that of its first record, so that a lag is never reported as too short. The error is the offset
-/// after a marker, unless `markers` is 0.
-fn first_record(run: &RecordRun, markers: u32) -> Result<Option<i64>, Offset> {
-    let header = run.slices.first().and_then(|batch| BatchHeader::parse(batch).ok());
-    match header {
-        Some(header) if header.is_control() && markers > 0 => Err(header.offset_end()),
-        // Compaction has put the delete horizon in the place of the first timestamp.
-        Some(header) if header.delete_horizon().is_some() => Ok(Some(header.max_timestamp)),
-        Some(_) | None => Ok(header.map(|header| header.base_timestamp)),
+/// Judges the batch with the offset `start` by its header. A marker counts as a record if `markers` is 0.
+fn first_batch(run: &RecordRun, start: Offset, markers: u32) -> First {
+    let Some(header) = run.slices.first().and_then(|batch| BatchHeader::parse(batch).ok()) else { return First::Time(None) };
+    if header.is_control() && markers > 0 {
+        First::Marker(header.offset_end())
+    } else if header.is_log_append_time() || header.delete_horizon().is_some() {
+        // The field of the first timestamp has the producer's time, or compaction has put the delete horizon there.
+        First::Time(Some(header.max_timestamp))
+    } else if start > header.base_offset && header.max_timestamp.saturating_sub(header.base_timestamp) > SPAN_MS_MAX {
+        First::Wide
+    } else {
+        First::Time(Some(header.base_timestamp))
     }
 }
 
@@ -282,7 +373,7 @@ fn put_answer(answer: &mut BytesMut, log_id: LogId, offset: Offset, end: Offset,
 
 #[cfg(test)]
 mod tests {
-    use super::{BrokerId, Outputs, QUESTION};
+    use super::{BrokerId, Offset, Outputs, QUESTION};
     use crate::api::produce::tests::to;
     use crate::broker::rig::Rig;
     use crate::protocol::Uuid;
@@ -339,6 +430,27 @@ mod tests {
         commit(&mut rig, 2);
         rig.advance(10_000);
         assert_eq!(lag(&rig), (Some(4), Some(age(&rig))), "the batch is read from the disk");
+    }
+
+    #[test]
+    fn a_scrape_has_the_present_lag_of_a_group_that_moves_within_a_batch() {
+        let mut rig = Rig::new();
+        rig.topic("orders", 1, &[]);
+        rig.ask(&FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..Default::default() }, 6);
+        rig.advance(3_000);
+        let (mut batch, first) = (BatchBuilder::new(), rig.now.wall.0 - 60_000);
+        (0..4).for_each(|number| batch.push(first + number * 5_000, None, Some(b"one")));
+        rig.ask(&to("orders", -1, &[(0, Some(batch.build().freeze()))]), 9);
+        for offset in 0..4 {
+            rig.advance(300);
+            let before = (offset > 0).then(|| lag(&rig).0);
+            commit(&mut rig, offset);
+            assert!(before.is_none_or(|before| before == lag(&rig).0 && lag(&rig).1.is_some()), "the last measure stays");
+            rig.broker.measure_group_lag(rig.now);
+            rig.advance(1);
+            assert!(!rig.broker.is_measuring_group_lag());
+            assert_eq!(lag(&rig), (Some(4 - offset), Some(rig.now.wall.0 - first - offset * 5_000)));
+        }
     }
 
     #[test]
@@ -407,11 +519,12 @@ mod tests {
         let log_id = rig.view().cluster.log_of("orders", 0).expect("it was created");
         let question = Bytes::from([&[QUESTION][..], &log_id.0.to_le_bytes(), &1i64.to_le_bytes(), &[1]].concat());
         let mut out = Outputs::default();
+        rig.broker.group_lag.open.insert((log_id, Offset(1)), vec!["g".into()]);
         for _ in 0..2 {
             rig.broker.group_lag_message(rig.now, BrokerId(1), question.clone(), &mut out);
         }
         rig.perform(out);
-        assert_eq!(rig.broker.group_lag.times.values().collect::<Vec<_>>(), [&produced]);
+        assert_eq!(rig.broker.group_lag.measures.values().map(|measure| measure.time).collect::<Vec<_>>(), [Some(produced)]);
     }
 
     #[test]

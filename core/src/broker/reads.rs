@@ -136,7 +136,7 @@ impl Broker {
         }
     }
 
-    fn read_token(&mut self, asker: Asker) -> u64 {
+    pub(super) fn read_token(&mut self, asker: Asker) -> u64 {
         self.read_next += 1;
         self.reads.insert(self.read_next, asker);
         self.read_next
