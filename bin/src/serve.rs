@@ -18,7 +18,7 @@ use crate::host::TokioHost;
 use crate::http::Here;
 use crate::http_ports::HttpPorts;
 use crate::logs::{self, Dropped, Logs};
-use crate::metrics::Counted;
+use crate::metrics::{Counted, Volumes};
 use crate::ports::Ports;
 use crate::sockets::PeerTls;
 use crate::threads::{self, NetworkThreads, Plan};
@@ -284,7 +284,9 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let running = Node::start(host, broker, disk, (inbox, receiver), settings);
     let (metrics_place, console_place) = (http.metrics_url(), http.console_url());
     let here = Here::new(node.broker.0, lookout.clone(), http.runtime());
-    http.running(&node, here, lookout, Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials })?;
+    let volumes = Volumes(node.data.clone());
+    let counted = Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials, volumes: volumes.clone() };
+    http.running(&node, here, lookout, counted)?;
     info!(log, "ready: the broker accepts connections"; "console" => console_place.as_deref(), "metrics" => metrics_place.as_deref());
     if !shell.is_quiet {
         announce(&node, &cluster_id, metrics_place.as_deref(), console_place.as_deref());
@@ -295,10 +297,17 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
             info!(log, "stopped");
             Ok(())
         }
-        Ended::Halted(fatal) => Err(Failure {
-            reason: format!("Broker {} stops: {fatal}.", node.broker.0),
-            code: if matches!(fatal, Fatal::Unregistered) { EXIT_UNREGISTERED.into() } else { ExitCode::FAILURE },
-        }),
+        Ended::Halted(fatal) => {
+            if let Fatal::Corrupt(damage) = &fatal
+                && let Err(error) = volumes.note_damage(damage)
+            {
+                warn!(log, "the broker can't note the damage in its data folder: {error}");
+            }
+            Err(Failure {
+                reason: format!("Broker {} stops: {fatal}.", node.broker.0),
+                code: if matches!(fatal, Fatal::Unregistered) { EXIT_UNREGISTERED.into() } else { ExitCode::FAILURE },
+            })
+        }
     }
 }
 

@@ -27,6 +27,7 @@ pub use layout::{Layout, META, partitions_in};
 pub use links::Links;
 pub use path_error::PathError;
 pub use report::Flushes;
+pub use room::volume_of;
 
 use bytes::Bytes;
 use flush::{Flusher, Hints, Syncs};

@@ -12,8 +12,10 @@ pub mod health;
 mod page;
 mod process;
 mod users;
+mod volumes;
 
 pub use guard::Guard;
+pub use volumes::Volumes;
 
 use crate::disk::Flushes;
 use crate::http::limits::LOOK_MAX;
@@ -52,6 +54,8 @@ pub struct Counted {
     pub lines_dropped: Dropped,
     /// The certificates of the listeners.
     pub credentials: crate::tls::ListenerCredentials,
+    /// The data folders.
+    pub volumes: Volumes,
 }
 
 struct Shared {
@@ -103,12 +107,12 @@ impl Metrics {
         *self.0.stage.lock().unwrap_or_else(PoisonError::into_inner) = Stage::Running(lookout, counted);
     }
 
-    async fn look(&self) -> Seen {
+    async fn look(&self, ask: impl AsyncFnOnce(&Lookout) -> Option<NodeMetrics>) -> Seen {
         let stage = self.0.stage.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let Stage::Running(lookout, counted) = stage else { return Seen::Starting };
         let look = async {
             let _turn = self.0.turn.lock().await;
-            lookout.look().await
+            ask(&lookout).await
         };
         match timeout(LOOK_MAX, look).await {
             Ok(Some(node)) => Seen::Node(Box::new(node), counted),
@@ -145,7 +149,7 @@ impl Metrics {
     }
 
     async fn metrics(&self) -> Response<Body> {
-        let Seen::Node(node, counted) = self.look().await else {
+        let Seen::Node(node, counted) = self.look(Lookout::scrape).await else {
             return tell(self.verdict(health::live).await);
         };
         let flushes = counted.flushes.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -153,13 +157,14 @@ impl Metrics {
         let page = page::page(&node, &flushes, lines_dropped, &counted.credentials.expiries(), self.0.started);
         let (mut own, failed) = (Exposition::default(), self.0.logins_failed.load(Ordering::Relaxed));
         own.single("ottla_http_logins_failed_total", Kind::Counter, "HTTP requests with a wrong name or password.", failed);
+        counted.volumes.write(&mut own);
         let mut response = Body::text(StatusCode::OK, page + &own.into_text());
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(exposition::CONTENT_TYPE));
         response
     }
 
     async fn verdict(&self, judge: fn(&NodeMetrics) -> Verdict) -> Verdict {
-        match self.look().await {
+        match self.look(Lookout::look).await {
             Seen::Node(node, _) => judge(&node),
             Seen::Starting => Verdict::ill("The broker is starting: it recovers its logs."),
             Seen::Silent => Verdict::ill(format!("The broker's loop has not answered for {} seconds.", LOOK_MAX.as_secs())),
