@@ -1,0 +1,293 @@
+# For each alert, one case that fires and one that must not. A series has one value a minute.
+#   promtool test rules alerts.test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: "OttlaBrokerAway fires: a broker stays down"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ottla", instance="a"}', values: '1 0x5'}
+      - {series: 'up{job="ottla", instance="b"}', values: '1x6'}
+    alert_rule_test:
+      - alertname: OttlaBrokerAway
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: warning}
+            exp_annotations:
+              summary: Broker a does not answer Prometheus.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-broker-is-away
+  - name: "OttlaBrokerAway is quiet: a broker restarts, and another program is down"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="ottla", instance="a"}', values: '1 1 1 0 1'}
+      - {series: 'up{job="node", instance="n"}', values: '0x5'}
+    alert_rule_test: [{alertname: OttlaBrokerAway, eval_time: 3m, exp_alerts: []}]
+
+  - name: "OttlaBrokerFenced fires: a broker stays fenced"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="ottla", instance="a"}', values: '0 1x9'}
+    alert_rule_test:
+      - alertname: OttlaBrokerFenced
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: warning}
+            exp_annotations:
+              summary: The controller of ottla receives no heartbeats from 1 broker(s).
+              runbook_url: http://localhost:8080/docs/alerts.html#a-broker-is-fenced
+  - name: "OttlaBrokerFenced is quiet: a broker is fenced for three minutes"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="ottla", instance="a"}', values: '0 1 1 1 0x5'}
+    alert_rule_test: [{alertname: OttlaBrokerFenced, eval_time: 3m, exp_alerts: []}]
+
+  - name: "OttlaNoController fires: the only broker that runs wins no election"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla", instance="a"}', values: '1 0x5'}
+    alert_rule_test:
+      - alertname: OttlaNoController
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: critical}
+            exp_annotations:
+              summary: ottla has no active controller.
+              runbook_url: http://localhost:8080/docs/alerts.html#the-cluster-has-no-controller
+  - name: "OttlaNoController is quiet: another broker takes over"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla", instance="a"}', values: '1 0x5'}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla", instance="b"}', values: '0 1x5'}
+    alert_rule_test: [{alertname: OttlaNoController, eval_time: 3m, exp_alerts: []}]
+
+  - name: "OttlaPartitionWithoutLeader fires: the controller knows no leader for two partitions"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="ottla", instance="a"}', values: '0 2x5'}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla", instance="a"}', values: '1x6'}
+    alert_rule_test:
+      - alertname: OttlaPartitionWithoutLeader
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: critical}
+            exp_annotations:
+              summary: 2 partition(s) of ottla have no leader.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-partition-has-no-leader
+  - name: "OttlaPartitionWithoutLeader is quiet: only a disconnected broker knows no leaders"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="ottla", instance="a"}', values: '0x6'}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla", instance="a"}', values: '1x6'}
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="ottla", instance="b"}', values: '9x6'}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla", instance="b"}', values: '0x6'}
+    alert_rule_test: [{alertname: OttlaPartitionWithoutLeader, eval_time: 3m, exp_alerts: []}]
+
+  - name: "OttlaUnderReplicated fires: a replica stays out of sync while the leader changes"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="ottla", instance="a"}', values: '0 4 4 4 0x6'}
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="ottla", instance="b"}', values: '0 0 0 0 4x6'}
+    alert_rule_test:
+      - alertname: OttlaUnderReplicated
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: warning}
+            exp_annotations:
+              summary: 4 partition(s) of ottla have a replica out of sync.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-partition-is-under-replicated
+  - name: "OttlaUnderReplicated is quiet: a replica catches up within five minutes"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="ottla", instance="a"}', values: '0 4 4 3 1 0x5'}
+    alert_rule_test: [{alertname: OttlaUnderReplicated, eval_time: 4m, exp_alerts: []}]
+
+  - name: "OttlaUnderMinInSync fires: a partition stays below min.insync.replicas"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="ottla", instance="a"}', values: '0 1x5'}
+    alert_rule_test:
+      - alertname: OttlaUnderMinInSync
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: critical}
+            exp_annotations:
+              summary: 1 partition(s) of ottla refuse records with acks=all.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-partition-has-too-few-in-sync-replicas
+  - name: "OttlaUnderMinInSync is quiet: a partition is below it for a moment"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="ottla", instance="a"}', values: '0 0 0 1 0'}
+    alert_rule_test: [{alertname: OttlaUnderMinInSync, eval_time: 3m, exp_alerts: []}]
+
+  - name: "OttlaElectionsFlapping fires: there are two elections every minute"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_raft_elections_won_total{job="ottla", instance="a"}', values: '0+2x30'}
+      - {series: 'kafka_controller_kafkacontroller_globalpartitioncount{job="ottla", instance="a"}', values: '50x30'}
+    alert_rule_test:
+      - alertname: OttlaElectionsFlapping
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: warning}
+            exp_annotations:
+              summary: Partitions of ottla have elected new leaders again and again for 15 minutes.
+              runbook_url: http://localhost:8080/docs/alerts.html#leaders-change-again-and-again
+  - name: "OttlaElectionsFlapping is quiet: a broker restarts while clients create topics"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_raft_elections_won_total{job="ottla", instance="a"}', values: '0+6x20 226+6x9'}
+      - {series: 'kafka_controller_kafkacontroller_globalpartitioncount{job="ottla", instance="a"}', values: '50+6x30'}
+    alert_rule_test: [{alertname: OttlaElectionsFlapping, eval_time: 25m, exp_alerts: []}]
+
+  - name: "OttlaDiskFull fires: the broker refuses records"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_disk_full{job="ottla", instance="a"}', values: '0 1'}
+    alert_rule_test:
+      - alertname: OttlaDiskFull
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: critical}
+            exp_annotations:
+              summary: Broker a refuses records, because a volume is full.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-disk-is-full
+  - name: "OttlaDiskFull is quiet: the volume has room again"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_disk_full{job="ottla", instance="a"}', values: '1 0'}
+    alert_rule_test: [{alertname: OttlaDiskFull, eval_time: 1m, exp_alerts: []}]
+
+  - name: "OttlaDiskFullSoon fires: 300 GB shrink by 1 GB a minute"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_disk_free_bytes{job="ottla", instance="a", folder="/data"}', values: '300e9-1e9x90'}
+    alert_rule_test:
+      - alertname: OttlaDiskFullSoon
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, folder: /data, severity: warning}
+            exp_annotations:
+              summary: The volume of /data on a is full within four hours.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-disk-is-full-within-four-hours
+  - name: "OttlaDiskFullSoon is quiet: retention frees the space that producers fill"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_disk_free_bytes{job="ottla", instance="a", folder="/data"}', values: '100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9 100e9-1e9x9'}
+    alert_rule_test: [{alertname: OttlaDiskFullSoon, eval_time: 89m, exp_alerts: []}]
+
+  - name: "OttlaFlushSlow fires: one fsync in ten is slow"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="0.262144"}', values: '0+900x30'}
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="0.524288"}', values: '0+900x30'}
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="1.048576"}', values: '0+1000x30'}
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="+Inf"}', values: '0+1000x30'}
+    alert_rule_test:
+      - alertname: OttlaFlushSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: warning}
+            exp_annotations:
+              summary: On broker a, one fsync in a hundred takes more than half a second.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-disk-is-slow
+  - name: "OttlaFlushSlow is quiet: one fsync in a thousand is slow"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="0.262144"}', values: '0+999x30'}
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="0.524288"}', values: '0+999x30'}
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="1.048576"}', values: '0+1000x30'}
+      - {series: 'ottla_log_flush_seconds_bucket{job="ottla", instance="a", le="+Inf"}', values: '0+1000x30'}
+    alert_rule_test: [{alertname: OttlaFlushSlow, eval_time: 20m, exp_alerts: []}]
+
+  - name: "OttlaFolderFailed fires: a folder is offline"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_log_logmanager_offlinelogdirectorycount{job="ottla", instance="a"}', values: '0 1'}
+    alert_rule_test:
+      - alertname: OttlaFolderFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: critical}
+            exp_annotations:
+              summary: Broker a has a data folder that is offline.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-data-folder-has-failed
+  - name: "OttlaFolderFailed is quiet: the folder is back"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_log_logmanager_offlinelogdirectorycount{job="ottla", instance="a"}', values: '1 0'}
+    alert_rule_test: [{alertname: OttlaFolderFailed, eval_time: 1m, exp_alerts: []}]
+
+  - name: "OttlaDamageFound fires: the broker reports damage and stops again"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_damage_found{job="ottla", instance="a"}', values: '0 _ 1 stale'}
+    alert_rule_test:
+      - alertname: OttlaDamageFound
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: critical}
+            exp_annotations:
+              summary: Broker a has found damaged records on its disk.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-broker-has-found-damaged-records
+  - name: "OttlaDamageFound is quiet: the broker runs with an empty folder"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_damage_found{job="ottla", instance="a"}', values: '1 stale _ 0'}
+    alert_rule_test: [{alertname: OttlaDamageFound, eval_time: 3m, exp_alerts: []}]
+
+  - name: "OttlaLagRising fires: a group stops, and its coordinator moves"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="billing", topic="orders", partition="0"}', values: '0+60x8 stale'}
+      - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="b", consumergroup="billing", topic="orders", partition="0"}', values: '_x9 540+60x9'}
+    alert_rule_test:
+      - alertname: OttlaLagRising
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: ottla, consumergroup: billing, topic: orders, severity: warning}
+            exp_annotations:
+              summary: Group billing is more than five minutes behind in orders, and its lag rises.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-group-falls-behind
+  - name: "OttlaLagRising is quiet: one group catches up, one keeps its distance, and one has a short lag"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="import", topic="orders", partition="0"}', values: '9000-100x20'}
+      - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="delayed", topic="orders", partition="0"}', values: '600+1x20'}
+      - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="billing", topic="orders", partition="0"}', values: '0+10x20'}
+    alert_rule_test: [{alertname: OttlaLagRising, eval_time: 20m, exp_alerts: []}]
+
+  - name: "OttlaTransactionHangs fires: a transaction stays open"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="ottla", instance="a"}', values: '0 1x9'}
+    alert_rule_test:
+      - alertname: OttlaTransactionHangs
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: warning}
+            exp_annotations:
+              summary: Consumers with read_committed wait in 1 partition(s) of ottla.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-transaction-hangs
+  - name: "OttlaTransactionHangs is quiet: a coordinator ends it"
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="ottla", instance="a"}', values: '0 1 1 0x6'}
+    alert_rule_test: [{alertname: OttlaTransactionHangs, eval_time: 2m, exp_alerts: []}]
+
+  - name: "OttlaCertificateExpires fires: 13 days are left"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_tls_certificate_expiry_timestamp_seconds{job="ottla", instance="a", listener="SSL"}', values: '1123200x2'}
+    alert_rule_test:
+      - alertname: OttlaCertificateExpires
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, listener: SSL, severity: warning}
+            exp_annotations:
+              summary: The certificate of listener SSL on a expires within 14 days.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-certificate-expires
+  - name: "OttlaCertificateExpires is quiet: 15 days are left"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_tls_certificate_expiry_timestamp_seconds{job="ottla", instance="a", listener="SSL"}', values: '1296000x2'}
+    alert_rule_test: [{alertname: OttlaCertificateExpires, eval_time: 1m, exp_alerts: []}]

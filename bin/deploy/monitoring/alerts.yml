@@ -1,0 +1,135 @@
+# Prometheus's alerts for Ottla. The book's page alerts.md says what each one means and what to do.
+# runbook_url is the book on a broker of your own machine. Replace its beginning with the address at which your team reads the book.
+# After a change, run: promtool test rules alerts.test.yml
+groups:
+  - name: ottla
+    rules:
+      - alert: OttlaBrokerAway
+        expr: up{job=~".*ottla.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} does not answer Prometheus."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-broker-is-away
+
+      # This also finds a broker that Prometheus no longer lists, such as a deleted pod.
+      - alert: OttlaBrokerFenced
+        expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The controller of {{ $labels.job }} receives no heartbeats from {{ $value }} broker(s)."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-broker-is-fenced
+
+      - alert: OttlaNoController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no active controller."
+          runbook_url: http://localhost:8080/docs/alerts.html#the-cluster-has-no-controller
+
+      # Only the active controller counts: a disconnected broker knows no leaders, although the partitions have them.
+      - alert: OttlaPartitionWithoutLeader
+        expr: |
+          max by (job) (
+            kafka_controller_kafkacontroller_offlinepartitionscount
+            and kafka_controller_kafkacontroller_activecontrollercount == 1
+          ) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partition(s) of {{ $labels.job }} have no leader."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-partition-has-no-leader
+
+      - alert: OttlaUnderReplicated
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partition(s) of {{ $labels.job }} have a replica out of sync."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-partition-is-under-replicated
+
+      - alert: OttlaUnderMinInSync
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partition(s) of {{ $labels.job }} refuse records with acks=all."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-partition-has-too-few-in-sync-replicas
+
+      # Each new partition needs one election. A restart causes many, but only for some minutes.
+      - alert: OttlaElectionsFlapping
+        expr: |
+          sum by (job) (increase(ottla_raft_elections_won_total[5m]))
+          - max by (job) (clamp_min(delta(kafka_controller_kafkacontroller_globalpartitioncount[5m]), 0)) > 2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Partitions of {{ $labels.job }} have elected new leaders again and again for 15 minutes."
+          runbook_url: http://localhost:8080/docs/alerts.html#leaders-change-again-and-again
+
+      - alert: OttlaDiskFull
+        expr: ottla_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} refuses records, because a volume is full."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-disk-is-full
+
+      - alert: OttlaDiskFullSoon
+        expr: predict_linear(ottla_disk_free_bytes[1h], 4 * 3600) < 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The volume of {{ $labels.folder }} on {{ $labels.instance }} is full within four hours."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-disk-is-full-within-four-hours
+
+      - alert: OttlaFlushSlow
+        expr: histogram_quantile(0.99, rate(ottla_log_flush_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "On broker {{ $labels.instance }}, one fsync in a hundred takes more than half a second."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-disk-is-slow
+
+      - alert: OttlaFolderFailed
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has a data folder that is offline."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-data-folder-has-failed
+
+      # The broker stops each time that it reads the damage, so most scrapes may fail.
+      - alert: OttlaDamageFound
+        expr: last_over_time(ottla_damage_found[1h]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has found damaged records on its disk."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-broker-has-found-damaged-records
+
+      # The maximum has no label instance, so the alert stays when the coordinator moves to another broker.
+      - alert: OttlaLagRising
+        expr: |
+          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
+          and max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds)
+            > max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds offset 5m) + 15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} is more than five minutes behind in {{ $labels.topic }}, and its lag rises."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-group-falls-behind
+
+      - alert: OttlaTransactionHangs
+        expr: sum by (job) (kafka_server_replicamanager_partitionswithlatetransactionscount) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Consumers with read_committed wait in {{ $value }} partition(s) of {{ $labels.job }}."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-transaction-hangs
+
+      - alert: OttlaCertificateExpires
+        expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-certificate-expires

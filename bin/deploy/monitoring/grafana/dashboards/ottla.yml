@@ -1,0 +1,8 @@
+# Grafana reads this file from /etc/grafana/provisioning/dashboards.
+apiVersion: 1
+providers:
+  - name: Ottla
+    folder: Ottla
+    type: file
+    options:
+      path: /var/lib/grafana/dashboards

@@ -1,0 +1,13 @@
+# Prometheus for three Ottla brokers. List every broker: each one reports its own replicas and the groups that it coordinates.
+# Give each cluster a job of its own, with "ottla" in its name. The alerts and the dashboards tell clusters apart by the job.
+global:
+  scrape_interval: 10s
+  evaluation_interval: 10s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: ottla
+    static_configs:
+      - targets: ["ottla-1:9404", "ottla-2:9404", "ottla-3:9404"]
