@@ -15,6 +15,7 @@ mod dev;
 mod disk;
 mod entropy;
 mod first_users;
+mod history;
 mod host;
 #[cfg(test)]
 mod host_identity_tests;

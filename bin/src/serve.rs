@@ -14,6 +14,7 @@ use crate::data_folder::cluster_id_of;
 use crate::data_folders::DataFolders;
 use crate::disk::{Folders, FoundDisk, Layout};
 use crate::entropy::entropy;
+use crate::history::{History, Journal, Series};
 use crate::host::TokioHost;
 use crate::http::Here;
 use crate::http_ports::HttpPorts;
@@ -31,7 +32,7 @@ use ottla_core::input::Input;
 use ottla_core::mutant::Mutant;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
-use ottla_net::{ClientLimits, Ended, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
+use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
 use slog::{Logger, error, info, o, warn};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -238,7 +239,12 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let http = HttpPorts::bind(&node, &credentials, log)?;
     let mut config = broker_config(&node, &cluster_id, boot[1]);
     config.security.first_users.extend(crate::first_users::read(&node.data)?);
-    let (layout, broker) = recover(&host, &config, &mut folders, log)?;
+    let journal =
+        Journal::start(&node.data[0], node.broker.0).map_err(|error| format!("The events thread can't start: {error}."))?;
+    let (layout, broker) = recover(&host, &config, &mut folders, (log, &journal)).inspect_err(|reason| {
+        journal.tell(Event::Halted { detail: reason.clone() });
+        journal.finish();
+    })?;
     let handles = handles_max();
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
@@ -281,9 +287,13 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         log: shell.log.clone(),
         audit: shell.audit.clone(),
     };
-    let running = Node::start(host, broker, disk, (inbox, receiver), settings);
+    let history = History { journal: journal.clone(), series: Series::default() };
+    let running = Node::start(host, broker, disk, (inbox, receiver), settings).with_timeline(journal.keeper());
     let (metrics_place, console_place) = (http.metrics_url(), http.console_url());
-    let here = Here::new(node.broker.0, lookout.clone(), http.runtime());
+    // Also without a console of its own: the console of another broker asks this one.
+    let sampling = history.series.sample(lookout.clone(), http.runtime(), flushes.clone(), node.data.clone());
+    sampling.map_err(|error| format!("The thread that samples figures can't start: {error}."))?;
+    let here = Here::new(node.broker.0, history, lookout.clone(), http.runtime());
     let volumes = Volumes(node.data.clone());
     let counted = Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials, volumes: volumes.clone() };
     http.running(&node, here, lookout, counted)?;
@@ -292,7 +302,9 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         announce(&node, &cluster_id, metrics_place.as_deref(), console_place.as_deref());
     }
     crate::systemd::notify_ready(log);
-    match running.run().await {
+    let ended = running.run().await;
+    journal.finish();
+    match ended {
         Ended::Stopped => {
             info!(log, "stopped");
             Ok(())
@@ -387,7 +399,7 @@ fn recover(
     host: &TokioHost,
     config: &BrokerConfig,
     folders: &mut DataFolders,
-    log: &Logger,
+    (log, journal): (&Logger, &Journal),
 ) -> Result<(Layout, (Broker, Outputs)), String> {
     let began = std::time::Instant::now();
     let attempt = |folders: &DataFolders| {
@@ -410,9 +422,9 @@ fn recover(
     let broker = recovery.finish(host.now(), &mut first);
     let bytes: u64 = broker.logs().map(|(_, log)| log.bytes()).sum();
     let segments: usize = broker.logs().map(|(_, log)| log.segments()).sum();
-    info!(log, "logs recovered";
-        "took_ms" => u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
-        "bytes" => bytes, "segments" => segments, "logs" => broker.logs().count());
+    let (logs, took_ms) = (broker.logs().count() as u64, u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
+    info!(log, "logs recovered"; "took_ms" => took_ms, "bytes" => bytes, "segments" => segments, "logs" => logs);
+    journal.tell(Event::Started { version: env!("CARGO_PKG_VERSION"), logs, bytes, took_ms });
     Ok((layout, (broker, first)))
 }
 

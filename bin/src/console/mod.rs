@@ -5,6 +5,9 @@
 
 mod acls;
 mod cluster;
+mod event_merge;
+mod event_sight;
+mod events;
 mod groups;
 mod health;
 mod input;
@@ -16,6 +19,7 @@ mod reset;
 mod roles;
 mod round;
 mod routes;
+mod series;
 mod settings;
 mod sizes;
 mod standings;

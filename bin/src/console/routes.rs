@@ -1,6 +1,6 @@
 //! The table of the API's routes. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
-use super::{acls, cluster, groups, nodes, partitions, reset, roles, settings, topics, users};
+use super::{acls, cluster, events, groups, nodes, partitions, reset, roles, series, settings, topics, users};
 use crate::http::Route;
 
 /// All routes. The first one that matches wins.
@@ -30,5 +30,9 @@ pub const ROUTES: &[Route] = &[
     Route::get("/api/roles", roles::list),
     Route::post("/api/roles/{role}/members", roles::grant),
     Route::delete("/api/roles/{role}/members/{member}", roles::revoke),
+    Route::get("/api/events", events::get),
+    Route::get("/api/series", series::get),
+    Route::peer("/peer/events", events::own),
+    Route::peer("/peer/series", series::own),
     Route::peer(nodes::REPORT, nodes::report),
 ];
