@@ -27,6 +27,7 @@ use crate::network::HEALED_DELAY_US_MAX;
 use crate::plan::{Fault, Plan};
 use crate::report::{FailureKind, Report};
 use crate::tally::Tallies;
+use crate::timeline::Timeline;
 use crate::trace::clock;
 use crate::wire;
 use bytes::Bytes;
@@ -95,15 +96,26 @@ const OPERATOR_TOKEN: u64 = FAULT_TOKENS - 7;
 /// Runs a seed on the event heap.
 #[must_use]
 pub fn run_heap(seed: u64, options: &Options) -> Report {
-    let mut plan = Plan::of(seed);
-    plan.shape.mutant = options.mutant;
-    let mut run = Run::new(seed, plan, options.is_traced);
+    let mut run = Run::new(seed, options);
     run.go();
     run.report()
 }
 
+/// The same, and returns the text of its timeline, which the console opens.
+#[must_use]
+pub fn run_with_timeline(seed: u64, options: &Options) -> (Report, String) {
+    let mut run = Run::new(seed, options);
+    run.cluster.trace.timeline = Some(Box::new(Timeline::new(run.cluster.shape.brokers)));
+    run.go();
+    let report = run.report();
+    let text = run.cluster.trace.timeline.take().expect("it was set above").into_text(&report);
+    (report, text)
+}
+
 impl Run {
-    fn new(seed: u64, plan: Plan, is_traced: bool) -> Run {
+    fn new(seed: u64, &Options { mutant, is_traced }: &Options) -> Run {
+        let mut plan = Plan::of(seed);
+        plan.shape.mutant = mutant;
         if is_traced {
             println!("seed {seed}: {:#?}\n{:#?}\n{:?}", plan.shape, plan.topics, plan.workload);
             for fault in &plan.faults {

@@ -3,6 +3,8 @@
 //! Two runs of one seed must end with the same hash. It covers (event number, time, node, input, outputs) with all payload bytes.
 //! It is not cryptographic, and may change with this file.
 
+use crate::timeline::Timeline;
+use ottla_net::Event;
 use std::fmt::Write as _;
 
 /// A rolling hash and, if asked, the lines.
@@ -14,11 +16,13 @@ pub(crate) struct Trace {
     is_printing: bool,
     /// The latest faults, for the report of a failure.
     recent_faults: Vec<String>,
+    /// Only for a replay that asks for it. It is no part of the hash.
+    pub(crate) timeline: Option<Box<Timeline>>,
 }
 
 impl Trace {
     pub(crate) fn new(is_printing: bool) -> Trace {
-        Trace { hash: 0x243f_6a88_85a3_08d3, events: 0, is_printing, recent_faults: Vec::new() }
+        Trace { hash: 0x243f_6a88_85a3_08d3, events: 0, is_printing, recent_faults: Vec::new(), timeline: None }
     }
 
     /// The hash so far.
@@ -64,9 +68,12 @@ impl Trace {
         }
     }
 
-    /// Notes a fault for the transcript and for the report of a failure.
-    pub(crate) fn fault(&mut self, at: u64, what: String) {
+    /// Notes a fault for the transcript, the timeline and the report of a failure. `node` is its target, if it has just one.
+    pub(crate) fn fault(&mut self, at: u64, node: Option<usize>, what: String) {
         self.line(at, "!", &what);
+        if let Some(timeline) = &mut self.timeline {
+            timeline.tell(at, node, Event::Fault { fault: what.clone() });
+        }
         if self.recent_faults.len() == 6 {
             self.recent_faults.remove(0);
         }

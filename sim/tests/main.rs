@@ -6,3 +6,4 @@ mod elastic;
 mod heap_seeds;
 mod madsim_seeds;
 mod mutants;
+mod timeline;

@@ -42,13 +42,15 @@ Run one seed again, to look at a failure. A failed run prints this command.
 Usage: cargo sim replay SEED [OPTIONS]
 
   --trace            print every event with its simulated time
+  --timeline FILE    write the faults and the brokers' events to a file, which the console's timeline opens
   --mutant NUMBER    build a deliberate bug into the brokers (`cargo sim mutants` lists them)
   --madsim           run the real network shell over madsim
 
 Exit code: as for `cargo sim run`.
 
 Example:
-  cargo sim replay 4490 --trace";
+  cargo sim replay 4490 --trace
+  cargo sim replay 4490 --timeline 4490.jsonl";
 
 /// `sim mutants --help`.
 pub const MUTANTS: &str = "\

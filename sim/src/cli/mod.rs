@@ -10,14 +10,14 @@ use self::mutants::Hunt;
 use self::words::{Words, number};
 use ottla_core::mutant::Mutant;
 use ottla_sim::campaign::{self, Campaign};
-use ottla_sim::{Options, Report, run_heap, run_madsim};
+use ottla_sim::{Options, Report, run_heap, run_madsim, run_with_timeline};
 use std::process::ExitCode;
 
 /// A command with its options.
 enum Command {
     Help(&'static str),
     Run { campaign: Campaign, prints_hash: bool },
-    Replay { seed: u64, options: Options, is_madsim: bool },
+    Replay { seed: u64, options: Options, is_madsim: bool, timeline: Option<String> },
     Mutants(Hunt),
 }
 
@@ -29,7 +29,9 @@ pub fn run(arguments: &[String]) -> ExitCode {
             ExitCode::SUCCESS
         }
         Ok(Command::Run { campaign, prints_hash }) => run_seeds(&campaign, prints_hash).into(),
-        Ok(Command::Replay { seed, options, is_madsim }) => replay(seed, &options, is_madsim).into(),
+        Ok(Command::Replay { seed, options, is_madsim, timeline }) => {
+            replay(seed, &options, is_madsim, timeline.as_deref()).into()
+        }
         Ok(Command::Mutants(hunt)) => hunt.run().into(),
         Err(what) => {
             eprintln!("sim: {what}\nTry `cargo sim --help`.");
@@ -69,8 +71,12 @@ fn parse(arguments: &[String]) -> Result<Command, String> {
             let mutant = words.mutant("--mutant")?.map_or(Mutant::None, |(_, m)| m);
             let options = Options { mutant, is_traced: words.flag("--trace") };
             let is_madsim = words.flag("--madsim");
+            let timeline = words.value("--timeline", "a file")?;
+            if is_madsim && timeline.is_some() {
+                return Err("--timeline does not work with --madsim".to_owned());
+            }
             let seed = words.word().ok_or("replay needs a seed, for example `cargo sim replay 4490`")?;
-            Command::Replay { seed: number(&seed).ok_or_else(|| format!("{seed} is no seed"))?, options, is_madsim }
+            Command::Replay { seed: number(&seed).ok_or_else(|| format!("{seed} is no seed"))?, options, is_madsim, timeline }
         }
         _ => Command::Mutants(Hunt::parse(&mut words)?),
     };
@@ -93,8 +99,20 @@ fn run_seeds(campaign: &Campaign, prints_hash: bool) -> u8 {
     summary.exit_code()
 }
 
-fn replay(seed: u64, options: &Options, is_madsim: bool) -> u8 {
-    let report: Report = if is_madsim { run_madsim(seed, options) } else { run_heap(seed, options) };
+fn replay(seed: u64, options: &Options, is_madsim: bool, timeline: Option<&str>) -> u8 {
+    let report: Report = match timeline {
+        Some(file) => {
+            let (report, text) = run_with_timeline(seed, options);
+            if let Err(error) = std::fs::write(file, text) {
+                eprintln!("sim: the timeline can't be written to {file}: {error}");
+                return 1;
+            }
+            println!("timeline: choose \"Open a file\" on the console's screen Timeline, and pick {file}");
+            report
+        }
+        None if is_madsim => run_madsim(seed, options),
+        None => run_heap(seed, options),
+    };
     println!("{report}");
     if report.failure.is_some() {
         println!("commit: {}", commit::commit());
@@ -139,6 +157,8 @@ mod tests {
             "run --workers 0",
             "replay",
             "replay x",
+            "replay 1 --timeline",
+            "replay 1 --madsim --timeline a",
             "mutants --only 9999",
         ] {
             assert!(parsed(wrong).is_err(), "{wrong}");

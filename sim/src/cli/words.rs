@@ -25,14 +25,19 @@ impl Words {
         place.map(|at| self.rest.remove(at)).is_some()
     }
 
-    /// Takes `--name NUMBER`, or returns the default.
-    pub fn number(&mut self, name: &str, default: u64) -> Result<u64, String> {
-        let Some(at) = self.rest.iter().position(|word| word == name) else { return Ok(default) };
+    /// Takes `--name VALUE`. `what` describes the value.
+    pub fn value(&mut self, name: &str, what: &str) -> Result<Option<String>, String> {
+        let Some(at) = self.rest.iter().position(|word| word == name) else { return Ok(None) };
         if at + 1 >= self.rest.len() {
-            return Err(format!("{name} needs a number"));
+            return Err(format!("{name} needs {what}"));
         }
         self.rest.remove(at);
-        let word = self.rest.remove(at);
+        Ok(Some(self.rest.remove(at)))
+    }
+
+    /// Takes `--name NUMBER`, or returns the default.
+    pub fn number(&mut self, name: &str, default: u64) -> Result<u64, String> {
+        let Some(word) = self.value(name, "a number")? else { return Ok(default) };
         number(&word).ok_or_else(|| format!("{name} needs a number, not {word}"))
     }
 

@@ -107,7 +107,7 @@ impl Cluster {
             }
             Output::Halt(fatal) => {
                 self.counters.halts += 1;
-                self.trace.fault(self.now, format!("broker {node} halted: {fatal}"));
+                self.trace.fault(self.now, Some(node), format!("broker {node} halted: {fatal}"));
                 let mut dice = draw(self.seed, Stream::Buggify, &[n64(node), self.nodes[node].life, 7]);
                 let down = dice.log_between(10_000, 2_000_000);
                 // Only the process ends. The next one finds the page cache of the machine.
@@ -208,7 +208,7 @@ impl Cluster {
                 };
                 let read = if let DiskStage::Read(data) = &done.stage { data.clone() } else { Bytes::new() };
                 if let DiskStage::Failed(what) = &done.stage {
-                    self.trace.fault(self.now, format!("disk of broker {node} failed: {what}"));
+                    self.trace.fault(self.now, Some(node), format!("disk of broker {node} failed: {what}"));
                 }
                 self.trace.number(id.0);
                 self.input(node, Input::Disk(DiskDone { id: done.id, stage: done.stage }), kind, &read);

@@ -42,7 +42,7 @@ impl Cluster {
         if !self.nodes[node].disk.has_failed_folder() {
             return;
         }
-        self.trace.fault(self.now, format!("the folder of broker {node} works again"));
+        self.trace.fault(self.now, Some(node), format!("the folder of broker {node} works again"));
         self.mend_folder(node);
         let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 15]);
         let down_us = dice.log_between(1_000, 500_000);

@@ -99,9 +99,12 @@ impl Cluster {
             ),
             Ok(Err(what)) if is_met => {
                 self.counters.refusals += 1;
-                self.trace.fault(self.now, format!("broker {node} {what}"));
+                self.trace.fault(self.now, Some(node), format!("broker {node} {what}"));
             }
-            Ok(Ok(broker)) => {
+            Ok(Ok(mut broker)) => {
+                if let Some(timeline) = &mut self.trace.timeline {
+                    timeline.started(self.now, node, &mut broker);
+                }
                 self.nodes[node].broker = Some(broker);
                 self.outputs = outputs;
                 self.perform(node);
@@ -157,7 +160,7 @@ impl Cluster {
 
     /// An unregistered broker has stopped. A new one with an empty disk takes its id.
     pub(super) fn replace(&mut self, node: usize) {
-        self.trace.fault(self.now, format!("broker {node} is unregistered, and a new one takes its id"));
+        self.trace.fault(self.now, Some(node), format!("broker {node} is unregistered, and a new one takes its id"));
         self.end(node, CrashKind::PowerCut, Some(20_000));
         self.nodes[node].disk.wipe();
         self.nodes[node].is_replaced = true;
@@ -196,6 +199,9 @@ impl Cluster {
     pub(super) fn end(&mut self, node: usize, kind: CrashKind, down_us: Option<u64>) {
         if self.nodes[node].broker.take().is_none() {
             return;
+        }
+        if let Some(timeline) = &mut self.trace.timeline {
+            timeline.ended(self.now, node, kind);
         }
         if kind == CrashKind::PowerCut {
             self.lose_lies(node);

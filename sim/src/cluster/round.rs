@@ -68,6 +68,9 @@ impl Cluster {
                 self.trace.line(self.now, &format!("b{node}"), &format!("<- {}", brief(input)));
             }
         }
+        if let Some(timeline) = &mut self.trace.timeline {
+            timeline.sees(self.now, node, &inputs);
+        }
         let result = catch(|| {
             for input in inputs.drain(..) {
                 broker.step(now, input, outputs);
@@ -82,6 +85,9 @@ impl Cluster {
         if let Err(what) = result {
             self.fail(FailureKind::Safety, "panic", format!("An assertion of broker {node} failed: {what}."));
             return;
+        }
+        if let Some(timeline) = &mut self.trace.timeline {
+            timeline.round(self.now, node, broker);
         }
         this.inbox = inputs;
         let views = std::mem::take(&mut self.views);
@@ -145,6 +151,9 @@ impl Cluster {
             if crash_before == Some(done) {
                 break;
             }
+            if let Some(timeline) = &mut self.trace.timeline {
+                timeline.hands_out(node, &output);
+            }
             self.perform_one(node, output);
             if self.nodes[node].broker.is_none() || self.failure.is_some() {
                 return;
@@ -160,7 +169,11 @@ impl Cluster {
         let kind = if dice.below(3) == 0 { CrashKind::Kill } else { CrashKind::PowerCut };
         let down = dice.log_between(self.shape.restart_us.0, self.shape.restart_us.1);
         self.counters.crashes_in_round += 1;
-        self.trace.fault(self.now, format!("broker {node} crashed between two outputs ({kind:?}, back after {down} us)"));
+        self.trace.fault(
+            self.now,
+            Some(node),
+            format!("broker {node} crashed between two outputs ({kind:?}, back after {down} us)"),
+        );
         self.crash(node, kind, Some(down));
     }
 }

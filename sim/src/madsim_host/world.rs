@@ -177,7 +177,7 @@ impl SharedWorld {
             verdict = verdict.and(one);
         }
         if let DiskStage::Failed(what) = &done.stage {
-            inner.trace.fault(now, format!("disk of broker {node} failed: {what}"));
+            inner.trace.fault(now, Some(node), format!("disk of broker {node} failed: {what}"));
         }
         drop(guard);
         self.judge(verdict);
@@ -201,7 +201,7 @@ impl SharedWorld {
 
     pub(super) fn note_fault(&self, what: String) {
         let now = self.now_us();
-        self.lock().trace.fault(now, what);
+        self.lock().trace.fault(now, None, what);
     }
 }
 

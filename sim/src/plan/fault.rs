@@ -226,6 +226,49 @@ impl FaultKind {
                 | FaultKind::LieSync { .. }
         )
     }
+
+    /// The broker that the fault hits, if it names just one.
+    pub(crate) fn node(&self) -> Option<usize> {
+        match self {
+            FaultKind::Crash { node, .. }
+            | FaultKind::Pause { node, .. }
+            | FaultKind::Isolate { node, .. }
+            | FaultKind::CutClient { node, .. }
+            | FaultKind::StepWall { node, .. }
+            | FaultKind::SlowDisk { node, .. }
+            | FaultKind::FailSync { node, .. }
+            | FaultKind::HangDisk { node, .. }
+            | FaultKind::FillDisk { node, .. }
+            | FaultKind::Reset { node, .. }
+            | FaultKind::Rot { node, .. }
+            | FaultKind::CutClientOneWay { node, .. }
+            | FaultKind::RotLive { node, .. }
+            | FaultKind::Unreadable { node, .. }
+            | FaultKind::Misdirect { node, .. }
+            | FaultKind::LieSync { node, .. }
+            | FaultKind::Wipe { node, .. }
+            | FaultKind::FailFolder { node, .. }
+            | FaultKind::LoseFolder { node, .. }
+            | FaultKind::Misread { node, .. }
+            | FaultKind::Swizzle { node, .. }
+            | FaultKind::Stop { node, .. } => Some(*node),
+            FaultKind::CrashAll { .. }
+            | FaultKind::CrashLeader { .. }
+            | FaultKind::PauseLeader { .. }
+            | FaultKind::CutOneWay { .. }
+            | FaultKind::CutLink { .. }
+            | FaultKind::IsolateLeader { .. }
+            | FaultKind::PairLeader { .. }
+            | FaultKind::Split { .. }
+            | FaultKind::FlipBatch { .. }
+            | FaultKind::Replay { .. }
+            | FaultKind::IsolateController { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::Ring { .. }
+            | FaultKind::LossyLink { .. }
+            | FaultKind::NarrowLink { .. } => None,
+        }
+    }
 }
 
 impl fmt::Display for FaultKind {

@@ -60,7 +60,7 @@ impl Run {
             | FaultKind::NarrowLink { .. }
             | FaultKind::LieSync { .. }) => kind,
         };
-        self.cluster.trace.fault(self.cluster.now, kind.to_string());
+        self.cluster.trace.fault(self.cluster.now, kind.node(), kind.to_string());
         match kind {
             FaultKind::Crash { node, kind, down_us } => self.cluster.crash(node, kind, Some(down_us)),
             FaultKind::CrashAll { kind, down_us } => {
@@ -198,7 +198,7 @@ impl Run {
     }
 
     pub(super) fn heal(&mut self) {
-        self.cluster.trace.fault(self.cluster.now, "all faults end".into());
+        self.cluster.trace.fault(self.cluster.now, None, "all faults end".into());
         self.cluster.heal();
         self.shared.is_final = true;
         if let Some(tallies) = &mut self.tallies {
