@@ -1,6 +1,7 @@
 //! `ottla cluster`: shows the state of the cluster, moves replicas, adds and removes controllers, and unregisters brokers.
 
 mod moves;
+mod wait;
 
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
@@ -29,6 +30,12 @@ pub enum ClusterCommand {
         #[command(flatten)]
         print: Print,
     },
+    /// Wait until all brokers answer, and all replicas are in sync. Use it between the restarts of brokers.
+    ///
+    /// The command exits with code 1 if the cluster is not whole after --patience-ms. It checks only the topics that the user may
+    /// describe.
+    #[command(after_help = "Examples:\n  ottla cluster wait --brokers 3")]
+    Wait(wait::Wait),
     /// Move all replicas off a broker, and report when it is safe to stop the broker.
     ///
     /// The command sets cordoned.log.dirs on the broker, if the broker is running. The broker then gets no new replicas until you
@@ -81,6 +88,7 @@ impl ClusterCommand {
                 print.report(&report)?;
                 return Ok(if is_available { ExitCode::SUCCESS } else { ExitCode::FAILURE });
             }
+            ClusterCommand::Wait(wait) => wait.run()?,
             ClusterCommand::Drain { broker, moving } => moving.drain(broker)?,
             ClusterCommand::Balance(moving) => moving.balance()?,
             ClusterCommand::AddController(Node { id, reach }) => {
