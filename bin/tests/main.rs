@@ -30,6 +30,7 @@ mod logs;
 mod manual;
 mod metrics;
 mod network_threads;
+mod reference;
 mod sasl;
 mod secure_client;
 mod secured;

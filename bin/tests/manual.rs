@@ -18,7 +18,7 @@ fn shown(text: &str) -> Vec<Vec<&str>> {
         // `KAFKA_LOG_DIRS=/var/lib/ottla` is a variable.
         let is_program = |word: &str| word == "ottla" || (word.ends_with("/ottla") && !word.contains('='));
         for (at, _) in words.iter().enumerate().filter(|(_, word)| is_program(word)) {
-            let is_end = |word: &str| ["|", "#", "&&", ">"].contains(&word);
+            let is_end = |word: &str| ["|", "#", "&&", ">", "-->"].contains(&word);
             let command: Vec<&str> = words[at + 1..].iter().copied().take_while(|word| !is_end(word)).collect();
             found.extend((!command.is_empty()).then_some(command));
         }

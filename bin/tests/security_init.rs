@@ -1,12 +1,10 @@
-//! The files of `ottla security init`, and the commands of the book's page "Secure a cluster" as it shows them.
+//! The files of `ottla security init`.
 
-use crate::broker::{OTTLA, folder, ottla, without_settings};
+use crate::broker::{folder, ottla};
 use crate::secured::init;
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 /// All files below a folder with their text.
 fn files(folder: &Path) -> BTreeMap<PathBuf, String> {
@@ -57,25 +55,4 @@ fn secrets_are_private_and_no_run_loses_a_file() {
     let said = |name: &str| String::from_utf8(init(&keys.join(name), &["--broker", name]).stderr).expect("UTF-8");
     assert!(said("a,b,c").contains("--broker a --broker b --broker c") && said("localhost").is_empty());
     let _ = std::fs::remove_dir_all(keys);
-}
-
-/// The test changes only the first port, to one above the ports of `examples.rs`.
-#[test]
-fn the_books_page_leads_to_a_client_that_writes() {
-    let (steps, _) = include_str!("../book/src/security.md").split_once("## Use real machines").expect("the steps end there");
-    let script: String = steps.split("```sh\n").skip(1).filter_map(|block| block.split("```").next()).collect();
-    let is_free = |first: &u16| (0..9).all(|at| TcpListener::bind(("127.0.0.1", first + at / 3 * 100 + at % 3)).is_ok());
-    let port = (0..30).map(|step| 32_430 + u16::try_from((std::process::id() + step) % 30).expect("small") * 3).find(is_free);
-    let script = script.replace("ottla security init", &format!("ottla security init --port {}", port.expect("free ports")));
-    let script =
-        format!("trap 'kill -9 $(jobs -p)' EXIT\n{script}echo x | ottla produce other --command-config alice.properties || true");
-    let (home, programs) = (folder("security-page"), Path::new(OTTLA).parent().expect("a folder").display());
-    let mut shell = Command::new("bash");
-    without_settings(&mut shell);
-    shell.args(["-e", "-o", "pipefail", "-c", &script]).current_dir(&home).stdin(Stdio::null());
-    let output = shell.env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default())).output().expect("a bash");
-    let (printed, said) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success() && printed.contains("\npaid\n"), "{printed}{said}see {}", home.display());
-    assert!(said.contains("TOPIC_AUTHORIZATION_FAILED"), "{said}");
-    let _ = std::fs::remove_dir_all(home);
 }

@@ -17,6 +17,7 @@ import sys
 import tempfile
 import time
 
+import book_html
 import book_needs
 from book_page import Page, names
 from brokers import ROOT, LaneFailed, LaneSkipped, binary, main, say, with_parent
@@ -118,18 +119,20 @@ def need_namespaces():
         raise LaneSkipped("the pages use default ports, and `%s` gives them no network of their own here" % " ".join(UNSHARE)) from e
 
 
-def run_pages(wanted, needs=book_needs.NEEDS, side_by_side=SIDE_BY_SIDE, seconds=STEP_SECONDS):
+def run_pages(wanted, needs=book_needs.NEEDS, side_by_side=SIDE_BY_SIDE, seconds=STEP_SECONDS, untried=()):
     """Runs the pages with these names, and lists the blocks that it left out. `needs` has a function for each name in a page's
-    `<!-- needs: … -->`, which installs something and returns variables for the shell, or raises `Missing`."""
+    `<!-- needs: … -->`, which installs something and returns variables for the shell, or raises `Missing`.
+    `untried` has the parts that the lane has left out before."""
     need_namespaces()
     pages = [Page(name) for name in wanted]
     continued = {earlier.name for page in pages for earlier in page.with_earlier()[:-1]}
     walks = [page.with_earlier() for page in pages if page.name not in continued and any(not step.is_skipped for step in page.steps)]
-    failed, untried = [], []
+    failed, passed, untried = [], [], list(untried)
     def run(chain):
         title, started = " > ".join(page.name for page in chain), time.monotonic()
         try:
             walk(chain, book_needs.install([need for page in chain for need in page.needs], needs), seconds)
+            passed.append(title)
             say("ok      %s (%.0f s)" % (title, time.monotonic() - started))
         except book_needs.Missing as e:
             untried.append("%s (%s)" % (title, e))
@@ -141,7 +144,7 @@ def run_pages(wanted, needs=book_needs.NEEDS, side_by_side=SIDE_BY_SIDE, seconds
     report([step for page in pages for step in page.steps if not step.file and step.how != "hidden"])
     if failed:
         raise LaneFailed("the commands of %s don't work" % ", ".join(failed))
-    if untried and len(untried) == len(walks):
+    if untried and not passed:
         raise LaneSkipped("; ".join(untried))
     if untried:
         say("not everything was tried: %s" % "; ".join(untried))
@@ -183,7 +186,8 @@ def lane():
     if sys.argv[1:]:
         return run_pages(sys.argv[1:])
     check_the_check()
-    run_pages(names())
+    untried = book_html.check()
+    run_pages(names(), untried=untried)
 
 
 if __name__ == "__main__":

@@ -3,14 +3,16 @@
 A page has no network. So each function here downloads first, into the folders of the lane `clients`, and returns the variables with
 which the page's own commands find the result. Its PATH goes before the usual one.
 """
+import json
 import os
+import shlex
 import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients"))
 import catalogue
-from catalogue import Missing
-from brokers import LaneFailed
+from catalogue import BUILD, Missing
+from brokers import ROOT, LaneFailed
 
 ONE_AT_A_TIME = threading.Lock()
 
@@ -20,7 +22,69 @@ def command(name):
     return lambda: catalogue.need_command(name, name)
 
 
-NEEDS = {name: command(name) for name in ("curl", "jq", "kcat", "openssl")}
+def java():
+    """Maven's own repository has the client afterwards. Java finds it whatever HOME says."""
+    catalogue.java()
+
+
+def go():
+    catalogue.go("franz-go")()
+    builds, modules = catalogue.run("go env", ["go", "env", "GOCACHE", "GOMODCACHE"]).splitlines()
+    return {"GOCACHE": builds, "GOMODCACHE": modules, "GOPROXY": "file://%s/cache/download" % modules, "GOSUMDB": "off",
+            "GONOPROXY": "none", "GOTOOLCHAIN": "local"}
+
+
+def python():
+    return {"PATH": os.path.dirname(catalogue.python("confluent")()[0]), "PIP_NO_INDEX": "1"}
+
+
+def node():
+    catalogue.need_command("npm", "nodejs", "npm")
+    cache = os.path.join(BUILD, "clients", "npm-cache")
+    with open(os.path.join(catalogue.HERE, "kafkajs", "package.json")) as file:
+        package = "kafkajs@" + json.load(file)["dependencies"]["kafkajs"]
+    catalogue.run("npm install", ["npm", "install", "--prefer-offline", "--no-audit", "--cache", cache, "--prefix", cache, package])
+    registry = catalogue.run("npm config", ["npm", "config", "get", "registry"]).strip()
+    return {"npm_config_cache": cache, "npm_config_registry": registry, "npm_config_offline": "true"}
+
+
+def rust():
+    catalogue.rust("rdkafka")()
+    homes = {name + "_HOME": os.environ.get(name + "_HOME", os.path.expanduser("~/." + name.lower())) for name in ("CARGO", "RUSTUP")}
+    return dict(homes, CARGO_TARGET_DIR=os.path.join(BUILD, "clients", "rust"), CARGO_NET_OFFLINE="true")
+
+
+def mirrormaker():
+    """The script of Kafka's download, for the same classes from Maven. KAFKA_LIBS has them, with Kafka Connect."""
+    pom = os.path.join(ROOT, "jepsen", "ecosystem", "pom.xml")
+    argv = catalogue.java_program("org.apache.kafka.connect.mirror.MirrorMaker", [], pom, log="warn")
+    folder = os.path.join(BUILD, "clients", "ecosystem")
+    script = os.path.join(folder, "connect-mirror-maker.sh")
+    with open(script, "w") as out:
+        out.write('#!/bin/sh\nexec %s "$@"\n' % shlex.join(argv))
+    os.chmod(script, 0o755)
+    return {"PATH": folder, "KAFKA_LIBS": os.path.join(folder, "libs")}
+
+
+def simulator():
+    """$SIMULATOR, or the build of the lane `sim`. `cargo sim` would compile everything again with its own profile."""
+    if "SIMULATOR" not in os.environ:
+        catalogue.run("cargo build", ["cargo", "build", "--release", "--locked", "-p", "ottla-sim", "--bin", "sim"], cwd=ROOT)
+        return {"SIMULATOR": os.path.join(os.path.dirname(BUILD), "release", "sim")}
+    return None
+
+
+def conda(package):
+    """A program from conda-forge; returns the folder that has it."""
+    folder = os.path.join(BUILD, package)
+    if not os.path.exists(os.path.join(folder, "bin", package)):
+        catalogue.run("micromamba", ["micromamba", "create", "-y", "-q", "-p", folder, "-c", "conda-forge", package])
+    return os.path.join(folder, "bin")
+
+
+NEEDS = {name: command(name) for name in ("curl", "jq", "kcat", "openssl", "prometheus")}
+NEEDS["pgrep"] = lambda: catalogue.need_command("pgrep", "procps")
+NEEDS.update({need.__name__: need for need in (java, go, python, node, rust, mirrormaker, simulator)})
 
 
 def install(wanted, needs):

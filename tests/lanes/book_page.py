@@ -32,6 +32,7 @@ from brokers import ROOT, LaneFailed
 
 PAGES = os.path.join(ROOT, "bin", "book", "src")
 PIECE = re.compile(r"(?ms)^(?P<indent> *)```(?P<info>[^\n]*)\n(?P<code>.*?)^(?P=indent)```$|^ *<!--(?P<comment>.*?)-->")
+COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 MARKER = re.compile(r"(not run): (\S.*)|(run by lane) (\S+)|(keeps running)(?:, ready at: (\S.*))?|(fails|repeat)()")
 
 
@@ -51,7 +52,7 @@ class Step:
 
     def missing(self, output):
         """The expected lines that the output lacks."""
-        lines = [" ".join(line.split()) for line in output.splitlines()]
+        lines = [" ".join(line.split()) for line in COLOUR.sub("", output).splitlines()]
         def is_there(wanted):
             pattern = re.compile(".*".join(re.escape(part) for part in " ".join(wanted.split()).split("…")))
             return any(pattern.fullmatch(line) for line in lines)

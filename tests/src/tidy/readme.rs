@@ -25,9 +25,11 @@ pub(super) fn documents(tree: &Tree) -> impl Iterator<Item = &super::tree::File>
     tree.select("", ".md").filter(|f| !f.path.starts_with("tests/golden/probe/"))
 }
 
-/// The documents for users: the README and the pages of the book.
+/// The documents for users: the README and the pages of the book, except those whose words come from the code.
 pub(super) fn manual(tree: &Tree) -> impl Iterator<Item = &super::tree::File> {
-    tree.select("", ".md").filter(|f| f.path == "README.md" || f.path.starts_with("bin/book/"))
+    const GENERATED: [&str; 3] = ["bin/book/src/settings.md", "bin/book/src/metrics.md", "bin/book/src/all-limits.md"];
+    let is_written = |f: &&super::tree::File| !GENERATED.contains(&f.path.as_str());
+    tree.select("", ".md").filter(|f| f.path == "README.md" || f.path.starts_with("bin/book/")).filter(is_written)
 }
 
 /// A README that has grown beyond [`README_LINES_MAX`], or that is missing.
