@@ -1,4 +1,9 @@
 //! Embeds folders of files in the binary. Each folder becomes a table of paths and contents in `embedded.rs`.
+//!
+//! The book becomes such a table after `book/offline/render.rs` has rendered it.
+
+#[path = "book/offline/render.rs"]
+mod book;
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -26,6 +31,13 @@ fn main() {
         code.push_str("];\n");
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
+    println!("cargo::rerun-if-changed=book");
+    code.push_str("/// The pages of the book as HTML and as text.\npub static BOOK: &[(&str, &[u8])] = &[\n");
+    for (number, (path, bytes)) in book::files(&package.join("book")).into_iter().enumerate() {
+        fs::write(out.join(format!("book-{number}")), bytes).expect("cargo's folder is writable");
+        writeln!(code, "    ({path:?}, include_bytes!(\"book-{number}\")),").expect("a string grows");
+    }
+    code.push_str("];\n");
     fs::write(out.join("embedded.rs"), code).expect("cargo's folder is writable");
 }
 

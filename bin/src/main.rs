@@ -13,6 +13,7 @@ mod data_folders;
 mod datetime;
 mod dev;
 mod disk;
+mod docs;
 mod entropy;
 mod first_users;
 mod history;
@@ -81,6 +82,8 @@ enum Command {
     Serve(serve::Serve),
     /// Run a cluster of three brokers on this machine, for tests and first steps.
     Dev(dev::Dev),
+    /// Open the book in a browser, or print one of its pages. It needs no network.
+    Docs(docs::Docs),
     /// Tools.
     #[command(flatten)]
     Tool(cli::Command),
@@ -114,6 +117,7 @@ fn main() -> ExitCode {
     match ottla.command {
         Command::Serve(serve) => serve.run(),
         Command::Dev(dev) => dev.run(),
+        Command::Docs(docs) => docs.run(),
         Command::Tool(tool) => tool.run(),
         Command::InstallLinks(links) => links.run(),
         Command::Completions { shell } => {

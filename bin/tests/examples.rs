@@ -139,6 +139,7 @@ impl Place {
         without_settings(&mut shell);
         shell.args(["-o", "pipefail", "-c", text]).current_dir(&self.folder).env("HOME", &self.folder).stdin(Stdio::null());
         shell.env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default()));
+        shell.env("BROWSER", "true");
         if SECURE.iter().any(|words| text.contains(words)) {
             shell.env("OTTLA_CLIENT_CONFIG", "secure/security/admin.properties");
         }
@@ -225,7 +226,7 @@ fn every_example_works_as_typed() {
     std::fs::write(place.folder.join("server.properties"), include_str!("fixtures/server.properties")).expect("writable");
     std::fs::create_dir_all(place.folder.join(".config/fish/completions")).expect("writable");
     // Examples that neither begin nor end something run side by side, after the ones that others need.
-    let is_server = |example: &&str| SERVERS.iter().any(|server| example.contains(server));
+    let is_server = |example: &&str| *example == "ottla docs" || SERVERS.iter().any(|server| example.contains(server));
     let (apart, in_order): (Vec<&str>, Vec<&str>) = examples.into_iter().partition(|e| rank(e) == FIRST.len() && !is_server(e));
     let mut apart = Some(apart);
     for example in in_order {

@@ -11,6 +11,7 @@ mod commands;
 mod committed_records;
 mod console_server;
 mod controller_log;
+mod docs;
 mod doctor;
 mod doctor_security;
 mod earlier_cluster;

@@ -12,8 +12,8 @@ use crate::configuration::{Anonymous, CONSOLE_ANONYMOUS, NodeConfiguration};
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
-use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue};
-use hyper::{Method, Request, Response, StatusCode};
+use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION};
+use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use ottla_core::security::Identity;
 use serde_json::json;
 use std::net::SocketAddr;
@@ -41,6 +41,7 @@ pub struct Front(Arc<Shared>);
 struct Shared {
     routes: &'static [Route],
     assets: Assets,
+    book: Assets,
     gateway: Gateway,
     hosts: Hosts,
     is_read_only: bool,
@@ -56,6 +57,7 @@ impl Front {
         Front(Arc::new(Shared {
             routes,
             assets,
+            book: Assets::embedded(super::embedded::BOOK),
             gateway,
             hosts: Hosts::of(node),
             is_read_only: node.console.anonymous == Some(Anonymous::Read),
@@ -76,7 +78,7 @@ impl Front {
                 return Err(Refusal::new(405, "METHOD_NOT_ALLOWED", "Use GET for this path."));
             }
             let front = self.clone();
-            return self.0.files.run(move || front.0.assets.answer(head.uri.path(), &head.headers)).await;
+            return self.0.files.run(move || front.file(head.uri.path(), &head.headers)).await;
         }
         if method != Method::GET {
             check_change(&head.headers, !body.is_end_stream())?;
@@ -95,6 +97,17 @@ impl Front {
         (call.headers, call.body) = (head.headers, body);
         let front = self.clone();
         self.0.handlers.run(move || front.deliver(handle(&mut call)?, call)).await?
+    }
+
+    /// A file of the page or of the book. May block.
+    fn file(&self, path: &str, headers: &HeaderMap) -> Response<Body> {
+        if path == "/docs" {
+            // The links of the book are relative, and need the slash.
+            let mut response = Body::text(StatusCode::PERMANENT_REDIRECT, "The book is at docs/.\n");
+            response.headers_mut().insert(LOCATION, HeaderValue::from_static("docs/"));
+            return response;
+        }
+        path.strip_prefix("/docs/").map_or_else(|| self.0.assets.answer(path, headers), |path| self.0.book.answer(path, headers))
     }
 
     /// Tells the page who the caller is, and what it may do.
@@ -161,11 +174,15 @@ impl Site for Front {
     };
 
     async fn answer(&self, request: Request<Incoming>, from: SocketAddr) -> Response<Body> {
-        let mut response = self.respond(request, from).await.unwrap_or_else(|refusal| refusal.response());
-        for (name, value) in PROTECTION {
-            response.headers_mut().insert(name, HeaderValue::from_static(value));
-        }
-        response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-        response
+        protect(self.respond(request, from).await.unwrap_or_else(|refusal| refusal.response()))
     }
+}
+
+/// Adds the headers that restrict what a browser does with a response.
+pub fn protect(mut response: Response<Body>) -> Response<Body> {
+    for (name, value) in PROTECTION {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
 }

@@ -33,7 +33,7 @@ pub mod embedded {
 pub use assets::Assets;
 pub use body::Body;
 pub use call::{Call, Caller, Reply};
-pub use front::Front;
+pub use front::{Front, protect};
 pub use gateway::Gateway;
 pub use here::Here;
 pub use refusal::Refusal;
