@@ -37,7 +37,7 @@ fn parse_datetime(text: &str) -> Option<i64> {
         && (0..60).contains(&minute)
         && (0..60).contains(&second);
     let seconds = days(year, month, day) * DAY + hour * 3600 + minute * 60 + second - ahead;
-    is_valid.then_some(seconds * 1000 + millis)
+    seconds.checked_mul(1000)?.checked_add(millis).filter(|_| is_valid)
 }
 
 /// The present time in milliseconds since 1970.
@@ -66,6 +66,22 @@ fn parse_duration(text: &str) -> Option<Duration> {
         }
     }
     Duration::try_from_secs_f64(seconds).ok().filter(|_| rest.is_empty())
+}
+
+/// Milliseconds of `5m`, `1h30m` or `-1.5s`. The units are `d`, `h`, `m`, `s` and `ms`.
+pub fn span_ms(text: &str) -> Option<i64> {
+    let (sign, mut rest) = text.strip_prefix('-').map_or((1.0, text), |rest| (-1.0, rest));
+    let mut ms = 0.0;
+    loop {
+        let (count, after) = rest.split_at(rest.find(char::is_alphabetic)?);
+        let units = [("ms", 1.0), ("s", 1e3), ("m", 6e4), ("h", 36e5), ("d", 864e5)];
+        let (unit, length) = units.into_iter().find(|(unit, _)| after.starts_with(unit))?;
+        ms += amount(count)? * length;
+        rest = &after[unit.len()..];
+        if rest.is_empty() {
+            return (ms < 1e18).then_some((sign * ms).round() as i64);
+        }
+    }
 }
 
 /// A time in UTC, in the form of a pattern such as `yyyy-MM-dd HH:mm:ss:SSS`. Knows these letters only.
@@ -135,6 +151,7 @@ mod tests {
             ("2026-01-31T", None),
             ("2026-01-31T1:2:3:4", None),
             ("2026-01-31T00:00:00+", None),
+            ("999999999-01-01T00:00:00", None),
             ("soon", None),
         ];
         for (text, expected) in cases {
@@ -147,6 +164,12 @@ mod tests {
         let time = UNIX_EPOCH + Duration::from_millis(1_769_884_200_250);
         assert_eq!(format(time, "yyyy-MM-dd HH:mm:ss:SSS"), "2026-01-31 18:30:00:250");
         assert_eq!(format(time, "HH:mm"), "18:30");
+    }
+
+    #[test]
+    fn spans_have_short_units() {
+        assert_eq!(["5m", "1h30m", "-1.5s", "2d20ms"].map(span_ms), [300_000, 5_400_000, -1500, 172_800_020].map(Some));
+        assert_eq!(["", "5", "m", "5x", "5m3", "--5m", "99999999999999999d"].map(span_ms), [None; 7]);
     }
 
     #[test]
