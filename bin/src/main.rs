@@ -3,6 +3,7 @@
 mod advice;
 mod audit_file;
 mod background;
+mod cel;
 mod cli;
 mod client;
 mod configuration;
@@ -11,6 +12,7 @@ mod cpu_ticks;
 mod data_folder;
 mod data_folders;
 mod datetime;
+mod decode;
 mod dev;
 mod disk;
 mod docs;

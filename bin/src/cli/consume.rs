@@ -10,6 +10,7 @@ use super::names::TopicName;
 use super::output::{Cell, Format, object};
 use super::{Failed, Print, Reach};
 use crate::client::{Client, Committed, EARLIEST, Found, LATEST, OutOfRange, Reader, TopicPartition};
+use crate::decode::{self, Decoded, Decoder, Layout};
 use crate::signals::Stop;
 use ottla_core::protocol::Text;
 pub use session::{End, Limits, Session};
@@ -23,8 +24,13 @@ Examples:
   ottla consume orders --max-messages 3
   ottla consume --bootstrap-server 127.0.0.1:9092 --topic orders --from-beginning --max-messages 3
   ottla consume orders --partition 0 --offset 1 --timeout-ms 1000 --output json
+  ottla consume orders --decode --max-messages 3          # shows binary values as hex, and internal topics as JSON
   ottla consume orders --isolation read_committed --timeout-ms 1000
   ottla consume orders --group billing --max-messages 1   # the next call continues after this record";
+
+/// The fields of a record in JSON. The last four need `--decode`.
+const COLUMNS: [&str; 9] =
+    ["partition", "offset", "timestamp", "key", "value", "key_format", "key_note", "value_format", "value_note"];
 
 /// The offset at which to start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -83,6 +89,10 @@ pub struct Consume {
     /// Print each record's key, then this text, then its value. A missing key appears as `null`.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
+    /// Print keys and values as the console shows them: internal topics as JSON, and bytes that are not text as hex. With
+    /// --decode=json, --decode=text or --decode=hex, all values get that format. --output json also names the formats.
+    #[arg(long, value_name = "FORMAT", num_args = 0..=1, require_equals = true, default_missing_value = "auto", value_parser = ["auto", "json", "text", "hex"])]
+    decode: Option<String>,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -173,13 +183,22 @@ impl Consume {
 
     fn write(&self, output: &mut Vec<u8>, found: &Found<'_>) {
         let (key, value) = (found.record.key, found.record.value);
+        let decoded = self.decode.as_ref().map(|name| {
+            let insisted = decode::Format::chosen(name).ok().flatten();
+            Decoder { layout: Layout::of(self.topic.as_str()), key: None, value: insisted }.decode(key, value)
+        });
+        let texts = decoded.as_ref().map(|parts| parts.each_ref().map(|part| part.as_ref().map(|part| part.text(usize::MAX))));
+        let [key, value] =
+            texts.as_ref().map_or([key, value], |texts| texts.each_ref().map(|text| text.as_deref().map(str::as_bytes)));
         match self.print.output {
             Format::Json => {
                 let text = |bytes: Option<&[u8]>| {
                     bytes.map_or(Cell::None, |bytes| Cell::Text(String::from_utf8_lossy(bytes).into_owned()))
                 };
-                let row = [found.at.partition.into(), found.offset.into(), found.timestamp.into(), text(key), text(value)];
-                output.extend_from_slice(object(&["partition", "offset", "timestamp", "key", "value"], &row).as_bytes());
+                let mut row =
+                    vec![found.at.partition.into(), found.offset.into(), found.timestamp.into(), text(key), text(value)];
+                row.extend(decoded.iter().flatten().flat_map(|part| remarks(part.as_ref())));
+                output.extend_from_slice(object(&COLUMNS[..row.len()], &row).as_bytes());
             }
             Format::Table => {
                 if let Some(separator) = &self.key_separator {
@@ -191,6 +210,12 @@ impl Consume {
         }
         output.push(b'\n');
     }
+}
+
+/// The format of a key or value, and the decoder's note.
+fn remarks(part: Option<&Decoded<'_>>) -> [Cell; 2] {
+    let texts = [part.map(|part| part.format.name().to_owned()), part.and_then(|part| part.note.clone())];
+    texts.map(|text| text.map_or(Cell::None, Cell::Text))
 }
 
 #[cfg(test)]

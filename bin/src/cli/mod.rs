@@ -16,7 +16,7 @@ pub mod group;
 pub mod log;
 mod names;
 pub mod output;
-mod partitioner;
+pub mod partitioner;
 pub mod produce;
 mod quota;
 mod reach;

@@ -50,7 +50,7 @@ pub use log_offsets::{ByLeader, EARLIEST, LATEST, NEWEST, Place};
 pub use member::{Assignment, Member, Standing};
 pub use mistake::Mistake;
 pub use properties::{ClientFile, scram_login};
-pub use reader::{Flow, Found, OutOfRange, Reader};
+pub use reader::{Aborted, Flow, Found, OutOfRange, Reader, next_batch};
 pub use retries::Retries;
 pub use scope::Scope;
 pub use security::{CONFIG_VARIABLE, Security};

@@ -246,20 +246,21 @@ impl Reader {
 }
 
 /// The transactions that a partition's answer must skip. Empty if the broker was not asked to say so.
-struct Aborted {
+pub struct Aborted {
     /// Producer and first offset, in the order of the offsets.
     ahead: Vec<response::AbortedTransactions>,
     open: BTreeSet<i64>,
 }
 
 impl Aborted {
-    fn new(mut ahead: Vec<response::AbortedTransactions>) -> Aborted {
+    /// From the list in an answer.
+    pub fn new(mut ahead: Vec<response::AbortedTransactions>) -> Aborted {
         ahead.sort_by_key(|aborted| std::cmp::Reverse(aborted.first_offset));
         Aborted { ahead, open: BTreeSet::new() }
     }
 
     /// Whether the records of this batch are not for users: they are control records or belong to an aborted transaction.
-    fn skips(&mut self, header: &BatchHeader, body: &Bytes) -> bool {
+    pub fn skips(&mut self, header: &BatchHeader, body: &Bytes) -> bool {
         while let Some(aborted) = self.ahead.pop_if(|aborted| aborted.first_offset <= header.offset_last().0) {
             self.open.insert(aborted.producer_id);
         }

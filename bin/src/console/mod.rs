@@ -15,6 +15,7 @@ mod listing;
 mod nodes;
 mod outlook;
 mod partitions;
+mod records;
 mod reset;
 mod roles;
 mod round;

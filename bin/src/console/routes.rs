@@ -1,6 +1,6 @@
 //! The table of the API's routes. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
-use super::{acls, cluster, events, groups, nodes, partitions, reset, roles, series, settings, topics, users};
+use super::{acls, cluster, events, groups, nodes, partitions, records, reset, roles, series, settings, topics, users};
 use crate::http::Route;
 
 /// All routes. The first one that matches wins.
@@ -15,6 +15,10 @@ pub const ROUTES: &[Route] = &[
     Route::get("/api/topics/{topic}/partitions", partitions::of_topic),
     Route::post("/api/topics/{topic}/partitions", topics::grow),
     Route::patch("/api/topics/{topic}/settings", settings::change),
+    Route::get("/api/topics/{topic}/records", records::search),
+    Route::post("/api/topics/{topic}/records", records::write),
+    Route::get("/api/topics/{topic}/records/{partition}/{offset}", records::record),
+    Route::get("/api/topics/{topic}/records/{partition}/{offset}/{part}", records::download),
     Route::get("/api/groups", groups::list),
     Route::get("/api/groups/{group}", groups::describe),
     Route::delete("/api/groups/{group}", groups::delete),

@@ -14,6 +14,7 @@ use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request, response};
 use ottla_core::protocol::{Bytes, ErrorCode, Text};
 use ottla_core::record::{BatchBuilder, Codec, Draft};
+use std::borrow::BorrowMut;
 use std::collections::BTreeMap;
 
 /// A batch with this many bytes of records is full. Brokers accept 1 MiB by default.
@@ -59,10 +60,10 @@ pub struct Written {
     pub offset_last: Option<i64>,
 }
 
-/// A producer of one topic.
-pub struct Producer {
+/// A producer of one topic. It owns its client, or borrows it.
+pub struct Producer<C = Client> {
     settings: Settings,
-    client: Client,
+    client: C,
     partitions: i32,
     leaders: BTreeMap<i32, i32>,
     /// Producer id and epoch.
@@ -78,39 +79,12 @@ pub struct Producer {
 impl Producer {
     /// Finds the partitions of the topic, which must exist.
     pub fn start(client: Client, settings: Settings) -> Result<Producer, Failed> {
-        let mut producer = Producer::new(client, settings)?;
-        if producer.settings.acks == Acks::All {
-            producer.identity = identity(&mut producer.client)?;
-        }
-        Ok(producer)
-    }
-
-    fn new(mut client: Client, settings: Settings) -> Result<Producer, Failed> {
-        let Settings { topic, partition, .. } = &settings;
-        let partitions = client.persist(|client| client.partitions(topic))?;
-        let count = i32::try_from(partitions.len()).expect("partition numbers are i32");
-        if let Some(partition) = partition.filter(|partition| *partition >= count) {
-            return Err(Failed(format!(
-                "topic {topic} has no partition {partition}; it has {count} partitions, numbered from 0"
-            )));
-        }
-        Ok(Producer {
-            client,
-            partitions: count,
-            leaders: leaders(&partitions),
-            identity: None,
-            transaction: None,
-            sequences: BTreeMap::new(),
-            batches: BTreeMap::new(),
-            sticky: 0,
-            written: BTreeMap::new(),
-            settings,
-        })
+        Ok(Producer::checked(client, settings)?.identified()?)
     }
 
     /// The same, for records in transactions. A transaction that takes longer than `timeout_ms` is aborted.
     pub fn start_transactional(client: Client, settings: Settings, id: &str, timeout_ms: i32) -> Result<Producer, Failed> {
-        let mut producer = Producer::new(client, settings)?;
+        let mut producer = Producer::checked(client, settings)?;
         let transaction = Transaction::start(&mut producer.client, id, timeout_ms)?;
         producer.identity = Some(transaction.identity());
         producer.transaction = Some(transaction);
@@ -138,6 +112,49 @@ impl Producer {
         Ok(())
     }
 
+    fn checked(client: Client, settings: Settings) -> Result<Producer, Failed> {
+        let producer = Producer::new(client, settings)?;
+        let (Settings { topic, partition, .. }, count) = (&producer.settings, producer.partitions);
+        if let Some(partition) = partition.filter(|partition| *partition >= count) {
+            return Err(Failed(format!(
+                "topic {topic} has no partition {partition}; it has {count} partitions, numbered from 0"
+            )));
+        }
+        Ok(producer)
+    }
+}
+
+impl<'a> Producer<&'a mut Client> {
+    /// A producer without transactions, for a caller that keeps its client and needs the error codes.
+    pub fn borrowing(client: &'a mut Client, settings: Settings) -> Result<Self, Failure> {
+        Producer::new(client, settings)?.identified()
+    }
+}
+
+impl<C: BorrowMut<Client>> Producer<C> {
+    fn new(mut client: C, settings: Settings) -> Result<Self, Failure> {
+        let partitions = client.borrow_mut().persist(|client| client.partitions(&settings.topic))?;
+        Ok(Producer {
+            client,
+            partitions: i32::try_from(partitions.len()).expect("partition numbers are i32"),
+            leaders: leaders(&partitions),
+            identity: None,
+            transaction: None,
+            sequences: BTreeMap::new(),
+            batches: BTreeMap::new(),
+            sticky: 0,
+            written: BTreeMap::new(),
+            settings,
+        })
+    }
+
+    fn identified(mut self) -> Result<Self, Failure> {
+        if self.settings.acks == Acks::All {
+            self.identity = identity(self.client.borrow_mut())?;
+        }
+        Ok(self)
+    }
+
     /// The acknowledged records of each partition.
     pub fn written(&self) -> &BTreeMap<i32, Written> {
         &self.written
@@ -149,6 +166,11 @@ impl Producer {
             Some(key) => partition_of(key, self.partitions),
             None => self.sticky,
         });
+        Ok(self.add_to(partition, record)?)
+    }
+
+    /// The same, for a partition that the topic has.
+    pub fn add_to(&mut self, partition: i32, record: &Draft<'_>) -> Result<(), Failure> {
         let (identity, codec, is_transactional) = (self.identity, self.settings.codec, self.transaction.is_some());
         let sequence = self.sequences.get(&partition).copied().unwrap_or(0);
         let batch = self.batches.entry(partition).or_insert_with(|| match identity {
@@ -158,19 +180,25 @@ impl Producer {
         });
         batch.add(&Draft { timestamp: now_ms(), ..*record });
         let is_full = batch.count().unsigned_abs() >= self.settings.batch_records || batch.body_bytes() >= BATCH_BYTES;
-        if is_full { self.flush() } else { Ok(()) }
+        if is_full { self.send_batches() } else { Ok(()) }
     }
 
     /// Sends the collected batches and waits for the acknowledgements.
     pub fn flush(&mut self) -> Result<(), Failed> {
+        Ok(self.send_batches()?)
+    }
+
+    /// The same, with the error code.
+    pub fn send_batches(&mut self) -> Result<(), Failure> {
         let collected = std::mem::take(&mut self.batches);
         if collected.is_empty() {
             return Ok(());
         }
-        self.sticky = (self.sticky + 1) % self.partitions;
+        self.sticky = (self.sticky + 1) % self.partitions.max(1);
         let mut waiting: BTreeMap<i32, (Bytes, i32)> =
             collected.iter().map(|(partition, batch)| (*partition, (batch.build().freeze(), batch.count()))).collect();
         let Producer { settings, client, leaders: known, written, transaction, .. } = self;
+        let client: &mut Client = client.borrow_mut();
         if let Some(transaction) = transaction {
             transaction.add(client, &settings.topic, collected.keys().copied())?;
         }
@@ -280,7 +308,7 @@ fn note(waiting: &mut BTreeMap<i32, (Bytes, i32)>, written: &mut BTreeMap<i32, W
     entry.offset_last = offset.map(|first| first + i64::from(count) - 1).or(entry.offset_last);
 }
 
-fn identity(client: &mut Client) -> Result<Option<(i64, i16)>, Failed> {
+fn identity(client: &mut Client) -> Result<Option<(i64, i16)>, Failure> {
     if !client.persist(|client| client.speaks::<InitProducerIdRequest>(Target::Any))? {
         return Ok(None);
     }

@@ -1,0 +1,192 @@
+//! [`Cursor`]: reads the range of one partition piece by piece, and holds the matches until their turn comes.
+//!
+//! Kafka's protocol reads only forwards. So "newest first" reads a window of offsets before the part that it has read. Windows
+//! start small and grow until they are about one fetch.
+
+use super::hit::Hit;
+use super::limits::{FETCH_BYTES_FIRST, FETCH_BYTES_MAX, OUTAGE_MAX};
+use super::output::End;
+use super::query::Order;
+use super::scan::{Catch, Scan};
+use super::source::{Fetched, Replica, Source};
+use crate::client::{Client, Failure};
+use ottla_core::protocol::ErrorCode;
+use ottla_core::record::BatchHeader;
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+/// Each read may be so many times larger than the one before.
+const GROWTH: u64 = 4;
+/// Pause after both replicas have failed, for example during an election.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// One partition of a search.
+#[derive(Debug)]
+pub struct Cursor {
+    pub partition: i32,
+    order: Order,
+    /// The offsets that it has not read.
+    unread: Range<i64>,
+    /// In the order of the search.
+    pub hits: VecDeque<Hit>,
+    /// The timestamp of the record at which it stands.
+    time: Option<i64>,
+    /// The matches that the next read may keep, and the offsets of the next window.
+    reach: u64,
+    fetch_bytes: usize,
+}
+
+impl Cursor {
+    /// A cursor whose first read is for about `reach` records.
+    pub fn new(partition: i32, order: Order, unread: Range<i64>, reach: u64) -> Cursor {
+        Cursor { partition, order, unread, hits: VecDeque::new(), time: None, reach, fetch_bytes: FETCH_BYTES_FIRST }
+    }
+
+    /// The search serves the cursor with the greatest rank next. `None` if it has finished.
+    pub fn rank(&self) -> Option<(i64, bool)> {
+        let time = self.hits.front().map(|hit| hit.timestamp).or(self.time);
+        // `!time` reverses the order, and can't overflow.
+        let urgency = time.map_or(i64::MAX, |time| if self.order == Order::NewestFirst { time } else { !time });
+        (!self.hits.is_empty() || !self.unread.is_empty()).then_some((urgency, !self.hits.is_empty()))
+    }
+
+    /// The border between the offsets that the search has dealt with and the others.
+    pub fn position(&self) -> i64 {
+        match self.order {
+            Order::OldestFirst => self.hits.front().map_or(self.unread.start, |hit| hit.offset),
+            Order::NewestFirst => self.hits.front().map_or(self.unread.end, |hit| hit.offset + 1),
+        }
+    }
+
+    /// Reads the next piece, and keeps at most `wanted` matches of it. The cursor holds no matches before.
+    pub fn read(&mut self, client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, wanted: u64) -> Result<(), End> {
+        let (mut catch, before) = (Catch::new(self.order, wanted.min(self.reach)), self.unread_count());
+        match self.order {
+            Order::OldestFirst => {
+                let Range { start, end } = self.unread;
+                self.unread.start = match self.fetch(client, source, scan, start)? {
+                    Piece::Batches(fetched) => scan.batches(*fetched, start..end, &mut catch)?,
+                    Piece::NothingBefore(offset) => offset.min(end),
+                };
+                self.time = catch.times.map(|(_, last)| last).or(self.time);
+                self.reach = self.reach.saturating_mul(GROWTH);
+                self.hits = catch.hits.into_iter().map(|(hit, _)| hit).collect();
+            }
+            Order::NewestFirst => {
+                self.window(client, source, scan, &mut catch)?;
+                self.hits = catch.hits.into_iter().rev().map(|(hit, _)| hit).collect();
+            }
+        }
+        scan.progress.done += before - self.unread_count();
+        Ok(())
+    }
+
+    fn window(&mut self, client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, catch: &mut Catch) -> Result<(), End> {
+        let (end, tally) = (self.unread.end, scan.progress.tally);
+        let mut start = end.saturating_sub_unsigned(self.reach).max(self.unread.start);
+        let (mut next, mut bytes, mut offsets) = (start, 0u64, 0u64);
+        while next < end {
+            let fetched = match self.fetch(client, source, scan, next)? {
+                Piece::Batches(fetched) => *fetched,
+                Piece::NothingBefore(offset) => {
+                    next = offset;
+                    continue;
+                }
+            };
+            let records = fetched.records.as_ref().map_or(&[][..], |records| &records.slices()[0]);
+            // The window takes its first batch whole. Otherwise the next window would fetch and decompress it again.
+            if next == start
+                && let Ok(header) = BatchHeader::parse(records)
+            {
+                start = header.base_offset.0.clamp(self.unread.start, start);
+                next = start;
+            }
+            let (used_bytes, used_offsets) = extent(records, end);
+            (bytes, offsets) = (bytes + used_bytes, offsets + used_offsets);
+            next = scan.batches(fetched, next..end, catch)?;
+        }
+        // Less than a whole fetch, because the window grows by its first batch.
+        let fitting =
+            (offsets.max(self.reach).saturating_mul(FETCH_BYTES_MAX as u64 * 7 / 8)).checked_div(bytes).unwrap_or(u64::MAX);
+        self.reach = self.reach.saturating_mul(GROWTH).min(fitting).max(1);
+        self.time = catch.times.map(|(first, _)| first).or(self.time);
+        self.unread.end = start;
+        if let Some((oldest, before)) = catch.hits.front().filter(|_| catch.has_dropped) {
+            // A later window reads the records before this match again, and counts them.
+            (self.unread.end, self.time) = (oldest.offset, Some(oldest.timestamp));
+            scan.progress.tally.read -= before.read - tally.read;
+            scan.progress.tally.failed -= before.failed - tally.failed;
+        }
+        Ok(())
+    }
+
+    /// Fetches from the nearest replica and from the leader in turn, until one of them has the offset.
+    fn fetch(&mut self, client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, offset: i64) -> Result<Piece, End> {
+        let (began, mut replica) = (Instant::now(), Replica::Nearest);
+        loop {
+            scan.look()?;
+            let failure = match self.attempt(client, source, replica, offset) {
+                Ok(piece) => {
+                    self.fetch_bytes = (self.fetch_bytes * GROWTH as usize).min(FETCH_BYTES_MAX);
+                    return Ok(piece);
+                }
+                Err(failure) => failure,
+            };
+            if !failure.may_pass() || began.elapsed() > OUTAGE_MAX {
+                return Err(failure.into());
+            }
+            if replica == Replica::Leader {
+                std::thread::sleep(PAUSE);
+                if let Some(deleted) = source.refresh(client).err().filter(Failure::is_unknown_topic) {
+                    return Err(deleted.into());
+                }
+            }
+            replica = if replica == Replica::Leader { Replica::Nearest } else { Replica::Leader };
+        }
+    }
+
+    fn attempt(&self, client: &mut Client, source: &Source, replica: Replica, offset: i64) -> Result<Piece, Failure> {
+        let (partition, behind) = (self.partition, || source.failure(self.partition, ErrorCode::OffsetNotAvailable));
+        let answers = source.fetch(client, source.broker(partition, replica)?, &[(partition, offset)], self.fetch_bytes, 0)?;
+        let mut fetched = match answers.into_iter().next().ok_or_else(behind)?.1 {
+            Err(failure) if failure.is(ErrorCode::OffsetOutOfRange) && replica == Replica::Nearest => return Err(behind()),
+            Err(failure) if failure.is(ErrorCode::OffsetOutOfRange) => {
+                return source.start_after(client, partition, offset).map(Piece::NothingBefore);
+            }
+            answer => answer?,
+        };
+        let records = fetched.records.take().unwrap_or_default().into_bytes();
+        if BatchHeader::parse(&records).is_ok_and(|first| first.total_len() <= records.len() && first.offset_end().0 > offset) {
+            fetched.records = Some(records.into());
+            return Ok(Piece::Batches(Box::new(fetched)));
+        }
+        // A follower or a new leader may not know yet that these offsets are committed.
+        if source.visible_end(&fetched) >= self.unread.end { Ok(Piece::NothingBefore(self.unread.end)) } else { Err(behind()) }
+    }
+
+    fn unread_count(&self) -> u64 {
+        self.unread.end.abs_diff(self.unread.start)
+    }
+}
+
+/// The result of a fetch. Both take the cursor beyond the fetched offset.
+enum Piece {
+    /// At least one batch, in one slice.
+    Batches(Box<Fetched>),
+    /// The log has no records before this offset.
+    NothingBefore(i64),
+}
+
+/// The bytes and the offsets of the whole batches that begin before `end`.
+fn extent(mut records: &[u8], end: i64) -> (u64, u64) {
+    let (mut bytes, mut offsets) = (0, 0);
+    while let Ok(header) = BatchHeader::parse(records)
+        && let Some(rest) = records.get(header.total_len()..).filter(|_| header.base_offset.0 < end)
+    {
+        bytes += header.total_len() as u64;
+        offsets += header.offset_end().0.abs_diff(header.base_offset.0);
+        records = rest;
+    }
+    (bytes, offsets)
+}

@@ -1,0 +1,188 @@
+//! [`Export`]: a search as a file of JSON lines or CSV. Nothing is cut, and nothing waits in memory.
+//!
+//! JSON lines keep every byte, and `POST` takes them back. CSV has the decoded text, for spreadsheets. The status of the response
+//! has left long before a failure, so an incomplete file says so in its last line.
+
+use super::hit::Hit;
+use super::output::{End, Output, Progress};
+use crate::decode::{Decoded, Decoder};
+use crate::http::limits::PIECE_BYTES_MAX;
+use crate::http::{Gone, Refusal, Sink};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+use std::io::{self, BufWriter, Write};
+
+/// The format of an export.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Table {
+    JsonLines,
+    Csv,
+}
+
+impl Table {
+    /// The format with this extension; `None` for events.
+    pub fn chosen(name: Option<&str>) -> Result<Option<Table>, Refusal> {
+        let Some(name) = name else { return Ok(None) };
+        let table = [Table::JsonLines, Table::Csv].into_iter().find(|table| table.extension() == name);
+        table.map(Some).ok_or_else(|| Refusal::invalid(format!("The parameter format is \"{name}\". It must be jsonl or csv.")))
+    }
+
+    /// The end of the file's name.
+    pub fn extension(self) -> &'static str {
+        match self {
+            Table::JsonLines => "jsonl",
+            Table::Csv => "csv",
+        }
+    }
+
+    /// The media type.
+    pub fn content_type(self) -> &'static str {
+        match self {
+            Table::JsonLines => "application/x-ndjson",
+            Table::Csv => "text/csv; charset=utf-8",
+        }
+    }
+}
+
+struct Stream<'a>(&'a mut Sink);
+
+impl Write for Stream<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.send(bytes).map(|()| bytes.len()).map_err(|Gone| io::ErrorKind::BrokenPipe.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The file of one search.
+pub struct Export<'a> {
+    file: BufWriter<Stream<'a>>,
+    table: Table,
+    decoder: Decoder,
+}
+
+impl<'a> Export<'a> {
+    /// Begins the file.
+    pub fn new(sink: &'a mut Sink, table: Table, decoder: Decoder) -> Export<'a> {
+        if table == Table::Csv {
+            let _ = sink.send("partition,offset,timestamp,key,value,headers,key_format,value_format\r\n");
+        }
+        Export { file: BufWriter::with_capacity(PIECE_BYTES_MAX, Stream(sink)), table, decoder }
+    }
+
+    fn line(&mut self, hit: &Hit) -> io::Result<()> {
+        let (file, record) = (&mut self.file, hit.record());
+        write!(file, r#"{{"partition":{},"offset":"{}","timestamp":{},"#, hit.partition, hit.offset, hit.timestamp)?;
+        pair(file, record.key, record.value)?;
+        file.write_all(br#","headers":["#)?;
+        for (number, (key, value)) in record.headers.enumerate() {
+            file.write_all(if number == 0 { b"{" } else { b",{" })?;
+            pair(file, Some(key), value)?;
+            file.write_all(b"}")?;
+        }
+        file.write_all(b"]")?;
+        if let Some(json) = self.decoder.layout.and_then(|layout| layout.unpack(record.key, record.value)) {
+            write!(file, r#","decoded":{{"key":{},"value":{}}}"#, json.key, json.value.as_deref().unwrap_or("null"))?;
+        }
+        file.write_all(b"}\n")
+    }
+
+    fn row(&mut self, hit: &Hit) -> io::Result<()> {
+        let (file, record) = (&mut self.file, hit.record());
+        write!(file, "{},{},{},", hit.partition, hit.offset, hit.timestamp)?;
+        let parts = self.decoder.decode(record.key, record.value);
+        for part in &parts {
+            if let Some(part) = part {
+                cell(file, &part.text(usize::MAX))?;
+            }
+            file.write_all(b",")?;
+        }
+        file.write_all(b"\"")?;
+        for (number, (key, value)) in record.headers.enumerate() {
+            let key = String::from_utf8_lossy(key);
+            // An empty name puts the equals sign in front.
+            file.write_all(if number > 0 {
+                b"\n"
+            } else if key.is_empty() {
+                b"'"
+            } else {
+                guard(&key)
+            })?;
+            quoted(file, &key)?;
+            file.write_all(b"=")?;
+            value.map_or(Ok(()), |value| quoted(file, &Decoded::of(value, None).text(usize::MAX)))?;
+        }
+        let [key, value] = parts.map(|part| part.map_or("null", |part| part.format.name()));
+        write!(file, "\",{key},{value}\r\n")
+    }
+}
+
+impl Output for Export<'_> {
+    fn hit(&mut self, hit: Hit) -> Result<(), Gone> {
+        match (hit.marker, self.table) {
+            (Some(_), _) => Ok(()),
+            (None, Table::JsonLines) => self.line(&hit).map_err(|_| Gone),
+            (None, Table::Csv) => self.row(&hit).map_err(|_| Gone),
+        }
+    }
+
+    fn progress(&mut self, _: &Progress) -> Result<(), Gone> {
+        self.file.flush().map_err(|_| Gone)
+    }
+
+    fn end(&mut self, end: End, progress: &Progress, _: Option<String>) {
+        let mut sentences = progress.gaps.clone();
+        match end {
+            End::Limit | End::EndOfLog | End::Cancelled => {}
+            End::Budget(sentence) | End::Failed(Refusal { message: sentence, .. }) => sentences.push(sentence),
+        }
+        let (file, message) = (&mut self.file, sentences.join(" "));
+        let written = match self.table {
+            Table::JsonLines | Table::Csv if sentences.is_empty() => Ok(()),
+            Table::JsonLines => writeln!(file, "{}", json!({"error": "INCOMPLETE", "message": message})),
+            Table::Csv => write!(file, "INCOMPLETE,,,,\"{}\",,,\r\n", message.replace('"', "\"\"")),
+        };
+        let _ = written.and_then(|()| file.flush());
+    }
+
+    fn is_gone(&self) -> bool {
+        self.file.get_ref().0.is_gone()
+    }
+}
+
+/// The members `key` and `value`: a string, `{"base64": "…"}` for other bytes, or null.
+fn pair(file: &mut impl Write, key: Option<&[u8]>, value: Option<&[u8]>) -> io::Result<()> {
+    for (name, bytes) in [(r#""key":"#, key), (r#","value":"#, value)] {
+        file.write_all(name.as_bytes())?;
+        match bytes.map(|bytes| str::from_utf8(bytes).map_err(|_| bytes)).transpose() {
+            Ok(text) => serde_json::to_writer(&mut *file, &text)?,
+            Err(bytes) => write!(file, r#"{{"base64":"{}"}}"#, STANDARD.encode(bytes))?,
+        }
+    }
+    Ok(())
+}
+
+fn cell(file: &mut impl Write, text: &str) -> io::Result<()> {
+    file.write_all(b"\"")?;
+    file.write_all(guard(text))?;
+    quoted(file, text)?;
+    file.write_all(b"\"")
+}
+
+/// An apostrophe, if a spreadsheet would run this text as a formula. Source: OWASP, "CSV Injection".
+fn guard(text: &str) -> &'static [u8] {
+    let is_formula =
+        text.starts_with(['\t', '\r', '\n']) || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+    if is_formula { b"'" } else { b"" }
+}
+
+fn quoted(file: &mut impl Write, text: &str) -> io::Result<()> {
+    for piece in text.split_inclusive('"') {
+        file.write_all(piece.as_bytes())?;
+        file.write_all(if piece.ends_with('"') { b"\"" } else { b"" })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! The message viewer: searches, exports, shows and writes the records of a topic.
+//!
+//! | file | what |
+//! |---|---|
+//! | `query` | the parameters of a search |
+//! | `plan` | turns them into a range of offsets for each partition |
+//! | `search` | merges the partitions by time, and follows new records |
+//! | `cursor` | reads one partition forwards, or backwards in windows |
+//! | `source` | fetches from the nearest replica |
+//! | `scan`, `sieve`, `hit` | walks through batches, applies the filters, keeps the matches |
+//! | `events`, `export` | the two forms of output |
+//! | `write` | produces records |
+//! | `limits` | all bounds |
+//!
+//! A search is a Kafka consumer without a group. It runs on its stream's thread, with a low priority.
+
+mod cursor;
+mod events;
+mod export;
+mod hit;
+mod limits;
+mod output;
+mod plan;
+mod query;
+mod scan;
+mod search;
+mod sieve;
+mod slot;
+mod source;
+mod write;
+
+pub use write::write;
+
+use crate::http::{Call, Gone, Refusal, Reply, Sink};
+use events::Events;
+use export::{Export, Table};
+use hit::Hit;
+use output::{End, Output, Progress};
+use query::Query;
+use search::Search;
+use slot::{LOOKUPS, SEARCHES};
+
+/// `GET /api/topics/{topic}/records`: a search as server-sent events or as a download.
+pub fn search(call: &mut Call) -> Result<Reply, Refusal> {
+    let table = Table::chosen(call.query("format"))?;
+    let query = Query::of_search(call, if table.is_some() { u64::MAX } else { limits::RECORDS_DEFAULT })?;
+    let slot = SEARCHES.take()?;
+    let (decoder, file_name) = (query.decoder, table.map(|table| format!("{}.{}", query.topic, table.extension())));
+    let search = Search::start(call, query)?;
+    let write = move |call: &mut Call, sink: &mut Sink| {
+        lower_priority();
+        let mut output: Box<dyn Output> = match table {
+            Some(table) => Box::new(Export::new(sink, table, decoder)),
+            None => Box::new(Events { sink, decoder }),
+        };
+        search.run(call.client(), &mut *output);
+        drop(slot);
+    };
+    Ok(Reply::Stream { content_type: table.map_or("text/event-stream", Table::content_type), file_name, write: Box::new(write) })
+}
+
+/// `GET /api/topics/{topic}/records/{partition}/{offset}`: one record, as in a search.
+pub fn record(call: &mut Call) -> Result<Reply, Refusal> {
+    let (_slot, query) = (LOOKUPS.take()?, Query::of_record(call)?);
+    let decoder = query.decoder;
+    Ok(Reply::Json(events::record(&look_up(call, query)?, &decoder)))
+}
+
+/// `GET /api/topics/{topic}/records/{partition}/{offset}/{part}`: all bytes of the key or the value.
+pub fn download(call: &mut Call) -> Result<Reply, Refusal> {
+    let part = call.part("part").to_owned();
+    if part != "key" && part != "value" {
+        return Err(Refusal::not_found("NOT_FOUND", "The path must end with key or value."));
+    }
+    let (slot, query) = (LOOKUPS.take()?, Query::of_record(call)?);
+    let topic = query.topic.clone();
+    let hit = look_up(call, query)?;
+    let bytes = if part == "key" { hit.record().key } else { hit.record().value };
+    let bytes =
+        bytes.ok_or_else(|| Refusal::not_found("RECORD_NOT_FOUND", format!("The {part} of this record is null.")))?.to_vec();
+    let file_name = Some(format!("{topic}-{}-{}.{part}", hit.partition, hit.offset));
+    let write = move |_: &mut Call, sink: &mut Sink| {
+        let _ = sink.send(bytes);
+        drop(slot);
+    };
+    Ok(Reply::Stream { content_type: "application/octet-stream", file_name, write: Box::new(write) })
+}
+
+fn look_up(call: &mut Call, query: Query) -> Result<Hit, Refusal> {
+    let absent = "The partition has no record at this offset. Retention or compaction may have deleted it, \
+        or its transaction has not committed.";
+    let mut only = Only(Err(Refusal::not_found("RECORD_NOT_FOUND", absent)));
+    Search::start(call, query)?.run(call.client(), &mut only);
+    only.0
+}
+
+/// The output of a search for one record.
+struct Only(Result<Hit, Refusal>);
+
+impl Output for Only {
+    fn hit(&mut self, hit: Hit) -> Result<(), Gone> {
+        self.0 = Ok(hit);
+        Ok(())
+    }
+
+    fn progress(&mut self, _: &Progress) -> Result<(), Gone> {
+        Ok(())
+    }
+
+    fn end(&mut self, end: End, progress: &Progress, _: Option<String>) {
+        if let End::Failed(refusal) = end {
+            self.0 = Err(refusal);
+        } else if let Some(gap) = progress.gaps.first() {
+            self.0 = Err(Refusal::new(422, "RECORD_NOT_READABLE", gap));
+        }
+    }
+
+    fn is_gone(&self) -> bool {
+        false
+    }
+}
+
+/// Gives the broker's own threads the processor first. Only Linux has a priority for each thread. A failure costs only latency.
+fn lower_priority() {
+    if cfg!(target_os = "linux") {
+        let _ = rustix::process::nice(limits::NICENESS);
+    }
+}

@@ -1,0 +1,104 @@
+//! Writes the records of a request's body: one JSON object, or one on each line, as an export has them.
+//!
+//! It checks all records before it sends the first. The producer is idempotent and waits for acks=all, but has no transaction.
+
+use super::limits::ANSWER_MAX;
+use super::plan::no_partition;
+use crate::cli::partitioner::partition_of;
+use crate::cli::produce::{Acks, Producer, Settings};
+use crate::datetime::now_ms;
+use crate::http::{Call, Refusal, Reply};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ottla_core::record::{Codec, Draft};
+use serde_json::{Value, json};
+
+/// The fields that a record may have. The last three come from an export, and have no effect.
+const FIELDS: [&str; 7] = ["key", "value", "headers", "partition", "offset", "timestamp", "decoded"];
+
+/// Bytes, or null.
+type Nullable = Option<Vec<u8>>;
+
+struct Given {
+    partition: Option<i32>,
+    key: Nullable,
+    value: Nullable,
+    headers: Vec<(Vec<u8>, Nullable)>,
+}
+
+/// `POST /api/topics/{topic}/records`.
+pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
+    let mut records = Vec::new();
+    for (number, json) in (1..).zip(serde_json::Deserializer::from_slice(call.body()).into_iter::<Value>()) {
+        let record = json.map_err(|error| format!("this is not JSON: {error}")).and_then(|json| given(&json));
+        records.push(record.map_err(|why| Refusal::invalid(format!("Record {number}: {why}.")))?);
+    }
+    if records.is_empty() {
+        return Err(Refusal::invalid("The body has no record."));
+    }
+    let topic = call.part("topic").to_owned();
+    call.client().set_patience(3 * ANSWER_MAX);
+    let count = i32::try_from(call.client().partitions(&topic)?.len()).unwrap_or(i32::MAX).max(1);
+    if let Some(partition) = records.iter().filter_map(|record| record.partition).find(|partition| *partition >= count) {
+        return Err(no_partition(&topic, partition, count));
+    }
+    let settings = Settings { topic, partition: None, acks: Acks::All, batch_records: u32::MAX, codec: Codec::None };
+    let mut producer = Producer::borrowing(call.client(), settings)?;
+    // The records without a key stay together and in order.
+    let keyless = i32::try_from(now_ms().rem_euclid(count.into())).unwrap_or(0);
+    let sent = records.iter().try_for_each(|record| {
+        let partition = record.partition.or_else(|| record.key.as_deref().map(|key| partition_of(key, count))).unwrap_or(keyless);
+        let headers: Vec<_> = record.headers.iter().map(|(key, value)| (&key[..], value.as_deref())).collect();
+        let draft = Draft { key: record.key.as_deref(), value: record.value.as_deref(), headers: &headers, timestamp: 0 };
+        producer.add_to(partition, &draft)
+    });
+    let outcome = sent.and_then(|()| producer.send_batches());
+    let written: i64 = producer.written().values().map(|written| written.records).sum();
+    if let Err(failure) = outcome {
+        let mut refusal = Refusal::from(failure);
+        if written > 0 {
+            refusal.message += &format!(". The brokers have acknowledged {written} of {} records.", records.len());
+        }
+        return Err(refusal);
+    }
+    let text = |offset: Option<i64>| offset.map(|offset| offset.to_string());
+    let partitions = producer.written().iter().map(|(partition, written)| {
+        json!({"partition": partition, "records": written.records,
+            "offset_first": text(written.offset_first), "offset_last": text(written.offset_last)})
+    });
+    Ok(Reply::Json(json!({"records": written, "partitions": partitions.collect::<Value>()})))
+}
+
+fn given(json: &Value) -> Result<Given, String> {
+    let fields = json.as_object().ok_or(r#"a record is an object such as {"key": "a", "value": "b"}"#)?;
+    if let Some(unknown) = fields.keys().find(|name| !FIELDS.contains(&name.as_str())) {
+        return Err(format!("there is no field {unknown}; there are {}", FIELDS[..4].join(", ")));
+    }
+    let value = fields.get("value").ok_or("the value is missing; write null for a tombstone")?;
+    let partition = match &json["partition"] {
+        Value::Null => None,
+        number @ (Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_)) => {
+            Some(number.as_u64().and_then(|number| i32::try_from(number).ok()).ok_or("the partition must be a number from 0")?)
+        }
+    };
+    let header = |header: &Value| Ok((bytes(&header["key"])?.ok_or("a header needs a key")?, bytes(&header["value"])?));
+    let headers: Result<_, String> = match &json["headers"] {
+        Value::Null => Ok(Vec::new()),
+        Value::Array(list) => list.iter().map(header).collect(),
+        Value::Object(map) => map.iter().map(|(key, value)| Ok((key.as_bytes().to_vec(), bytes(value)?))).collect(),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => Err("the headers must be a list or an object".to_owned()),
+    };
+    Ok(Given { partition, key: bytes(&json["key"])?, value: bytes(value)?, headers: headers? })
+}
+
+fn bytes(json: &Value) -> Result<Nullable, String> {
+    if let Some(text) = json["base64"].as_str().filter(|_| json.as_object().is_some_and(|fields| fields.len() == 1)) {
+        return STANDARD.decode(text).map(Some).map_err(|error| format!("the base64 is invalid: {error}"));
+    }
+    match json.as_str() {
+        None if !json.is_null() => {
+            Err(r#"a key or value is a string, {"base64": "…"} or null; put JSON into a string"#.to_owned())
+        }
+        text => Ok(text.map(|text| text.as_bytes().to_vec())),
+    }
+}
