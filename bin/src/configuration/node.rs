@@ -442,10 +442,12 @@ impl<'a> Reader<'a> {
         let servers = text.split(',').map(str::trim).filter(|server| !server.is_empty()).map(Address::parse);
         let mut servers: Vec<Address> =
             servers.filter_map(|server| server.map_err(|reason| self.note(NAME, format!("{NAME}: {reason}"))).ok()).collect();
+        // A broker on 127.0.0.2 shares its port with another broker on 127.0.0.1.
+        let is_apart = |own: &Address| own.host.starts_with("127.") && own.host != "127.0.0.1" && !is_on_all_interfaces;
         // Only an address of this machine can be bound.
         let is_here = |server: &Address| {
             is_on_all_interfaces && std::net::UdpSocket::bind((server.host.as_str(), 0)).is_ok()
-                || ["localhost", "127.0.0.1"].contains(&server.host.as_str())
+                || ["localhost", "127.0.0.1"].contains(&server.host.as_str()) && !own.is_some_and(is_apart)
         };
         servers.retain(|server| !own.is_some_and(|own| own == server || own.port == server.port && is_here(server)));
         servers

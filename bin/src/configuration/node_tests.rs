@@ -127,6 +127,8 @@ fn a_broker_that_asks_itself_for_the_voters_is_alone() {
     assert_eq!((node.voters, node.peers.map(|peers| peers.port)), (vec![(BrokerId(1), None)], Some(9093)));
     let joining = parse(&format!("{text}localhost:9093,192.0.2.1:9093"));
     assert_eq!((joining.voters.len(), joining.bootstrap.len()), (0, 1), "it joins the other one's cluster");
+    let beside = parse(&format!("{}127.0.0.1:9093", text.replace("://:", "://127.0.0.4:")));
+    assert_eq!((beside.voters.len(), beside.bootstrap.len()), (0, 1), "another address of loopback is another broker");
     assert!(read(&format!("{text}nonsense")).is_err());
     // Kafka lets the voters count where both are given.
     let node = parse(&format!("{text}b:9093\ncontroller.quorum.voters=1@a:9093,2@b:9093"));
