@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "cli
 import catalogue
 from catalogue import BUILD, Missing
 from brokers import ROOT, LaneFailed
+from unpacked import unpack
 
 ONE_AT_A_TIME = threading.Lock()
 
@@ -82,7 +83,8 @@ def conda(package):
     return os.path.join(folder, "bin")
 
 
-NEEDS = {name: command(name) for name in ("curl", "jq", "kcat", "openssl", "prometheus")}
+NEEDS = {name: command(name) for name in ("curl", "jq", "kcat", "openssl")}
+NEEDS["prometheus"] = lambda: {"PATH": os.path.join(unpack("prometheus"), "usr", "bin")}
 NEEDS["pgrep"] = lambda: catalogue.need_command("pgrep", "procps")
 NEEDS.update({need.__name__: need for need in (java, go, python, node, rust, mirrormaker, simulator)})
 
