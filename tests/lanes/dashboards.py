@@ -264,7 +264,12 @@ def lane():
             prometheus.expect("sum(up) == 3 and count(count by (consumergroup) (kafka_consumergroup_lag)) == %d" % len(GROUPS))
             begin = int(time.time()) + WARM_SECONDS
             end = begin + (60 if args.draw else 18)
-            time.sleep(end + 1 - time.time())
+            time.sleep(max(0, end + 1 - time.time()))
+            # On a busy machine, the load goes on until each broker has answered enough scrapes in time.
+            prompt = "sum_over_time((scrape_duration_seconds < bool %s)[%%ds:1s])" % ANSWER_SECONDS
+            while int(time.time()) - begin < 150 and prometheus.ask("query", query=prompt % (end - begin) + " < 10", time=end)["result"]:
+                end += 5
+                time.sleep(max(0, end + 1 - time.time()))
         for port in ports:
             check_metrics(promtool, port)
         check_lag(prometheus, load, begin - WARM_SECONDS + 1, end)
