@@ -2,12 +2,13 @@
 //!
 //! Metrics and health answer while the broker recovers its logs. The console's connections wait in the kernel until the broker runs.
 
-use crate::configuration::{CONSOLE_LISTENER, HttpPlace, METRICS_LISTENER, NodeConfiguration};
+use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration};
 use crate::console::ROUTES;
-use crate::http::{Assets, Front, Gateway, Here, Server, embedded};
+use crate::host::TokioHost;
+use crate::http::{Assets, Front, Gateway, Here, Server, Sessions, embedded};
 use crate::metrics::{Counted, Guard, Metrics};
 use crate::tls::{Credentials, ListenerCredentials};
-use ottla_net::Lookout;
+use ottla_net::{Lookout, Node};
 use slog::{Logger, warn};
 use std::net::{SocketAddr, TcpListener};
 use tokio::runtime::Handle;
@@ -33,7 +34,7 @@ impl HttpPorts {
             let served = Metrics::serve(&server, listener, guard).map_err(|error| format!("{METRICS_LISTENER}: {error}."))?;
             metrics = Some((served, address));
         }
-        let console = bind(&node.console.place, CONSOLE_LISTENER, "the console", log)?;
+        let console = bind_console(node, log)?;
         Ok(HttpPorts { server, tls: credentials.http.clone(), metrics, console })
     }
 
@@ -53,19 +54,45 @@ impl HttpPorts {
     }
 
     /// The broker's loop runs. The error is a sentence.
-    pub fn running(self, node: &NodeConfiguration, here: Here, lookout: Lookout, counted: Counted) -> Result<(), String> {
+    pub fn running(
+        self,
+        node: &NodeConfiguration,
+        running: (&Node<TokioHost>, &TokioHost),
+        here: Here,
+        lookout: Lookout,
+        counted: Counted,
+    ) -> Result<(), String> {
         if let Some((metrics, _)) = &self.metrics {
             metrics.running(lookout, counted);
         }
+        let (gateway, passwords) = Gateway::open(node, running, &self.server, here, ROUTES);
         let Some((listener, _)) = self.console else { return Ok(()) };
         let assets = node.console.assets.clone().map_or_else(|| Assets::embedded(embedded::CONSOLE), Assets::folder);
-        let front = Front::new(node, ROUTES, assets, Gateway::new(node, here, ROUTES));
+        let front = Front::new(node, ROUTES, assets, gateway, Sessions::new(node, passwords, running.1));
         self.server.serve(listener, self.tls, front).map_err(|error| format!("{CONSOLE_LISTENER}: {error}."))
     }
 
     fn scheme(&self) -> &'static str {
         if self.tls.is_some() { "https" } else { "http" }
     }
+}
+
+/// A process that is only a controller has no console: it has no listener for clients that could tell who may log in.
+fn bind_console(node: &NodeConfiguration, log: &Logger) -> Result<Option<(TcpListener, SocketAddr)>, String> {
+    if node.clients.is_empty() {
+        if matches!(node.console.place, HttpPlace::At(_)) {
+            warn!(log, "{CONSOLE_LISTENER} has no effect on a process that is only a controller; use the console of a broker");
+        }
+        return Ok(None);
+    }
+    let console = bind(&node.console.place, CONSOLE_LISTENER, "the console", log)?;
+    if let Some((_, address)) = console.as_ref().filter(|(_, address)| !address.ip().to_canonical().is_loopback())
+        && node.checks_clients()
+        && node.http.tls.is_none()
+    {
+        warn!(log, "passwords reach the console at {address} without encryption; set {HTTP_TLS}=true");
+    }
+    Ok(console)
 }
 
 /// Binds the listener of a setting. A default address that is taken is only a warning.

@@ -288,7 +288,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         audit: shell.audit.clone(),
     };
     let history = History { journal: journal.clone(), series: Series::default() };
-    let running = Node::start(host, broker, disk, (inbox, receiver), settings).with_timeline(journal.keeper());
+    let running = Node::start(host.clone(), broker, disk, (inbox, receiver), settings).with_timeline(journal.keeper());
     let (metrics_place, console_place) = (http.metrics_url(), http.console_url());
     // Also without a console of its own: the console of another broker asks this one.
     let sampling = history.series.sample(lookout.clone(), http.runtime(), flushes.clone(), node.data.clone());
@@ -296,7 +296,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let here = Here::new(node.broker.0, history, lookout.clone(), http.runtime());
     let volumes = Volumes(node.data.clone());
     let counted = Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials, volumes: volumes.clone() };
-    http.running(&node, here, lookout, counted)?;
+    http.running(&node, (&running, &host), here, lookout, counted)?;
     info!(log, "ready: the broker accepts connections"; "console" => console_place.as_deref(), "metrics" => metrics_place.as_deref());
     if !shell.is_quiet {
         announce(&node, &cluster_id, metrics_place.as_deref(), console_place.as_deref());

@@ -25,7 +25,7 @@ fn logs(broker: &Broker, part: &str) {
     eventually(|| format!("no {part:?} in {}", broker.log()), || broker.log().contains(part));
 }
 
-fn stores(key: &str) -> String {
+pub fn stores(key: &str) -> String {
     format!("ssl.keystore.location={}\nssl.truststore.location={}\n", fixture(key), fixture("ca.pem"))
 }
 

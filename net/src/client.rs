@@ -15,6 +15,7 @@ mod admission;
 mod census;
 mod reader;
 mod shards;
+mod visitor;
 
 pub(crate) use shards::{Order, Setup, Shards};
 pub use shards::{Shard, ShardStarter};

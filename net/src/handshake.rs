@@ -78,7 +78,7 @@ impl<H: Host> Stream<H> {
         next_frame(&mut self.reader, &mut self.frames, || ()).await
     }
 
-    async fn write(&mut self, payloads: Vec<Bytes>) -> Result<(), String> {
+    pub(crate) async fn write(&mut self, payloads: Vec<Bytes>) -> Result<(), String> {
         let frames = payloads.into_iter().flat_map(|payload| encode_frame(vec![payload])).collect();
         self.writer.write_all(frames).await.map_err(|error| error.to_string())
     }

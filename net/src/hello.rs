@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! frame   | 0..4 size of the rest | 4..8 CRC-32C of the payload | 8.. payload, empty for a heartbeat |
-//! hello   | 0..8 "ottla-p2" | 8..10 highest version | 10..12 lowest version | 12 class: 0 control, 1 data
+//! hello   | 0..8 "ottla-p2" | 8..10 highest version | 10..12 lowest version | 12 class: 0 control, 1 data, 2 gateway
 //!         | 13 flags: 1 has a cluster secret | 14..16 0 | 16..20 from: broker id | 20..24 to: broker id
 //!         | 24..32 boot: a random number of the process | 32..40 birth number of the cluster, 0 if not known | 40..56 random
 //!         | 56..58 length of the cluster id | 58.. cluster id, UTF-8
@@ -42,6 +42,8 @@ pub(crate) struct Versions {
 pub(crate) struct Hello {
     pub(crate) versions: Versions,
     pub(crate) class: PeerClass,
+    /// The connection is one of a console (`peer/gateway.rs`), and `class` has no meaning.
+    pub(crate) is_gateway: bool,
     pub(crate) from: BrokerId,
     pub(crate) to: BrokerId,
     pub(crate) boot: u64,
@@ -75,7 +77,8 @@ impl Hello {
     /// A hello of this version of the program, for a broker that fills in the rest.
     pub(crate) fn new(class: PeerClass, from: BrokerId, to: BrokerId, cluster_id: String) -> Hello {
         let (boot, birth, random, has_secret) = (0, ClusterBirth(0), [0; 16], false);
-        Hello { versions: VERSIONS, class, from, to, boot, birth, random, has_secret, cluster_id, address: String::new() }
+        let (is_gateway, address) = (false, String::new());
+        Hello { versions: VERSIONS, class, is_gateway, from, to, boot, birth, random, has_secret, cluster_id, address }
     }
 
     pub(crate) fn encode(&self) -> Bytes {
@@ -84,6 +87,7 @@ impl Hello {
         bytes.put_u16_le(self.versions.highest);
         bytes.put_u16_le(self.versions.lowest);
         bytes.put_u8(match self.class {
+            PeerClass::Control if self.is_gateway => 2,
             PeerClass::Control => 0,
             PeerClass::Data => 1,
         });
@@ -122,9 +126,10 @@ impl Hello {
         if bytes.len() < HELLO_BYTES - MAGIC.len() - 4 {
             return Err("its hello is cut short".to_string());
         }
-        let class = match bytes.get_u8() {
-            0 => PeerClass::Control,
-            1 => PeerClass::Data,
+        let (class, is_gateway) = match bytes.get_u8() {
+            0 => (PeerClass::Control, false),
+            1 => (PeerClass::Data, false),
+            2 => (PeerClass::Control, true),
             other => return Err(format!("its connection class {other} is unknown")),
         };
         let has_secret = bytes.get_u8() & FLAG_SECRET != 0;
@@ -139,7 +144,7 @@ impl Hello {
         bytes.advance(length);
         let address = bytes.try_get_u16_le().ok().and_then(|length| bytes.get(..usize::from(length)));
         let address = String::from_utf8_lossy(address.unwrap_or_default()).into_owned();
-        Ok(Hello { versions, class, from, to, boot, birth, random, has_secret, cluster_id, address })
+        Ok(Hello { versions, class, is_gateway, from, to, boot, birth, random, has_secret, cluster_id, address })
     }
 
     /// Checks that this hello and `ours` belong to the same connection. The error is a sentence for the log.
@@ -149,6 +154,9 @@ impl Hello {
         }
         if self.versions.common(ours.versions).is_none() {
             return Err("it runs an earlier release, and the cluster has finalized its upgrade; upgrade that broker".to_string());
+        }
+        if self.is_gateway != ours.is_gateway {
+            return Err("it runs an earlier release, which the console can't reach; upgrade that broker".to_string());
         }
         if self.has_secret != ours.has_secret {
             let (with, without) = if self.has_secret { ("it", "this broker") } else { ("this broker", "it") };
@@ -282,6 +290,8 @@ mod tests {
             assert!(refused.starts_with(start), "{refused}");
         };
         says(Hello { cluster_id: "xyz".to_string(), ..hello() }, "it belongs to cluster \"xyz\", this broker to cluster \"abc\"");
+        let to_older = hello().check(&Hello { is_gateway: true, ..ours.clone() });
+        assert!(to_older.is_err_and(|reason| reason.starts_with("it runs an earlier release, which the console")));
         says(Hello { to: BrokerId(3), ..hello() }, "it looks for broker 3, this is broker 2");
         says(Hello { has_secret: false, ..hello() }, "this broker has a cluster secret and it has none; set the same");
         says(Hello { birth: ClusterBirth(6), ..hello() }, "its data is of another cluster with the same cluster.id");

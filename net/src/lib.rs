@@ -35,6 +35,7 @@ mod reception;
 mod secret;
 mod strangers;
 mod timing;
+mod visit;
 mod voter_addresses;
 
 pub use chronicle::Chronicle;
@@ -48,7 +49,8 @@ pub use host::{Disk, Host, Reader, Writer};
 pub use inbox::{Inbox, InboxReceiver, Lookout};
 pub use metrics::{ClientMetrics, DiskMetrics, Glance, NodeMetrics, PeerMetrics};
 pub use node::{Ended, Node, NodeSettings};
-pub use peer::{PeerBook, Peers, identity_at};
-pub use reception::{Reception, ReceptionSettings};
+pub use peer::{Gateway, GatewaySettings, PeerBook, Peers, Question, Ticket, identity_at};
+pub use reception::{Passwords, Reception, ReceptionSettings};
 pub use secret::Secret;
 pub use timing::Timing;
+pub use visit::{Errand, Visit};

@@ -68,6 +68,11 @@ pub const HELLO_BYTES_MAX: usize = 4096;
 pub const STRANGERS_MAX: usize = 64;
 /// Connections that have sent the hello of a broker, for each broker and class, and not yet the proof that it is new. More: the oldest is closed.
 pub const HANDSHAKES_PER_PEER_MAX: usize = 8;
+/// Connections on which the consoles of other brokers ask questions. More: the oldest is closed, and its console connects again.
+pub const QUESTIONERS_MAX: usize = 128;
+/// Bytes of such a question, and of the message that names a console's user: four times the head of an HTTP request. Larger: the
+/// connection is closed.
+pub const QUESTION_BYTES_MAX: usize = 64 * 1024;
 /// Milliseconds for connecting to a peer and authenticating.
 pub const HELLO_MS_MAX: u64 = 3_000;
 /// Milliseconds between heartbeats on a peer connection.

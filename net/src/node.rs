@@ -4,6 +4,7 @@
 //! It decides nothing and knows no runtime: the binary and the simulator run it over different [`Host`]s. A round takes all waiting inputs up
 //! to a bound. So batches grow under load, and an idle broker answers at once.
 
+mod gateway;
 mod look;
 mod start;
 

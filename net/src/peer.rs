@@ -15,8 +15,10 @@
 
 mod accepting;
 mod directory;
+mod gateway;
 
 pub use directory::identity_at;
+pub use gateway::{Gateway, GatewaySettings, Question, Ticket};
 
 use crate::bell::Bell;
 use crate::client::Clients;
@@ -90,6 +92,8 @@ struct Links {
     level: Cell<u16>,
     /// Who serves Admin clients that connect to this port (KIP-919), and as which listener.
     admins: RefCell<Option<(Clients, ListenerId)>>,
+    /// Takes the visits of other brokers' consoles.
+    entrance: RefCell<Option<Rc<gateway::Entrance>>>,
     /// The birth number of the cluster, from the data folder or from the first broker that has one.
     birth: Cell<ClusterBirth>,
     /// Accepted streams without a hello.
@@ -161,6 +165,7 @@ impl Peers {
             addresses: RefCell::new(VoterAddresses::new(book.peers.iter().map(|(_, address)| address).chain([&book.address]))),
             level: Cell::new(0),
             admins: RefCell::new(None),
+            entrance: RefCell::new(None),
             random: Secret::of_seed(book.seed),
             birth: Cell::new(book.birth),
             book,
@@ -193,6 +198,10 @@ impl Peers {
     pub(crate) fn serve_admins(&self, clients: Clients, listeners: usize) {
         let listener = ListenerId(listeners.try_into().expect("a broker has few listeners"));
         self.0.admins.replace(Some((clients, listener)));
+    }
+
+    pub(crate) fn secret(&self) -> &Secret {
+        &self.0.book.secret
     }
 
     /// Puts a frame into an outbox. Drops it while the peer is not connected.

@@ -3,6 +3,10 @@
 //!
 //! A thread comes here only while a connection opens or logs in. Requests never do.
 
+mod passwords;
+
+pub use passwords::Passwords;
+
 use crate::arrivals::Arrivals;
 use crate::complaints::Complaints;
 use crate::limits::{AUDITED_FAILURES_MAX, LOGIN_POOL_BYTES_MAX};
@@ -41,6 +45,8 @@ pub struct Reception {
     decoy_key: [u8; 32],
     /// `None` until the core has sent the first credentials.
     keyring: Mutex<Option<Arc<Keyring>>>,
+    /// The credentials in that keyring.
+    credentials: Mutex<Option<Arc<Logins>>>,
     /// Bytes that connections without a login hold beyond their own share.
     pool_bytes: AtomicUsize,
     arrivals: Mutex<Arrivals>,
@@ -65,6 +71,7 @@ impl Reception {
             random,
             sessions: AtomicU64::new(0),
             keyring: Mutex::default(),
+            credentials: Mutex::default(),
             pool_bytes: AtomicUsize::new(0),
             complaints: Mutex::default(),
             recent_failures: Mutex::default(),
@@ -78,6 +85,7 @@ impl Reception {
     /// Takes over the core's credentials.
     pub fn learn_logins(&self, logins: Arc<Logins>) {
         if !self.settings.policies.is_empty() {
+            *locked(&self.credentials) = Some(logins.clone());
             let keyring = Keyring::new(logins, self.settings.token_key.clone(), self.decoy_key, self.keyring().as_deref());
             *locked(&self.keyring) = Some(Arc::new(keyring));
         }
@@ -86,8 +94,12 @@ impl Reception {
     /// The session of a new connection; `None` on a listener without SASL.
     pub(crate) fn session(&self, listener: ListenerId, now: Instant) -> Option<Session> {
         let policy = self.settings.policies.get(&listener)?.clone();
+        Some(Session::new(policy, self.nonce(), now))
+    }
+
+    fn nonce(&self) -> [u8; 32] {
         let number = self.sessions.fetch_add(1, Ordering::Relaxed);
-        Some(Session::new(policy, self.random.proof(Purpose::Login, &[&number.to_le_bytes()]), now))
+        self.random.proof(Purpose::Login, &[&number.to_le_bytes()])
     }
 
     pub(crate) fn keyring(&self) -> Option<Arc<Keyring>> {

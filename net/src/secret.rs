@@ -31,6 +31,8 @@ pub(crate) enum Purpose {
     Login = 5,
     /// The key for the salts of unknown SCRAM users.
     Decoy = 6,
+    /// The seal of a session of the console.
+    Session = 7,
 }
 
 impl fmt::Debug for Secret {

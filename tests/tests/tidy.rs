@@ -37,6 +37,11 @@ fn the_binary_and_the_simulator_share_one_loop() {
 }
 
 #[test]
+fn the_console_reaches_the_broker_only_as_a_client() {
+    expect_none("console", &sources::console_is_a_client(&Tree::read()));
+}
+
+#[test]
 fn every_limit_has_a_test() {
     expect_none("bounds", &limits::untested(&Tree::read(), limits::UNNAMED));
 }

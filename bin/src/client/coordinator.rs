@@ -21,7 +21,7 @@ impl Client {
         let found = answer.coordinators.into_iter().find(|found| found.key == key);
         let found = found.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention {}", about())))?;
         Failure::check(found.error_code, found.error_message.as_ref(), &about)?;
-        self.brokers.insert(found.node_id, format!("{}:{}", found.host, found.port));
+        self.brokers.insert(found.node_id, self.address_for(found.node_id, &found.host, found.port));
         Ok(found.node_id)
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A frame is a size as int32, then header and body. The link uses the newest version that both sides support, within [`versions`].
 
-use super::{Failure, Mistake, Security, Stream};
+use super::{Failure, Mistake, Security, Stream, tunnel};
 use crate::signals::Stop;
 use ottla_core::limits::SASL_LOGIN_INTERVAL_MS_MIN;
 use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -39,6 +39,8 @@ pub struct Link {
     versions: BTreeMap<i16, (i16, i16)>,
     /// When the link logs in again, because the broker ends its session soon after (KIP-368).
     login_due: Option<Instant>,
+    /// The link waits at least so long for an answer.
+    patience_min: Duration,
 }
 
 impl Link {
@@ -56,7 +58,11 @@ impl Link {
 
     /// Connects and asks what the broker speaks.
     fn greet(client_id: &str, address: &str, security: &Security, patience: Duration) -> Result<Link, Failure> {
-        let socket = dial(address, patience).map_err(|why| Failure::Unreachable { address: address.to_owned(), why })?;
+        let dialled = match &security.tunnel {
+            Some(tunnel) => tunnel::dial(tunnel.as_ref(), address, patience),
+            None => dial(address, patience).map(|socket| (socket, Duration::ZERO)),
+        };
+        let (socket, patience_min) = dialled.map_err(|why| Failure::Unreachable { address: address.to_owned(), why })?;
         let stream = match &security.encryption {
             None => Stream::Plain(socket),
             Some(encryption) => encryption.start(address, socket).map_err(|why| {
@@ -73,6 +79,7 @@ impl Link {
             correlation_id: 0,
             versions: BTreeMap::new(),
             login_due: None,
+            patience_min,
         };
         link.learn_versions(patience)?;
         Ok(link)
@@ -188,7 +195,7 @@ impl Link {
     }
 
     fn take<M: Message>(&mut self, version: i16, patience: Duration) -> Result<M, Failure> {
-        self.stream.socket().set_read_timeout(Some(patience)).map_err(|why| self.broken(why))?;
+        self.stream.socket().set_read_timeout(Some(patience.max(self.patience_min))).map_err(|why| self.broken(why))?;
         let frame = self.receive()?;
         let decoded = decode_response::<M>(frame.clone(), version)
             .or_else(|error| if M::KEY == ApiKey::ApiVersions { decode_response(frame, 0) } else { Err(error) });
@@ -233,6 +240,7 @@ impl Link {
         if is_second_request
             && is_closed(&why)
             && self.security.login.is_none()
+            && self.security.tunnel.is_none()
             && let Some(enabled) = self.required_mechanisms()
         {
             return Mistake::sasl_missing(&self.address, &enabled, self.security.has_tls()).into();

@@ -37,6 +37,7 @@ mod stream;
 mod tokens;
 mod topic_partition;
 mod transactions;
+mod tunnel;
 mod users;
 
 pub use admin::Resource;
@@ -57,6 +58,7 @@ pub use security::{CONFIG_VARIABLE, Security};
 pub use stream::Stream;
 pub use tokens::Token;
 pub use topic_partition::TopicPartition;
+pub use tunnel::{Tunnel, is_idle};
 pub use users::{Password, Remains};
 
 use crate::signals::Stop;
@@ -64,10 +66,14 @@ use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse
 use ottla_core::protocol::{ErrorCode, Request, Text};
 use std::collections::BTreeMap;
 use std::sync::Once;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 /// Patience of requests after the user stopped the program.
 const LAST_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Whether the clients of this process keep off standard error.
+static IS_QUIET: AtomicBool = AtomicBool::new(false);
 
 /// The broker that must answer a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,6 +97,8 @@ pub struct Client {
     links: BTreeMap<String, Link>,
     brokers: BTreeMap<i32, String>,
     controller: Option<i32>,
+    /// Addresses behind a tunnel that were too late, and until when requests to them fail at once.
+    silent: BTreeMap<String, Instant>,
 }
 
 impl Client {
@@ -105,6 +113,7 @@ impl Client {
             links: BTreeMap::new(),
             brokers: BTreeMap::new(),
             controller: None,
+            silent: BTreeMap::new(),
         }
     }
 
@@ -168,10 +177,15 @@ impl Client {
         self.with_link(target, |link| link.tell(request))
     }
 
+    /// Stops the reports of all clients of this process. A broker's standard error belongs to its log.
+    pub fn keep_quiet() {
+        IS_QUIET.store(true, Ordering::Relaxed);
+    }
+
     /// Reports the first answer of this process that a quota has delayed.
     pub fn note_throttle(throttle_time_ms: i32) {
         static FIRST: Once = Once::new();
-        if throttle_time_ms > 0 {
+        if throttle_time_ms > 0 && !IS_QUIET.load(Ordering::Relaxed) {
             FIRST.call_once(|| {
                 eprintln!(
                     "A quota slows this client down: the broker pauses it for {throttle_time_ms} ms. See `ottla quota list`."
@@ -221,8 +235,11 @@ impl Client {
             ..Default::default()
         };
         let metadata = self.ask(Target::Any, &request)?;
-        self.brokers =
-            metadata.brokers.iter().map(|broker| (broker.node_id, format!("{}:{}", broker.host, broker.port))).collect();
+        self.brokers = metadata
+            .brokers
+            .iter()
+            .map(|broker| (broker.node_id, self.address_for(broker.node_id, &broker.host, broker.port)))
+            .collect();
         self.controller = (metadata.controller_id >= 0).then_some(metadata.controller_id);
         Ok(metadata)
     }
@@ -268,11 +285,13 @@ impl Client {
     fn with_link<T>(&mut self, target: Target, mut talk: impl FnMut(&mut Link) -> Result<T, Failure>) -> Result<T, Failure> {
         let mut failure = Failure::Nonsense("--bootstrap-server has no address".to_owned());
         for address in self.addresses(target)? {
+            self.check_silence(&address)?;
             let outcome = self.link(&address).and_then(&mut talk);
             match outcome {
                 // After a broken connection, try the next broker; any other failure is an answer.
                 Err(broken @ Failure::Unreachable { .. }) => {
                     self.links.remove(&address);
+                    self.note_silence(&broken);
                     failure = broken;
                 }
                 // After a stop, the answer may still arrive. After a failed login, the broker closes the connection.
@@ -303,6 +322,9 @@ impl Client {
                 self.metadata(Some(&[]))?;
             }
             return Ok(vec![self.address(id)?]);
+        }
+        if self.security.tunnel.is_some() {
+            return Ok(self.bootstrap.clone());
         }
         let connected = self.links.keys().cloned();
         let mut addresses: Vec<String> = connected.chain(self.bootstrap.iter().cloned()).collect();

@@ -1,7 +1,8 @@
 //! [`Retries`]: decides how long the client waits before it retries a request, and when it stops retrying.
 
-use super::Failure;
+use super::{Failure, IS_QUIET};
 use ottla_core::protocol::ErrorCode;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// First pause before another attempt; doubles up to [`PAUSE_MAX`].
@@ -27,7 +28,7 @@ pub struct Retries {
 impl Retries {
     /// Starts the time in which the request must succeed.
     pub fn new(patience: Duration) -> Retries {
-        Retries { patience, start: Instant::now(), pause: PAUSE_MIN, has_reported: false }
+        Retries { patience, start: Instant::now(), pause: PAUSE_MIN, has_reported: IS_QUIET.load(Ordering::Relaxed) }
     }
 
     /// Waits before the next attempt; false if the time is over.

@@ -3,6 +3,7 @@
 //! The settings have the names of Kafka's Java client or of librdkafka. A file with TLS or SASL settings must say `security.protocol`:
 //! without it, Kafka's clients ignore them and send in the clear.
 
+use super::Tunnel;
 use super::encryption::Encryption;
 use super::login::Login;
 use crate::configuration::Protocol;
@@ -40,6 +41,8 @@ pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 pub struct Security {
     pub(super) encryption: Option<Encryption>,
     pub(super) login: Option<Arc<Login>>,
+    /// Replaces both, and the brokers' addresses.
+    pub(super) tunnel: Option<Arc<dyn Tunnel>>,
 }
 
 impl Security {
@@ -60,6 +63,7 @@ impl Security {
         Ok(Security {
             encryption: protocol.has_tls().then(|| Encryption::read(setting)).transpose()?,
             login: protocol.has_sasl().then(|| Login::read(setting)).transpose()?.map(Arc::new),
+            tunnel: None,
         })
     }
 

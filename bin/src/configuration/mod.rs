@@ -48,5 +48,5 @@ pub use own::{
     METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting,
 };
 pub use protocol::{CLIENT_AUTH, Protocol};
-pub use sasl::reception;
+pub use sasl::{plain_passwords, reception};
 pub use sources::Sources;

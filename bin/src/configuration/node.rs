@@ -6,7 +6,7 @@
 use super::address::{Address, Listener};
 use super::authorization::read_authorization;
 use super::cluster_secret::read_secret;
-use super::console::ConsoleSettings;
+use super::console::{ConsoleSettings, openness_fault};
 use super::http::{HttpPlace, HttpSettings};
 use super::layers::Counting;
 use super::log_settings::LogSettings;
@@ -182,7 +182,7 @@ impl NodeConfiguration {
             disk_reserve: disk_reserve?,
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };
-        contradictions(&node).into_iter().for_each(|(name, sentence)| reader.note(name, sentence));
+        contradictions(&node).into_iter().chain(openness_fault(&node)).for_each(|(name, sentence)| reader.note(name, sentence));
         login_faults(&node).into_iter().for_each(|(name, sentence)| reader.note(&name, sentence));
         Some(node)
     }

@@ -51,6 +51,18 @@ pub fn contradictions(node: &NodeConfiguration) -> Vec<(&'static str, String)> {
     faults
 }
 
+impl NodeConfiguration {
+    /// Whether the broker cares who its clients are: it has ACLs, or a listener for clients with logins or certificates.
+    pub fn checks_clients(&self) -> bool {
+        self.security.has_authorizer || self.clients.iter().any(|at| checks_clients(at.protocol, &at.settings))
+    }
+
+    /// Whether a listener lets clients in as `User:ANONYMOUS`.
+    pub fn admits_anonymous(&self) -> bool {
+        self.clients.iter().any(|at| !at.protocol.has_sasl() && at.protocol.client_auth(&at.settings) != "required")
+    }
+}
+
 fn checks_clients(protocol: Protocol, settings: &ListenerSettings) -> bool {
     protocol.has_sasl() || protocol.client_auth(settings) != "none"
 }

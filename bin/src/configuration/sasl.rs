@@ -86,6 +86,14 @@ pub fn reception(node: &NodeConfiguration, log: &Logger) -> Result<ReceptionSett
     Ok(reception)
 }
 
+/// The names and passwords of the users of PLAIN on the listeners for clients.
+pub fn plain_passwords(node: &NodeConfiguration) -> Vec<(String, String)> {
+    let with_sasl = node.clients.iter().filter(|listener| listener.protocol.has_sasl());
+    let lines = with_sasl.filter_map(|listener| Lookup::new(&listener.settings, Some(Mechanism::Plain)).get(JAAS));
+    let options = lines.filter_map(|line| LoginModule::parse(line).ok()).flat_map(|module| module.options);
+    options.filter_map(|(name, password)| Some((name.strip_prefix("user_")?.to_owned(), password))).collect()
+}
+
 /// All listeners in the order of their ids: the one for other brokers comes last.
 pub(super) fn listeners(node: &NodeConfiguration) -> impl Iterator<Item = (&str, Protocol, &ListenerSettings)> {
     let clients = node.clients.iter().map(|listener| (listener.name.as_str(), listener.protocol, &listener.settings));

@@ -90,8 +90,11 @@ impl Nodes {
         };
         let cluster = call.client().ask(Target::Any, &request)?;
         let operations = operations(ResourceType::Cluster, cluster.cluster_authorized_operations);
-        let mut reports: BTreeMap<i32, Option<Value>> =
-            call.ask_brokers(path).into_iter().map(|(id, report)| (id, report.ok())).collect();
+        let answers = call.ask_brokers(path);
+        let silence = |why: &String| format!("The broker does not answer: {}.", why.trim_end_matches('.'));
+        let silences: BTreeMap<i32, String> =
+            answers.iter().filter_map(|(id, report)| Some((*id, silence(report.as_ref().err()?)))).collect();
+        let mut reports: BTreeMap<i32, Option<Value>> = answers.into_iter().map(|(id, report)| (id, report.ok())).collect();
         for broker in &cluster.brokers {
             reports.entry(broker.broker_id).or_default();
         }
@@ -101,7 +104,7 @@ impl Nodes {
             let registered = cluster.brokers.iter().find(|broker| broker.broker_id == id);
             let is_fenced = registered.map_or(says(&report, "is_fenced"), |broker| broker.is_fenced);
             let (state, problem) = match &report {
-                None => (State::Down, Some("The broker does not answer.")),
+                None => (State::Down, Some(silences.get(&id).map_or("The broker does not answer.", String::as_str))),
                 Some(_) if is_fenced => (State::Fenced, Some("The broker runs, but the controller has fenced it.")),
                 Some(report) => (State::Up, report["problem"].as_str()),
             };

@@ -1,7 +1,7 @@
 //! [`Call`]: one request as its handler sees it, and the handler's only way to the cluster.
 
 use super::route::Parts;
-use super::{Gateway, Here, Refusal, Sink, url};
+use super::{Caller, Gateway, Here, Refusal, Sink, url};
 use crate::client::{Client, Target};
 use bytes::Bytes;
 use hyper::HeaderMap;
@@ -9,18 +9,6 @@ use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_cluster::DescribeClusterRequest;
 use ottla_core::security::Operation;
 use serde_json::Value;
-use std::net::IpAddr;
-
-/// The user for whom a handler acts.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Caller {
-    /// As ACLs name it: `User:alice`, or `User:ANONYMOUS`.
-    pub principal: String,
-    /// The groups of the login, as ACLs name them: `Group:sales`.
-    pub groups: Vec<String>,
-    /// The address of the browser.
-    pub address: IpAddr,
-}
 
 /// Writes a stream. It runs on a thread of its own, after the head of the response has left.
 pub type Write = Box<dyn FnOnce(&mut Call, &mut Sink) + Send>;
@@ -113,9 +101,15 @@ impl Call {
         self.gateway.here()
     }
 
-    /// Calls a [`super::Route::peer`] on every registered broker, this one too, as the caller. The answers are in the order of
+    /// Calls a [`super::Route::peer`] on every node of the cluster, this one too, as the caller. The answers are in the order of
     /// the brokers' ids. A broker that takes longer than [`super::limits::BROKER_MAX`] has an error.
     pub fn ask_brokers(&mut self, path_and_query: &str) -> Vec<(i32, Result<Value, String>)> {
-        self.gateway.ask_brokers(&self.caller, path_and_query)
+        self.gateway.ask(&self.caller, path_and_query)
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        self.client.take().into_iter().for_each(|client| self.gateway.give_back(&self.caller, client));
     }
 }

@@ -3,23 +3,23 @@
 //! The checks run in this order: `Host`, the rules against CSRF, the login, the route, the body.
 
 use super::limits::{
-    BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_MAX, CONNECTIONS_MAX, HANDLERS_MAX, REUSE_MAX, STACK_BYTES, STREAM_MAX, STREAMS_MAX,
+    BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_MAX, CONNECTIONS_MAX, FILES_MAX, HANDLERS_MAX, LOGIN_BYTES_MAX, REUSE_MAX,
+    STACK_BYTES, STREAM_MAX, STREAMS_MAX,
 };
 use super::origin::{Hosts, check_change};
 use super::pool::Pool;
-use super::{Assets, Body, Bounds, Call, Caller, Gateway, Refusal, Reply, Route, Sink, Site};
-use crate::configuration::{Anonymous, CONSOLE_ANONYMOUS, NodeConfiguration};
+use super::{Assets, Body, Bounds, Call, Caller, Gateway, Refusal, Reply, Route, Sessions, Sink, Site};
+use crate::configuration::{CONSOLE_ANONYMOUS, NodeConfiguration};
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
-use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION};
+use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION, SET_COOKIE};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
-use ottla_core::security::Identity;
-use serde_json::json;
-use std::net::SocketAddr;
+use serde_json::{Value, json};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::timeout;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
 
 /// The headers of every response.
 const PROTECTION: [(&str, &str); 5] = [
@@ -44,7 +44,7 @@ struct Shared {
     book: Assets,
     gateway: Gateway,
     hosts: Hosts,
-    is_read_only: bool,
+    sessions: Sessions,
     handlers: Pool,
     files: Pool,
     streams: Arc<Semaphore>,
@@ -53,16 +53,22 @@ struct Shared {
 
 impl Front {
     /// The site with these routes below `/api/`, and these files elsewhere.
-    pub fn new(node: &NodeConfiguration, routes: &'static [Route], assets: Assets, gateway: Gateway) -> Front {
+    pub fn new(
+        node: &NodeConfiguration,
+        routes: &'static [Route],
+        assets: Assets,
+        gateway: Gateway,
+        sessions: Sessions,
+    ) -> Front {
         Front(Arc::new(Shared {
             routes,
             assets,
             book: Assets::embedded(super::embedded::BOOK),
             gateway,
             hosts: Hosts::of(node),
-            is_read_only: node.console.anonymous == Some(Anonymous::Read),
+            sessions,
             handlers: Pool::new(HANDLERS_MAX),
-            files: Pool::new(2),
+            files: Pool::new(FILES_MAX),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
             body_bytes: Semaphore::new(BODIES_BYTES_MAX),
         }))
@@ -71,7 +77,7 @@ impl Front {
     async fn respond(&self, request: Request<Incoming>, from: SocketAddr) -> Result<Response<Body>, Refusal> {
         self.0.hosts.check(request.headers())?;
         let (head, body) = request.into_parts();
-        let method = if head.method == Method::HEAD { Method::GET } else { head.method };
+        let method = if head.method == Method::HEAD { Method::GET } else { head.method.clone() };
         let path = head.uri.path();
         if !path.starts_with("/api/") {
             if method != Method::GET {
@@ -84,17 +90,24 @@ impl Front {
             check_change(&head.headers, !body.is_end_stream())?;
         }
         let address = from.ip().to_canonical();
-        let caller = Caller { principal: Identity::principal_of(None).to_owned(), groups: Vec::new(), address };
+        if path == "/api/session" {
+            return self.session(&method, body, address).await;
+        }
+        let caller = self.0.sessions.caller(&head, address).await?;
         if (&method, path) == (&Method::GET, "/api/me") {
             return self.me(caller).await;
         }
+        let caller = caller.ok_or_else(|| Refusal::new(401, "LOGIN_REQUIRED", "Log in with a user of this cluster."))?;
         let (handle, parts) = Route::find(self.0.routes, Some(&method), path)?;
-        if method != Method::GET && self.0.is_read_only {
+        if method != Method::GET && self.0.sessions.is_read_only(&caller) {
             return Err(Refusal::new(403, "READ_ONLY", format!("This console changes nothing: {CONSOLE_ANONYMOUS} is read.")));
         }
-        let (body, _room) = self.read(body).await?;
+        let end = Instant::now() + BODY_MAX;
+        let room = self.0.body_bytes.acquire_many(announced_bytes(&body, BODY_BYTES_MAX)?);
+        let _room = timeout_at(end, room).await.map_err(|_| late_body())?;
         let mut call = Call::new(self.0.gateway.clone(), caller, parts, head.uri.query().unwrap_or_default());
-        (call.headers, call.body) = (head.headers, body);
+        call.body = read(body, BODY_BYTES_MAX, end).await?;
+        call.headers = head.headers;
         let front = self.clone();
         self.0.handlers.run(move || front.deliver(handle(&mut call)?, call)).await?
     }
@@ -110,35 +123,41 @@ impl Front {
         path.strip_prefix("/docs/").map_or_else(|| self.0.assets.answer(path, headers), |path| self.0.book.answer(path, headers))
     }
 
+    /// Logs in or out.
+    async fn session(&self, method: &Method, body: Incoming, address: IpAddr) -> Result<Response<Body>, Refusal> {
+        let (principal, cookie) = if method == Method::DELETE {
+            (None, self.0.sessions.log_out())
+        } else if method == Method::POST {
+            let body = read(body, LOGIN_BYTES_MAX, Instant::now() + BODY_MAX).await?;
+            let login: Value = serde_json::from_slice(&body).unwrap_or_default();
+            let Some((user, password)) = login["user"].as_str().zip(login["password"].as_str()) else {
+                return Err(Refusal::invalid("A login is JSON with the texts user and password."));
+            };
+            let (caller, cookie) = self.0.sessions.log_in(user, password, address).await?;
+            (Some(caller.principal), cookie)
+        } else {
+            return Err(Refusal::new(405, "METHOD_NOT_ALLOWED", "Use POST or DELETE for this path."));
+        };
+        let mut response = Body::json(StatusCode::OK, &json!({ "principal": principal }));
+        response.headers_mut().insert(SET_COOKIE, cookie);
+        Ok(response)
+    }
+
     /// Tells the page who the caller is, and what it may do.
-    async fn me(&self, caller: Caller) -> Result<Response<Body>, Refusal> {
-        let mut call = Call::new(self.0.gateway.clone(), caller.clone(), Vec::new(), "");
-        let operations = self.0.handlers.run(move || call.cluster_operations()).await??;
+    async fn me(&self, caller: Option<Caller>) -> Result<Response<Body>, Refusal> {
+        let mut operations = Vec::new();
+        if let Some(caller) = caller.clone() {
+            let mut call = Call::new(self.0.gateway.clone(), caller, Vec::new(), "");
+            operations = self.0.handlers.run(move || call.cluster_operations()).await??;
+        }
         let me = json!({
-            "principal": caller.principal,
-            "login": false,
-            "read_only": self.0.is_read_only,
+            "principal": caller.as_ref().map(|caller| &caller.principal),
+            "login": self.0.sessions.needs_login(),
+            "read_only": caller.as_ref().is_some_and(|caller| self.0.sessions.is_read_only(caller)),
             "broker": self.0.gateway.here().id,
             "cluster_operations": operations.iter().map(|operation| operation.name()).collect::<Vec<_>>(),
         });
         Ok(Body::json(StatusCode::OK, &me))
-    }
-
-    /// Reads a body, and holds its share of [`BODIES_BYTES_MAX`].
-    async fn read(&self, body: Incoming) -> Result<(Bytes, Option<SemaphorePermit<'_>>), Refusal> {
-        let too_large = || Refusal::new(413, "MESSAGE_TOO_LARGE", format!("A body may have at most {BODY_BYTES_MAX} bytes."));
-        let bytes = body.size_hint().exact().unwrap_or(BODY_BYTES_MAX as u64);
-        let bytes = u32::try_from(bytes).ok().filter(|bytes| *bytes as usize <= BODY_BYTES_MAX).ok_or_else(too_large)?;
-        let reading = async {
-            let room = self.0.body_bytes.acquire_many(bytes).await.ok();
-            Limited::new(body, BODY_BYTES_MAX).collect().await.map(|body| (body.to_bytes(), room))
-        };
-        match timeout(BODY_MAX, reading).await {
-            Ok(Ok(read)) => Ok(read),
-            Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
-            Ok(Err(error)) => Err(Refusal::invalid(format!("The body can't be read: {error}."))),
-            Err(_) => Err(Refusal::new(408, "REQUEST_TIMED_OUT", format!("The body took over {} seconds.", BODY_MAX.as_secs()))),
-        }
     }
 
     /// Turns a reply into a response. A stream gets a thread of its own, so that streams can't starve other requests.
@@ -185,4 +204,34 @@ pub fn protect(mut response: Response<Body>) -> Response<Body> {
     }
     response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
+}
+
+/// Reads a body until `end`.
+async fn read(body: Incoming, bytes_max: usize, end: Instant) -> Result<Bytes, Refusal> {
+    announced_bytes(&body, bytes_max)?;
+    let mut body = Limited::new(body, bytes_max);
+    // Each piece is copied at once, because a tiny piece keeps a whole buffer of the connection alive.
+    let mut bytes = Vec::new();
+    while let Some(frame) = timeout_at(end, body.frame()).await.map_err(|_| late_body())? {
+        match frame {
+            Ok(frame) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
+            Err(error) if error.is::<LengthLimitError>() => return Err(large_body(bytes_max)),
+            Err(error) => return Err(Refusal::invalid(format!("The body can't be read: {error}."))),
+        }
+    }
+    Ok(bytes.into())
+}
+
+/// The Content-Length of a body; the bound for a body in chunks.
+fn announced_bytes(body: &Incoming, bytes_max: usize) -> Result<u32, Refusal> {
+    let bytes = body.size_hint().exact().unwrap_or(bytes_max as u64);
+    u32::try_from(bytes).ok().filter(|_| bytes <= bytes_max as u64).ok_or_else(|| large_body(bytes_max))
+}
+
+fn large_body(bytes_max: usize) -> Refusal {
+    Refusal::new(413, "MESSAGE_TOO_LARGE", format!("The body may have at most {bytes_max} bytes."))
+}
+
+fn late_body() -> Refusal {
+    Refusal::new(408, "REQUEST_TIMED_OUT", format!("The body took over {} seconds.", BODY_MAX.as_secs()))
 }

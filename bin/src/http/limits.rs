@@ -20,6 +20,8 @@ pub const STALL_MAX: Duration = Duration::from_secs(30);
 pub const REUSE_MAX: Duration = Duration::from_secs(60);
 /// Handlers that run at the same time. A further request waits up to [`QUEUE_MAX`]: 503.
 pub const HANDLERS_MAX: usize = 16;
+/// Files that the server compresses or reads at the same time. A further request waits up to [`QUEUE_MAX`]: 503.
+pub const FILES_MAX: usize = 2;
 /// Time that a request waits for a thread.
 pub const QUEUE_MAX: Duration = Duration::from_secs(5);
 /// Streams at the same time. Each has a thread of its own: 503.
@@ -36,3 +38,19 @@ pub const STACK_BYTES: usize = 8 * 1024 * 1024;
 pub const LOOK_MAX: Duration = Duration::from_secs(2);
 /// Time that a handler waits for another broker.
 pub const BROKER_MAX: Duration = Duration::from_secs(1);
+/// Threads that answer the questions of other brokers. A further question waits up to [`QUEUE_MAX`].
+pub const ANSWERERS_MAX: usize = 8;
+/// Bytes of one broker's answer to such a question. A larger one becomes an error.
+pub const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Sets of idle connections to the brokers, each of one caller. The gateway closes the oldest.
+pub const IDLE_CALLERS_MAX: usize = 16;
+/// Time after which the gateway closes such a set.
+pub const IDLE_MAX: Duration = Duration::from_secs(15);
+/// Passwords that the console checks at the same time. A further login waits up to [`QUEUE_MAX`]: 503.
+pub const LOGINS_MAX: usize = 2;
+/// Bytes of a name or a password: 401.
+pub const CREDENTIAL_BYTES_MAX: usize = 1024;
+/// Bytes of the body of a login: 413. Strangers take no part of [`BODIES_BYTES_MAX`].
+pub const LOGIN_BYTES_MAX: usize = 16 * 1024;
+/// Duration of a session: 401.
+pub const SESSION_MAX: Duration = Duration::from_secs(12 * 3600);

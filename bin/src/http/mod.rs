@@ -6,11 +6,10 @@
 //!
 //! This folder does not know topics or groups: the handlers are in `console/`. All bounds are in [`limits`].
 
-#![allow(dead_code, unused_imports, reason = "the console's handlers are not all there yet")]
-
 mod assets;
 mod body;
 mod call;
+mod caller;
 mod front;
 mod gateway;
 mod here;
@@ -20,6 +19,7 @@ mod pool;
 mod refusal;
 mod route;
 mod server;
+mod sessions;
 mod sink;
 mod stall;
 mod tls;
@@ -32,11 +32,13 @@ pub mod embedded {
 
 pub use assets::Assets;
 pub use body::Body;
-pub use call::{Call, Caller, Reply};
+pub use call::{Call, Reply};
+pub use caller::Caller;
 pub use front::{Front, protect};
 pub use gateway::Gateway;
 pub use here::Here;
 pub use refusal::Refusal;
 pub use route::Route;
 pub use server::{Bounds, Server, Site};
+pub use sessions::Sessions;
 pub use sink::{Gone, Sink};

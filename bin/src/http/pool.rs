@@ -29,3 +29,18 @@ impl Pool {
         done.await.map_err(|_| busy())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[tokio::test]
+    async fn work_keeps_its_place_after_its_client_has_left() {
+        let (pool, (release, released)) = (Pool::new(1), std::sync::mpsc::channel::<()>());
+        assert!(timeout(Duration::from_millis(10), pool.run(move || released.recv())).await.is_err());
+        assert_eq!(pool.run(|| ()).await.map_err(|refusal| refusal.status), Err(503));
+        drop(release);
+        assert_eq!(pool.run(|| 1).await, Ok(1));
+    }
+}

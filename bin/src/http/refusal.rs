@@ -19,7 +19,15 @@ const STATUSES: &[(u16, &[ErrorCode])] = &[
         ],
     ),
     (404, &[ErrorCode::UnknownTopicOrPartition, ErrorCode::GroupIdNotFound, ErrorCode::ResourceNotFound]),
-    (409, &[ErrorCode::TopicAlreadyExists, ErrorCode::NonEmptyGroup, ErrorCode::GroupSubscribedToTopic]),
+    (
+        409,
+        &[
+            ErrorCode::TopicAlreadyExists,
+            ErrorCode::NonEmptyGroup,
+            ErrorCode::GroupSubscribedToTopic,
+            ErrorCode::SecurityDisabled,
+        ],
+    ),
     (413, &[ErrorCode::MessageTooLarge]),
     (429, &[ErrorCode::ThrottlingQuotaExceeded]),
     (500, &[ErrorCode::UnknownServerError]),

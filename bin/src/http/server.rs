@@ -15,6 +15,8 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use ottla_core::security::Identity;
+use std::cell::OnceCell;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -36,7 +38,7 @@ pub trait Site: Clone + Send + 'static {
     /// The bounds of its listener.
     const BOUNDS: Bounds;
 
-    /// Answers a request of the client at this address.
+    /// Answers a request of the client at this address. The identity in its certificate is an extension of the request.
     fn answer(&self, request: Request<Incoming>, from: SocketAddr) -> impl Future<Output = Response<Body>>;
 }
 
@@ -89,7 +91,12 @@ impl Server {
         listener.set_nonblocking(true)?;
         let _runtime = self.runtime.enter();
         let listener = TcpListener::from_std(listener)?;
-        let job: Job = Box::new(move || drop(spawn_local(accept(listener, tls, site))));
+        self.spawn(move || accept(listener, tls, site))
+    }
+
+    /// Makes a task on the server's thread, and runs it there.
+    pub(super) fn spawn<F: Future<Output = ()> + 'static>(&self, task: impl FnOnce() -> F + Send + 'static) -> io::Result<()> {
+        let job: Job = Box::new(move || drop(spawn_local(task())));
         self.jobs.send(job).map_err(|_| io::Error::other("the HTTP thread has ended"))
     }
 
@@ -119,13 +126,22 @@ async fn accept<S: Site>(listener: TcpListener, tls: Option<Credentials>, site: 
 async fn attend(stream: TcpStream, from: SocketAddr, tls: Option<Credentials>, site: impl Site) {
     // The events of a stream are small, and must not wait for each other.
     let _ = stream.set_nodelay(true);
-    let Some(credentials) = tls else { return converse(stream, from, site).await };
+    let certified = OnceCell::new();
+    let Some(credentials) = tls else { return converse(stream, from, &certified, site).await };
     let (near, far) = tokio::io::duplex(tls::BUFFER_BYTES);
-    drop(tokio::join!(tls::decrypt(stream, &credentials, near), converse(far, from, site)));
+    drop(tokio::join!(tls::decrypt(stream, &credentials, near, &certified), converse(far, from, &certified, site)));
 }
 
-async fn converse<S: Site>(stream: impl AsyncRead + AsyncWrite + Unpin, from: SocketAddr, site: S) {
-    let answer = service_fn(move |request| {
+async fn converse<S: Site>(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    from: SocketAddr,
+    certified: &OnceCell<Arc<Identity>>,
+    site: S,
+) {
+    let answer = service_fn(move |mut request: Request<Incoming>| {
+        if let Some(identity) = certified.get() {
+            request.extensions_mut().insert(identity.clone());
+        }
         let site = site.clone();
         async move { Ok::<_, Infallible>(site.answer(request, from).await) }
     });

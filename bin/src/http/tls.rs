@@ -4,9 +4,12 @@ use super::limits::{HEAD_MAX, STALL_MAX};
 use crate::tls::Credentials;
 use crate::tls::stream::accept;
 use bytes::BytesMut;
+use ottla_core::security::Identity;
 use ottla_net::{Reader, Writer};
+use std::cell::OnceCell;
 use std::future::poll_fn;
 use std::io;
+use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -15,9 +18,16 @@ use tokio::time::timeout;
 pub(super) const BUFFER_BYTES: usize = 16 * 1024;
 
 /// Does the TLS handshake within [`HEAD_MAX`]. Then it carries bytes between the socket and a pipe, until the HTTP server closes its end.
-pub(super) async fn decrypt(socket: TcpStream, credentials: &Credentials, server: DuplexStream) -> io::Result<()> {
+pub(super) async fn decrypt(
+    socket: TcpStream,
+    credentials: &Credentials,
+    server: DuplexStream,
+    certified: &OnceCell<Arc<Identity>>,
+) -> io::Result<()> {
     let (mut reader, mut writer) = accept(socket, credentials)?;
-    timeout(HEAD_MAX, reader.handshake()).await??;
+    if let Some(identity) = timeout(HEAD_MAX, reader.handshake()).await?? {
+        certified.get_or_init(|| identity);
+    }
     let (mut answers, mut requests) = tokio::io::split(server);
     let inward = async {
         let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);

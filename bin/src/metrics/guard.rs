@@ -35,11 +35,6 @@ impl Guard {
         }
     }
 
-    /// The scheme of the listener's URLs.
-    pub fn scheme(&self) -> &'static str {
-        if self.tls.is_some() { "https" } else { "http" }
-    }
-
     /// Whether a request with these headers may see a protected page.
     pub(super) fn admits(&self, headers: &HeaderMap) -> bool {
         let login = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());

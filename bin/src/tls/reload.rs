@@ -103,8 +103,10 @@ impl ListenerCredentials {
     pub fn load(node: &NodeConfiguration) -> Result<ListenerCredentials, String> {
         let clients = node.clients.iter().map(|at| Credentials::load(&at.name, at.protocol, &at.settings, false));
         let clients = clients.collect::<Result<_, _>>()?;
-        // As with SASL, a login names the user: the listener obeys `ssl.client.auth` only with its own prefix.
-        let http = node.http.tls.as_ref().map(|settings| Credentials::load(HTTP_LISTENER, Protocol::SaslSsl, settings, false));
+        // As a listener with SASL, it obeys `ssl.client.auth` only with its own prefix. A certificate then names a user of the console.
+        let protocol =
+            |settings| if Protocol::SaslSsl.client_auth(settings) == "none" { Protocol::SaslSsl } else { Protocol::Ssl };
+        let http = node.http.tls.as_ref().map(|settings| Credentials::load(HTTP_LISTENER, protocol(settings), settings, false));
         Ok(ListenerCredentials {
             http: http.transpose()?.flatten(),
             clients,

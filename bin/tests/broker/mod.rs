@@ -130,6 +130,12 @@ impl Broker {
         }
     }
 
+    /// Sends a signal, such as STOP.
+    pub fn signal(&self, name: &str) {
+        let status = Command::new("kill").arg(format!("-{name}")).arg(self.process.id().to_string()).status();
+        assert!(status.is_ok_and(|status| status.success()));
+    }
+
     /// The most memory that the process had so far, bytes.
     pub fn memory_most(&self) -> usize {
         self.status("VmHWM:")

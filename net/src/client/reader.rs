@@ -36,7 +36,7 @@ pub(super) struct Heavy {
     plan: RecodePlan,
 }
 
-pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: H::Reader, client: Rc<Client>) {
+pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: impl Reader, client: Rc<Client>) {
     if reader.is_encrypted() && !shake_hands(&clients, &host, &mut reader, &client).await {
         return clients.leave(&client, "no TLS session");
     }

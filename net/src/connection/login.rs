@@ -59,6 +59,14 @@ impl Connection {
         }));
     }
 
+    /// Undoes [`Connection::require_login`] for a user for whom a broker vouches. Call it before the first byte.
+    pub(crate) fn waive_login(&mut self) {
+        if let Some(login) = self.login.take() {
+            self.frames.set_bytes_max(login.request_bytes_max);
+            self.is_stranger = false;
+        }
+    }
+
     /// Whether the listener has SASL. Then the caller calls [`Connection::tell_time`] before it takes requests out, and
     /// [`Connection::wait`] before it waits.
     #[must_use]

@@ -2,13 +2,15 @@
 //!
 //! Kafka's Admin client may connect here, too (KIP-919). It can't prove the cluster's secret, so it must run on a broker's machine.
 
+use super::gateway::Entrance;
 use super::{Link, Peers, Process, silence, within};
 use crate::bell::yield_once;
 use crate::frame::FrameBuffer;
-use crate::handshake::{ANY_BROKER, Refusal, Stream, next_frame};
+use crate::handshake::{ANY_BROKER, Opening, Refusal, Stream, next_frame};
 use crate::hello::{Hello, encode_frame};
 use crate::host::{Host, Reader, Writer};
 use crate::limits::{HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MIN, PEER_UNREAD_BYTES_MAX};
+use crate::visit::Visit;
 use core::cell::Cell;
 use core::future::{Future, poll_fn};
 use core::pin::pin;
@@ -26,6 +28,8 @@ use std::rc::Rc;
 pub(super) enum Caller {
     Broker(Hello, Rc<Link>),
     Admin,
+    /// The console of a broker.
+    Console(Visit, Rc<Entrance>),
     /// A new broker that has only asked who listens here.
     Seeker,
 }
@@ -52,6 +56,7 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
     let (hello, link) = match hello.unwrap_or_else(|| Err("it did not authenticate in time".to_string())) {
         Ok(Caller::Broker(hello, link)) => (hello, link),
         Ok(Caller::Seeker) => return,
+        Ok(Caller::Console(visit, entrance)) => return entrance.serve(&host, visit, stream).await,
         Ok(Caller::Admin) => {
             if let Some((clients, listener)) = &*peers.0.admins.borrow() {
                 clients.adopt(&host, *listener, (stream.reader, stream.writer), from, stream.frames.space());
@@ -111,6 +116,9 @@ pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream
     });
     let Some(opening) = opening.await? else { return Ok(Caller::Admin) };
     let theirs = &opening.theirs;
+    if theirs.is_gateway {
+        return place.hold(let_console_in(peers, stream, &opening)).await;
+    }
     let ours = peers.hello(theirs.class, theirs.from);
     let known = peers.link(theirs.from);
     let unknown = || format!("broker {} is not in controller.quorum.voters and can't join", theirs.from.0);
@@ -140,6 +148,20 @@ pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream
     stream.welcome(&opening, &answer, secret).await?;
     let link = peers.meet(host, theirs.from, &theirs.address).ok_or_else(unknown)?;
     Ok(Caller::Broker(opening.theirs, link))
+}
+
+/// Accepts a gateway connection with the same proofs as a broker's other connections. It changes no link.
+async fn let_console_in<H: Host>(peers: &Peers, stream: &mut Stream<H>, opening: &Opening) -> Result<Caller, String> {
+    let (secret, entrance) = (&peers.0.book.secret, peers.0.entrance.borrow().clone());
+    let ours = Hello { is_gateway: entrance.is_some(), ..peers.hello(PeerClass::Control, opening.theirs.from) };
+    if let Some((refusal, reason)) = opening.fault(&ours) {
+        stream.refuse(Some(&ours), refusal).await?;
+        return Err(reason);
+    }
+    let entrance = entrance.ok_or("this broker has no gateway")?;
+    let answer = stream.answer(opening, &ours, secret).await?;
+    stream.welcome(opening, &answer, secret).await?;
+    Ok(Caller::Console(entrance.admit(stream).await?, entrance))
 }
 
 /// Hands frames to the node until the stream ends or a newer one of the same peer and class replaces it.

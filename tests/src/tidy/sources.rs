@@ -110,6 +110,21 @@ pub fn one_node_loop(tree: &Tree) -> Findings {
     findings
 }
 
+/// The console's handlers never name the broker's state machine or its inputs: they would pass by ACLs, quotas and the audit log.
+#[must_use]
+pub fn console_is_a_client(tree: &Tree) -> Findings {
+    let mut findings = Findings::new();
+    for file in tree.select("bin/src/console/", ".rs") {
+        let code = code_only(&file.text);
+        let of_core = code.split(';').filter(|statement| statement.contains("ottla_core::") || statement.contains("ottla_net::"));
+        // `Target::Broker` is a Kafka client's word, and the handlers have an `Input` of their own.
+        let paths: String = of_core.map(|statement| statement.replace("Target::Broker", "") + ";").collect();
+        let named = ["Broker", "Inbox", "Input", "Node"].into_iter().filter(|name| super::rust_text::has_word(&paths, name));
+        findings.extend(named.map(|name| format!("{}: names the broker's `{name}`; use `Call::client`", file.path)));
+    }
+    findings
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -139,6 +154,14 @@ mod tests {
     fn an_ignored_test_without_a_reason_is_found() {
         let bad = concat!("//! A.\n#[ign", "ore]\nfn a() {}");
         fires(ignored_tests, "net/src/a.rs", bad, "//! A.\n#[ignore = \"needs an hour\"]\nfn a() {}");
+    }
+
+    #[test]
+    fn a_handler_that_names_the_broker_is_found() {
+        let good = "use super::input::Input;\nuse ottla_core::security::Operation;\nfn a() { Target::Broker(1); }";
+        for bad in ["use ottla_core::{Broker, ids};", "use ottla_net::Inbox;", "fn a(_: ottla_core::input::Input) {}"] {
+            fires(console_is_a_client, "bin/src/console/a.rs", bad, good);
+        }
     }
 
     #[test]

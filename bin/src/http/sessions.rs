@@ -1,0 +1,173 @@
+//! [`Sessions`]: finds out who sends a request: by the cookie of a login, by HTTP Basic, or by a client certificate.
+//!
+//! ```text
+//! cookie: ottla_session=END.USER.SEAL      END in seconds since 1970; USER and SEAL in base64url
+//! ```
+//!
+//! The seal covers the user's stored password, so every broker accepts the cookie, and a new password or the user's deletion ends it.
+//! No broker stores a session. A logout only deletes the cookie.
+
+use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
+use super::pool::Pool;
+use super::{Caller, Refusal};
+use crate::configuration::{Anonymous, NodeConfiguration, plain_passwords};
+use crate::host::TokioHost;
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use hyper::header::{AUTHORIZATION, COOKIE, HeaderValue};
+use hyper::http::request::Parts;
+use ottla_core::protocol::ErrorCode;
+use ottla_core::security::{Identity, Proof};
+use ottla_net::{Host, Passwords};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use subtle::ConstantTimeEq;
+
+const COOKIE_NAME: &str = "ottla_session";
+
+/// The logins of the console.
+pub struct Sessions {
+    passwords: Arc<Passwords>,
+    /// The names and passwords in the settings of PLAIN.
+    plain: Vec<(String, String)>,
+    host: TokioHost,
+    /// The rights of a visitor without a login; `None` if the console needs one.
+    anonymous: Option<Anonymous>,
+    has_tls: bool,
+    checks: Pool,
+}
+
+impl Sessions {
+    /// The logins of this broker.
+    pub fn new(node: &NodeConfiguration, passwords: Passwords, host: &TokioHost) -> Sessions {
+        Sessions {
+            passwords: Arc::new(passwords),
+            plain: plain_passwords(node),
+            host: host.clone(),
+            anonymous: node.console.anonymous.or((!node.checks_clients()).then_some(Anonymous::Write)),
+            has_tls: node.http.tls.is_some(),
+            checks: Pool::new(LOGINS_MAX),
+        }
+    }
+
+    pub(super) fn needs_login(&self) -> bool {
+        self.anonymous.is_none()
+    }
+
+    pub(super) fn is_read_only(&self, caller: &Caller) -> bool {
+        caller.proof == Proof::None && self.anonymous != Some(Anonymous::Write)
+    }
+
+    /// The sender of a request; `None` if it must log in first.
+    pub(super) async fn caller(&self, head: &Parts, address: IpAddr) -> Result<Option<Caller>, Refusal> {
+        let mut identity = None;
+        // Without passwords, these headers belong to a proxy or to another cluster on the same host.
+        if self.passwords.exist() {
+            identity = match head.headers.get(AUTHORIZATION).and_then(basic) {
+                Some((user, password)) => Some(self.check(user, password, address).await?),
+                None => self.by_cookie(head)?,
+            };
+        }
+        let identity = identity.or_else(|| head.extensions.get::<Arc<Identity>>().map(|certified| Identity::clone(certified)));
+        Ok(identity.map(|identity| Caller::new(identity, address)).or(self.anonymous.map(|_| Caller::anonymous(address))))
+    }
+
+    /// Checks a password, and returns the user with the value of Set-Cookie.
+    pub(super) async fn log_in(&self, user: &str, password: &str, address: IpAddr) -> Result<(Caller, HeaderValue), Refusal> {
+        if !self.passwords.exist() {
+            let message = "This broker has no users with passwords: no listener has SCRAM or PLAIN.";
+            return Err(Refusal::new(401, ErrorCode::UnsupportedSaslMechanism.name(), message));
+        }
+        // The seal comes first: if the password changes during the check, the cookie is of the old password and is void.
+        let token = self.token(user, self.seconds_now().saturating_add(SESSION_MAX.as_secs()));
+        let identity = self.check(user.to_owned(), password.to_owned(), address).await?;
+        Ok((Caller::new(identity, address), self.cookie(&token.ok_or_else(wrong_login)?, SESSION_MAX)))
+    }
+
+    /// The value of Set-Cookie that deletes the cookie.
+    pub(super) fn log_out(&self) -> HeaderValue {
+        self.cookie("", Duration::ZERO)
+    }
+
+    /// A wrong password keeps its thread during the pause, which bounds the guesses per second.
+    async fn check(&self, user: String, password: String, address: IpAddr) -> Result<Identity, Refusal> {
+        self.check_ready()?;
+        if user.len().max(password.len()) > CREDENTIAL_BYTES_MAX {
+            return Err(wrong_login());
+        }
+        let (passwords, now) = (self.passwords.clone(), self.host.now());
+        let checking = self.checks.run(move || {
+            let identity = passwords.check(&user, &password, &address.to_string(), now);
+            if identity.is_none() {
+                std::thread::sleep(Duration::from_millis(passwords.failure_delay_ms()));
+            }
+            identity
+        });
+        checking.await?.map(Arc::unwrap_or_clone).ok_or_else(wrong_login)
+    }
+
+    fn check_ready(&self) -> Result<(), Refusal> {
+        let starting = || Refusal::busy("The broker does not know the cluster's users yet: it has not reached a controller.");
+        self.passwords.are_ready().then_some(()).ok_or_else(starting)
+    }
+
+    fn by_cookie(&self, head: &Parts) -> Result<Option<Identity>, Refusal> {
+        let cookies = head.headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        let token = cookies
+            .filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().split_once('='))
+            .find(|(name, _)| *name == COOKIE_NAME);
+        let Some((_, token)) = token else { return Ok(None) };
+        self.check_ready()?;
+        Ok(claim(token, self.seconds_now()).and_then(|(user, end)| {
+            let is_sealed = self.token(&user, end)?.as_bytes().ct_eq(token.as_bytes());
+            bool::from(is_sealed).then(|| Identity::user(&user, Proof::Sasl))
+        }))
+    }
+
+    fn token(&self, user: &str, end: u64) -> Option<String> {
+        let plain: Vec<&str> =
+            self.plain.iter().filter(|(name, _)| name == user).map(|(_, password)| password.as_str()).collect();
+        let seal = self.passwords.seal(user, &plain, &end.to_le_bytes())?;
+        Some(format!("{end}.{}.{}", URL_SAFE_NO_PAD.encode(user), URL_SAFE_NO_PAD.encode(seal)))
+    }
+
+    fn cookie(&self, token: &str, age: Duration) -> HeaderValue {
+        let secure = if self.has_tls { "; Secure" } else { "" };
+        let text = format!("{COOKIE_NAME}={token}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict{secure}", age.as_secs());
+        HeaderValue::from_str(&text).expect("a token is plain ASCII")
+    }
+
+    fn seconds_now(&self) -> u64 {
+        u64::try_from(self.host.now().wall.0 / 1000).unwrap_or_default()
+    }
+}
+
+/// The user and the end that a token claims, unless it has ended.
+fn claim(token: &str, seconds_now: u64) -> Option<(String, u64)> {
+    let mut parts = token.split('.');
+    let end = parts.next()?.parse().ok().filter(|end| seconds_now < *end)?;
+    Some((String::from_utf8(URL_SAFE_NO_PAD.decode(parts.next()?).ok()?).ok()?, end))
+}
+
+/// The name and the password of HTTP Basic (RFC 7617).
+fn basic(authorization: &HeaderValue) -> Option<(String, String)> {
+    let (_, encoded) = authorization.to_str().ok()?.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("Basic"))?;
+    let login = String::from_utf8(STANDARD.decode(encoded.trim()).ok()?).ok()?;
+    login.split_once(':').map(|(user, password)| (user.to_owned(), password.to_owned()))
+}
+
+fn wrong_login() -> Refusal {
+    Refusal::new(401, ErrorCode::SaslAuthenticationFailed.name(), "The name or the password is wrong.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_ends_at_its_time() {
+        assert_eq!(claim("100.YW5u.x", 99), Some(("ann".to_owned(), 100)));
+        assert_eq!(claim("100.YW5u.x", 100), None);
+    }
+}

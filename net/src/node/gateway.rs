@@ -1,0 +1,14 @@
+//! Gives the host of a node the means to serve a console.
+
+use super::Node;
+use crate::host::Host;
+use crate::peer::{Gateway, GatewaySettings};
+use crate::reception::Passwords;
+
+impl<H: Host> Node<H> {
+    /// Opens the node's gateway, and returns it with the check of passwords.
+    pub fn open_gateway(&self, settings: GatewaySettings) -> (Gateway, Passwords) {
+        let passwords = Passwords::new(self.reception.clone(), settings.listeners.len(), self.peers.secret().clone());
+        (Gateway::open(&self.peers, self.clients.home.clone(), settings), passwords)
+    }
+}
