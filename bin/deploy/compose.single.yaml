@@ -1,0 +1,35 @@
+# One broker for a developer's machine. There is no published image, so the first start builds it.
+#
+#   docker compose --file bin/deploy/compose.single.yaml up --wait
+#
+# Clients on this machine connect to localhost:9092, and other containers to ottla:19092. The console is at http://localhost:8080.
+name: ottla-single
+
+services:
+  ottla:
+    image: ottla
+    pull_policy: never
+    build:
+      context: ../..
+      dockerfile: bin/deploy/Dockerfile
+    environment:
+      KAFKA_NODE_ID: 1
+      KAFKA_LISTENERS: HOST://:9092,CONTAINERS://:19092
+      KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9092,CONTAINERS://ottla:19092
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
+      # Every program that reaches the console may change the cluster. So the ports are published on loopback only.
+      KAFKA_OTTLA_CONSOLE_ANONYMOUS: write
+    ports:
+      - 127.0.0.1:9092:9092
+      - 127.0.0.1:8080:8080
+    volumes:
+      - data:/var/lib/ottla
+    read_only: true
+    tmpfs: [/tmp]
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    stop_grace_period: 30s
+    restart: unless-stopped
+
+volumes:
+  data:
