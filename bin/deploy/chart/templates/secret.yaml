@@ -1,0 +1,13 @@
+{{- if not .Values.existingSecret }}
+{{- $before := lookup "v1" "Secret" .Release.Namespace (include "ottla.name" .) }}
+# An upgrade keeps the values.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "ottla.name" . }}
+  labels: {{- include "ottla.labels" . | nindent 4 }}
+data:
+  {{- range list "cluster-secret" "admin-password" }}
+  {{ . }}: {{ dig "data" . (randAlphaNum 40 | b64enc) $before | quote }}
+  {{- end }}
+{{- end }}
