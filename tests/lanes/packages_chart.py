@@ -1,0 +1,137 @@
+"""Part `chart` of the lane `packages`: Helm installs the chart with TLS and users, grows it, shrinks it and restarts it.
+
+A producer outside of the cluster writes all the time, and must see no error. `kubernetes.py` says which parts are real.
+"""
+import os
+import subprocess
+import threading
+
+from brokers import binary, say
+from containers import DEPLOY, Engine, call, expect, read, wait_for, write
+from kubernetes import CORE, NAMESPACE, Kubernetes
+from networks import BRIDGE
+
+CHART = f"{DEPLOY}/chart"
+IMAGE = "--set=image.repository=registry.example.com/ottla"
+
+
+def run(folder, files):
+    os.environ.update({f"HELM_{name}_HOME": f"{folder}/helm" for name in ("CACHE", "CONFIG", "DATA")})
+    cluster = Kubernetes(Engine(folder, files, 16))
+    os.environ["KUBECONFIG"] = cluster.config
+    check_files()
+    client = install(cluster, folder)
+    producer = Producer(client)
+    scale(cluster)
+    helm("upgrade", "--reuse-values", r"--set=settings.log\.retention\.ms=604800001")
+    cluster.wait_rollout("ottla")
+    stopped = [pod for pod in cluster.pods.values() if pod.is_deleted and "subdomain" in pod.spec]
+    expect(len(stopped) == 5 and all(pod.exits[-1] == 0 for pod in stopped), f"pods ended with {[(pod.name, pod.exits) for pod in stopped]}")
+    expect("604800001" in inside(cluster, "ottla config get --broker 0 log.retention.ms"), "the new setting has no effect")
+    say(f"chart: after a rolling restart, all {producer.check()} records are there once, and the producer saw no error")
+
+
+def helm(verb, *options, **how):
+    return call("helm", verb, "ottla", CHART, *options, **how)
+
+
+def inside(cluster, line):
+    return cluster.pod("ottla-0").container.run(line)
+
+
+def check_files():
+    call("helm", "lint", "--strict", CHART, IMAGE)
+    version = call(binary(), "--version").split()[1]
+    expect(f"appVersion: {version}\n" in read(f"{CHART}/Chart.yaml"), f"the chart's appVersion is not {version}")
+    for values, sentence in [
+        ("users.enabled=true", "needs tls.secret"),
+        ("external.enabled=true", "opens the cluster"),
+        ("console.expose=true", "opens the console"),
+        ("controllers=2", "must be 1, 3 or 5"),
+        ("settings.listeners=x", "sets listeners itself"),
+    ]:
+        expect(sentence in helm("template", IMAGE, "--set", values, fails=True), f"the chart accepts {values}")
+    # The API server does not know the kinds of the Prometheus Operator.
+    text = helm("template", IMAGE, "--set=monitoring.serviceMonitor=true", f"--set-file=monitoring.rules={DEPLOY}/monitoring/alerts.yml")
+    expect("kind: ServiceMonitor" in text and '"alert":' in text, "the chart has no ServiceMonitor or no alerts")
+
+
+def install(cluster, folder):
+    """Returns the options of a client outside of the cluster."""
+    # The other branches of the templates, with one broker and no protection.
+    call("helm", "install", "plain", CHART, IMAGE, "--set=replicas=1,console.expose=true,console.anonymous=read,storage.className=fast",
+         "--set=external.enabled=true,external.anonymous=true", "--set-string=external.host=kafka-\\{id\\}.example.com")
+    names = [f"ottla-{number}.ottla-brokers.{NAMESPACE}.svc.cluster.local" for number in range(4)]
+    call(binary(), "security", "init", "--dir", f"{folder}/keys", "--broker", ",".join(names + [BRIDGE]))
+    keys = {"tls-combined.pem": read(f"{folder}/keys/broker-1/broker.pem"), "ca.crt": read(f"{folder}/keys/ca.pem")}
+    cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "ottla-tls"}, "stringData": keys})
+    helm("install", IMAGE, "--set=tls.secret=ottla-tls,users.enabled=true,external.enabled=true,external.type=NodePort,minReadySeconds=0")
+    cluster.wait_rollout("plain-ottla")
+    cluster.pod("plain-ottla-0").container.run("ottla topic create orders")
+    cluster.wait_rollout("ottla")
+
+    inside(cluster, "ottla topic create orders --partitions 8 && echo secret-of-alice | ottla user create alice --password-file - &&"
+                    " ottla acl allow alice --producer --topic orders && ottla acl allow alice --consumer --topic orders --group g")
+    client = ["--command-config", write(f"{folder}/alice.properties", (
+        f"bootstrap.servers={BRIDGE}:30092,{BRIDGE}:30093\nsecurity.protocol=SASL_SSL\nssl.ca.location={folder}/keys/ca.pem\n"
+        "sasl.mechanisms=SCRAM-SHA-512\nsasl.username=alice\nsasl.password=secret-of-alice\n"))]
+    wait_for("alice's login", lambda: "orders" in subprocess.run([binary(), "topic", "list", *client], capture_output=True, text=True).stdout)
+    expect("AUTHORIZATION_FAILED" in call(binary(), "topic", "create", "other", *client, fails=True), "alice may create any topic")
+    say("chart: Kubernetes accepts it under the policy `restricted`; one plain broker and three with TLS and users serve")
+    return client
+
+
+def scale(cluster):
+    def resize(replicas, **how):
+        return helm("upgrade", "--reuse-values", f"--set=replicas={replicas}", "--timeout=150s", **how)
+
+    def brokers():
+        return [line.split()[0] for line in inside(cluster, "kafka-cluster list-endpoints --include-fenced-brokers -b $OTTLA_BOOTSTRAP").splitlines()[1:]]
+
+    def grow():
+        resize(4)
+        cluster.wait_rollout("ottla")
+        inside(cluster, "ottla cluster wait --brokers 4")
+
+    expect("would remove a controller" in resize(2, fails=True), "the chart removes a controller")
+    expect("can't change that" in helm("upgrade", "--reuse-values", "--set=controllers=5,replicas=5", fails=True), "the chart changes the controllers")
+    first = cluster.pod("ottla-0")
+    grow()
+    inside(cluster, "ottla topic create wide --replication-factor 4 && ottla cluster balance")
+    resize(3, fails=True)
+    log = cluster.pod("ottla-drain").container.log()
+    expect("no other broker can take" in log and not cluster.pod("ottla-3").is_deleted, f"a replica loses its broker:\n{log}")
+    inside(cluster, "ottla topic delete wide")
+    resize(3)
+    log = cluster.pod("ottla-drain").container.log()
+    expect("orders" in log and brokers() == ["0", "1", "2"], f"broker 3 has not left:\n{log}")
+    # The pod finds its old volume.
+    grow()
+    inside(cluster, "ottla cluster balance")
+    expect(cluster.pod("ottla-3").exits == [3] and cluster.pod("ottla-0") is first, "scaling restarts other pods than the returning one")
+    say("chart: 3 -> 4 -> 3 -> 4 brokers; the upgrade drains a broker first, and fails if it can't")
+
+
+class Producer:
+    """Writes the numbers from 0 on, fifty a second."""
+
+    def __init__(self, client):
+        self.client, self.count, self.is_done = client, 0, threading.Event()
+        self.process = subprocess.Popen([binary(), "produce", "orders", "--key-separator", ":", *client], text=True,
+                                        stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+        self.thread = threading.Thread(target=self.feed, daemon=True)
+        self.thread.start()
+
+    def feed(self):
+        while not self.is_done.wait(0.02):
+            print(f"{self.count}:{self.count}", file=self.process.stdin, flush=True)
+            self.count += 1
+        self.process.stdin.close()
+
+    def check(self):
+        self.is_done.set()
+        self.thread.join()
+        expect(self.process.wait(60) == 0, "the producer failed")
+        got = call(binary(), "consume", "orders", "--from-beginning", "--max-messages", str(self.count), *self.client, seconds=60)
+        expect(sorted(map(int, got.split())) == list(range(self.count)), "records are lost or doubled")
+        return self.count

@@ -1,0 +1,62 @@
+"""Part `compose` of the lane `packages`: Docker Compose reads both files, and their brokers run as the files describe them.
+
+Prometheus and Grafana do not run here. The lane checks their mounts and ports, and fetches the targets of `prometheus.yml`.
+"""
+import json
+import os
+import re
+import urllib.request
+
+from brokers import binary, say
+from containers import DEPLOY, Container, Engine, call, expect, read, wait_for
+
+
+def run(folder, files):
+    engine = Engine(folder, files, 4)
+    single = up(engine, "compose.single.yaml")
+    use(single, "ottla:19092", "ReplicationFactor: 1")
+    expect(single[0].stop() == 0, "the broker does not stop gracefully")
+
+    three = up(engine, "compose.yaml")
+    use(three, "ottla-1:19092", "ReplicationFactor: 3")
+    targets = sorted(set(re.findall(r"ottla-\d:\d+", read(f"{DEPLOY}/monitoring/prometheus.yml"))))
+    expect(len(targets) == 3, f"Prometheus scrapes {targets}")
+    for target in targets:
+        expect("ottla_" in three[0].run(f"wget -q -O - http://{target}/metrics"), f"{target} has no metrics")
+    expect(three[0].stop() == 0, "the broker does not stop gracefully")
+    call(binary(), "produce", "orders", "--bootstrap-server", "localhost:9093", feed="while one is away\n")
+    three[0].start()
+    wait_for("the restarted broker", three[0].is_healthy)
+    say("compose: both files are valid; their brokers serve the machine, each other, the console and Prometheus's targets")
+
+
+def up(engine, file):
+    """Starts the brokers of the file, and checks the other services."""
+    project = json.loads(call("docker-compose", "--file", f"{DEPLOY}/{file}", "config", "--format", "json"))
+    brokers = []
+    for name, service in project["services"].items():
+        expect(all(port.get("host_ip") == "127.0.0.1" for port in service["ports"]), f"{name} publishes a port beyond loopback")
+        paths = [volume["source"] for volume in service["volumes"] if volume["type"] == "bind"]
+        paths += ["%(context)s/%(dockerfile)s" % service["build"]] if "build" in service else []
+        expect(all(map(os.path.exists, paths)), f"{name} needs {paths}")
+        if service["image"] == "ottla":
+            expect(service["read_only"] and service["cap_drop"] == ["ALL"], f"{name} has more rights than the lane gives it")
+            mounts = {volume["target"]: engine.volume(volume["source"], volume["target"]) for volume in service["volumes"]}
+            brokers.append(Container(engine, name, service["environment"], service.get("command"), mounts))
+            for port in service["ports"]:
+                engine.publish(int(port["published"]), brokers[-1], port["target"])
+    for broker in brokers:
+        broker.wait_log()
+        expect(broker.is_healthy() and "unknown setting" not in broker.log(), f"{broker.name}:\n{broker.log()}")
+    return brokers
+
+
+def use(brokers, inner_address, replicas):
+    call(binary(), "topic", "create", "orders", "--partitions", "3", "--bootstrap-server", "localhost:9092")
+    call(binary(), "produce", "orders", "--bootstrap-server", "localhost:9092", feed="paid\n")
+    got = brokers[-1].run(f"kafka-topics --describe --topic orders --bootstrap-server {inner_address} &&"
+                          f" kafka-console-consumer --topic orders --from-beginning --max-messages 1 --bootstrap-server {inner_address}")
+    expect(replicas in got and got.endswith("paid\n"), f"another container reads {got!r}")
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open("http://localhost:8080/api/me", timeout=30) as answer:
+        me = json.load(answer)
+    expect(not me["login"] and not me["read_only"], f"the console says {me}")

@@ -1,0 +1,120 @@
+"""Part `debian` of the lane `packages`: builds the package, and installs, runs, upgrades and purges it in a copy of this system.
+
+The copy is an overlay in memory, so the machine stays as it is. systemd does not run in it. The lane runs the unit's command as the
+unit's user under strace, and compares its system calls, address families and written files with those that the unit allows.
+"""
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+
+from brokers import binary, say
+from containers import CONFINE, DEPLOY, bind, call, children, expect, overlay, read, write
+
+EXPOSURE_MAX = 2.0
+PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+UNIT = "/lib/systemd/system/ottla.service"
+SETTINGS = "/etc/ottla/server.properties"
+
+
+def run(folder, _image):
+    call("ip", "link", "set", "lo", "up")
+    package = call(f"{DEPLOY}/debian/build", binary(), folder).strip()
+    root = overlay("/", f"{folder}/system")
+    for path in ("/run", "/tmp"):
+        call("mount", "-t", "tmpfs", "tmpfs", root + path)
+    call("mount", "-t", "proc", "proc", f"{root}/proc")
+    for device in ("null", "urandom"):
+        bind(f"/dev/{device}", f"{root}/dev/{device}")
+    shutil.copy(package, f"{root}/tmp/ottla.deb")
+
+    def system(line):
+        return call("chroot", root, "env", "-i", f"PATH={PATH}", "sh", "-ec", line)
+
+    # Triggers would rebuild the index of all manual pages.
+    system("dpkg --no-triggers --install /tmp/ottla.deb")
+    expect(not listening() and not system("find /etc/systemd -name 'ottla*'"), "installing starts or enables the broker")
+    expect(system("stat -c '%U:%G %a' /etc/ottla /var/lib/ottla").split() == "root:ottla 750 ottla:ottla 750".split(), "others can read settings or data")
+    system(f"ottla config check {SETTINGS}; /usr/lib/ottla/bin/kafka-topics.sh --version; bash -n /usr/share/bash-completion/completions/ottla")
+    expect("ottla cluster drain" in system("MANWIDTH=200 man -l /usr/share/man/man1/ottla.1.gz"), "the manual page lacks commands")
+    warnings = system(f"systemd-analyze verify --man=no {UNIT} 2>&1")
+    expect("ottla" not in warnings, warnings)
+    exposure = float(re.search(r"exposure level.*: (\d+\.\d)", system(f"systemd-analyze security --offline=true {UNIT}"))[1])
+    expect(exposure <= EXPOSURE_MAX, f"systemd rates the unit's exposure with {exposure}")
+
+    serve(root, system)
+
+    system(f"echo num.partitions=2 >> {SETTINGS}; dpkg --no-triggers --install /tmp/ottla.deb; dpkg --no-triggers --remove ottla")
+    expect("num.partitions=2" in read(root + SETTINGS) and not os.path.exists(f"{root}/usr/bin/ottla"), "an upgrade or a removal loses settings")
+    system("dpkg --no-triggers --purge ottla")
+    expect(os.path.exists(f"{root}/var/lib/ottla/identity.properties") and not os.path.exists(root + SETTINGS), "a purge deletes data or keeps settings")
+    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, serves within the limits of its unit (exposure {exposure}), keeps data when purged")
+
+
+def listening():
+    return [line.split()[3] for line in call("ss", "-H", "-l", "-t", "-n").splitlines()]
+
+
+def serve(root, system):
+    lines = [line.split("=", 1) for line in read(root + UNIT).splitlines() if re.match(r"\w+=", line)]
+    unit = dict(lines)
+    user, group = map(int, system(f"id -u {unit['User']}; id -g {unit['User']}").split())
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("\0systemd")
+        systemd.settimeout(60)
+
+        def traced(work, *more):
+            wish = {"root": root, "hostname": None, "user": user, "group": group, "folder": "/",
+                    "environment": {"PATH": PATH, "NOTIFY_SOCKET": "@systemd"},
+                    "command": ["strace", "-f", "-q", "-A", "-o", "/tmp/trace", *unit["ExecStart"].split(), *more]}
+            with open(f"{root}/tmp/log", "w") as log:
+                strace = subprocess.Popen(CONFINE + [json.dumps(wish)], stdout=log, stderr=log)
+            try:
+                expect(systemd.recv(64) == b"READY=1\n", "the broker sends another message to systemd")
+            except TimeoutError:
+                expect(False, "the broker does not notify systemd:\n" + read(f"{root}/tmp/log"))
+            work()
+            os.kill(children(strace.pid)[0], signal.SIGTERM)
+            expect(strace.wait(60) == 0, "SIGTERM does not stop the broker gracefully")
+
+        def as_installed():
+            expect(all(at.startswith("127.0.0.1:") for at in listening()), f"the broker listens on {listening()}")
+            system("ottla topic create t --config cleanup.policy=compact --config segment.ms=1; echo k:v | ottla produce t --key-separator :;"
+                   " ottla consume t --from-beginning --max-messages 1; ottla topic create gone; ottla topic delete gone")
+
+        def with_tls():
+            system("ottla consume t --from-beginning --max-messages 1 --bootstrap-server localhost:9092 --command-config /tmp/client")
+            for url in ("9404/metrics", "8080/api/me", "8080/api/topics/t/records"):
+                fetch(url)
+
+        traced(as_installed)
+        system("ottla security init --dir /etc/ottla/keys --broker localhost; chown -R ottla /etc/ottla/keys")
+        write(f"{root}/tmp/client", "security.protocol=SSL\nssl.truststore.location=/etc/ottla/keys/ca.pem\n")
+        traced(with_tls, "--set=listeners=SSL://localhost:9092", "--set=ssl.keystore.location=/etc/ottla/keys/broker-1/broker.pem")
+
+    trace, allowed = read(f"{root}/tmp/trace"), set()
+    for name, value in lines:
+        if name == "SystemCallFilter":
+            allowed = allowed - system_calls(value[1:]) if value.startswith("~") else allowed | system_calls(value)
+    used = set(re.findall(r"^\d+ +(\w+)\(", trace, re.M))
+    expect("fdatasync" in used and used <= allowed, f"the unit forbids {sorted(used - allowed)}")
+    families = set(re.findall(r" socket\((\w+)", trace))
+    expect(families <= set(unit["RestrictAddressFamilies"].split()), f"the broker uses {families}")
+    written = set(re.findall(r'"(/[^"]*)", O_(?:WRONLY|RDWR)', trace))
+    expect(all(path.startswith("/var/lib/ottla/") for path in written), f"the broker writes {written}")
+    expect("PROT_WRITE|PROT_EXEC" not in trace, "the unit forbids memory that is writable and executable")
+
+
+def fetch(url):
+    with socket.create_connection(("127.0.0.1", int(url.split("/")[0])), 30) as server:
+        server.sendall(f"GET /{url.split('/', 1)[1]} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
+        server.recv(1 << 16)
+
+
+def system_calls(name):
+    """The calls of one of systemd's groups."""
+    words = [line.strip() for line in call("systemd-analyze", "syscall-filter", name).splitlines()[1:] if line.strip() and "#" not in line]
+    return {one for word in words for one in (system_calls(word) if word.startswith("@") else [word])}
