@@ -87,7 +87,9 @@ class Kubernetes:
 
     def pod(self, name):
         """The latest pod of this name, or with this beginning."""
-        return [pod for pod in list(self.pods.values()) if pod.name.startswith(name)][-1]
+        found = [pod for pod in list(self.pods.values()) if pod.name.startswith(name)]
+        expect(found, f"Kubernetes has started no pod {name}")
+        return found[-1]
 
     def wait_rollout(self, name):
         """Waits until all pods of the StatefulSet are up to date and ready."""
