@@ -38,6 +38,7 @@ fn the_book_is_listed_and_printed_as_text() {
     assert_eq!(listed, names());
     let (is_found, page) = docs(&["security", "--print"]);
     assert!(is_found && page.starts_with("# Secure a cluster\n") && page.contains("\nottla security init --renew\n"), "{page}");
+    assert!(page.contains("[three-machines]"), "{page}");
     assert!(!page.contains("<!--") && !page.contains("](") && !page.contains("|---"), "{page}");
     assert_eq!(docs(&["Secure a", "--print"]), (true, page));
     assert_eq!(docs(&["../x"]), (false, "The book has no page \"../x\". `ottla docs --list` lists the pages.\n".to_owned()));

@@ -16,6 +16,8 @@ struct Text {
     /// The dash or number of an item, until its first line is written.
     bullet: String,
     rows: Vec<Vec<String>>,
+    /// The address of the open link.
+    target: String,
 }
 
 /// The text of a page.
@@ -39,6 +41,8 @@ impl Text {
     fn take(&mut self, event: &Event<'_>) {
         match event {
             Event::Code(code) => self.words += &format!("`{code}`"),
+            Event::Start(Tag::Link { dest_url, .. }) => self.target = dest_url.to_string(),
+            Event::End(TagEnd::Link) => self.end_link(),
             Event::End(TagEnd::Heading(level)) => {
                 self.done += &format!("{} {}\n\n", "#".repeat(*level as usize), std::mem::take(&mut self.words));
             }
@@ -70,6 +74,15 @@ impl Text {
             }
             Event::End(TagEnd::Table) => self.end_table(),
             _ => self.words += words(event).unwrap_or_default(),
+        }
+    }
+
+    /// Adds the page's name for `ottla docs`, or an address of the web.
+    fn end_link(&mut self) {
+        let page = self.target.split_once(".html").map(|(path, _)| path.trim_start_matches("../"));
+        let shown = if self.target.contains("://") { Some(self.target.as_str()) } else { page };
+        if let Some(shown) = shown.filter(|shown| !self.words.ends_with(shown)) {
+            self.words += &format!(" [{shown}]");
         }
     }
 
