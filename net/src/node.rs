@@ -102,10 +102,7 @@ impl<H: Host> Node<H> {
                     self.broker.step(now, input, &mut self.outputs);
                 }
                 Fact::Look(sender) => self.watch.looks.push(sender),
-                Fact::Scrape(sender) => {
-                    self.broker.measure_group_lag(now);
-                    self.watch.scrapes.push(sender);
-                }
+                Fact::Scrape(look) => self.scrape(now, look),
             }
             taken += 1;
             next = if taken < ROUND_INPUTS_MAX { self.inbox.0.try_recv().ok() } else { None };
@@ -119,12 +116,7 @@ impl<H: Host> Node<H> {
         self.chronicle.round(&mut self.broker, now);
         let ended = self.hand_out();
         self.chronicle.take().for_each(&mut self.timeline);
-        if !self.broker.is_measuring_group_lag() {
-            self.watch.looks.append(&mut self.watch.scrapes);
-        }
-        for look in self.watch.end_round() {
-            self.show(look);
-        }
+        self.show_all();
         ended
     }
 

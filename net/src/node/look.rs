@@ -3,13 +3,30 @@
 use super::Node;
 use crate::host::{Disk, Host};
 use crate::metrics::{ClientMetrics, DiskMetrics, Glance, Look, NodeMetrics};
+use ottla_core::time::Now;
 
 /// The sums over all replicas stay for one millisecond per so many replicas: five seconds for 10,000.
 const REPLICAS_PER_MS: u64 = 2;
 
 impl<H: Host> Node<H> {
+    /// Lets a reader wait until the broker has measured the lag of its groups.
+    pub(super) fn scrape(&mut self, now: Now, look: Look) {
+        self.broker.measure_group_lag(now);
+        self.watch.scrapes.push(look);
+    }
+
+    /// Answers the readers at the end of a round.
+    pub(super) fn show_all(&mut self) {
+        if !self.broker.is_measuring_group_lag() {
+            self.watch.looks.append(&mut self.watch.scrapes);
+        }
+        for look in self.watch.end_round() {
+            self.show(look);
+        }
+    }
+
     /// Answers a reader, which may have gone away.
-    pub(super) fn show(&mut self, look: Look) {
+    fn show(&mut self, look: Look) {
         match look {
             Look::All(reader) => {
                 let metrics = self.metrics();
