@@ -12,10 +12,12 @@ const NAVIGATION = [
   ['Access', 'access', 'M3.5 7h9v6.5h-9zM5.5 7V5a2.5 2.5 0 0 1 5 0v2'],
 ];
 
+const LISTED = NAVIGATION.map(([, part]) => part || 'overview');
+
 function screenName([first = 'overview', name, tab = 'records']) {
   if (first === 'topics' && name != null) return tab === 'records' ? 'records' : 'topic';
   if (first === 'groups' && name != null) return 'group';
-  return ['overview', 'topics', 'groups', 'brokers', 'timeline', 'access'].includes(first) ? first : null;
+  return LISTED.includes(first) ? first : null;
 }
 
 function readRoute() {
@@ -63,6 +65,7 @@ function Login({ onDone }) {
 }
 
 const screens = new Map();
+const load = (name) => import(`./screens/${name}.js`).then((module) => screens.set(name, module.default), () => screens.set(name, Broken));
 let hasNavigated = false;
 
 function Screen({ parts, query }) {
@@ -72,7 +75,7 @@ function Screen({ parts, query }) {
   const Loaded = screens.get(name);
   useLayoutEffect(() => {
     if (name && !Loaded) {
-      import(`./screens/${name}.js`).then((module) => screens.set(name, module.default), () => screens.set(name, Broken)).then(redraw);
+      load(name).then(redraw);
     } else if (hasNavigated) {
       // A screen reader then reads the heading, and the next Tab goes into the screen.
       document.querySelector('h1')?.focus();
@@ -128,6 +131,7 @@ function App() {
         html`<a href=${'#/' + part} aria-current=${part === section ? 'page' : null}><${Icon} path=${path} />${label}</a>`)}</nav>
       <div class="who">
         ${me.ready && html`<p>${me.login && html`<strong>${me.principal}</strong>`}Broker ${me.broker}${me.read_only && ', read-only'}</p>`}
+        <a href="docs/"><${Icon} path="M8 4C6.5 3 4.5 2.8 2 3v9.5c2.5-.2 4.5 0 6 1 1.5-1 3.5-1.2 6-1V3c-2.5-.2-4.5 0-6 1v9.5" />Book</a>
         ${me.ready && me.login && html`<button class="quiet" onClick=${() => remove(url(['session'])).then(askMe, askMe)}>
           <${Icon} path="M6 2.5H3v11h3M7 8h7m-3-3 3 3-3 3" />Log out</button>`}
         <button class="quiet" onClick=${switchTheme}><${Icon} path="M13.5 9.5a5.7 5.7 0 1 1-7-7 5.3 5.3 0 0 0 7 7z" />${isDark ? 'Light' : 'Dark'} theme</button>
@@ -144,3 +148,5 @@ function App() {
 systemIsDark.addEventListener('change', applyTheme);
 applyTheme();
 preact.render(html`<${App} />`, document.body.appendChild(document.createElement('div')));
+// The first screen comes first. The others follow, so they open at once, and also while the broker is down.
+setTimeout(() => [...LISTED, 'records', 'topic', 'group'].forEach(load), 1000);

@@ -16,7 +16,7 @@ export const Disk = ({ total_bytes: total, usable_bytes: free }) => (total > 0
 export const Brokers = ({ cluster }) => html`<${Table} label="Brokers" rows=${cluster?.brokers} rowKey=${(b) => b.id}
   rowClass=${(b) => brokerTone(b) !== 'ok' && brokerTone(b)} columns=${[
     { label: 'Broker', class: 'tight', cell: (b) => html`<a href=${link(['brokers', b.id])}>Broker ${b.id}</a>${b.id === cluster.controller && html`<${Badge}>Controller<//>`}` },
-    { label: 'State', cell: (b) => html`<${BrokerState} broker=${b} /> ${b.problem}` },
+    { label: 'State', cell: (b) => html`<${BrokerState} broker=${b} />` },
     { label: 'Address', class: 'mono tight', cell: (b) => b.address ?? '–' },
     cluster?.brokers.some((b) => b.rack) && { label: 'Rack', cell: (b) => b.rack ?? '–' },
     { label: 'Version', cell: (b) => b.version ?? '–' },
@@ -25,7 +25,7 @@ export const Brokers = ({ cluster }) => html`<${Table} label="Brokers" rows=${cl
     { label: 'Replicas', num: true, cell: (b) => count(b.replicas) },
     { label: 'Size', num: true, cell: (b) => bytes(b.bytes) },
     { label: 'Disk', num: true, cell: (b) => html`<${Disk} ...${b.disk} />` },
-  ]} />`;
+  ]} />${cluster?.brokers.map((b) => b.problem && html`<p class="reason ${brokerTone(b)}"><strong>Broker ${b.id}:</strong> ${b.problem}</p>`)}`;
 
 // ---- partitions ----
 
@@ -35,7 +35,9 @@ export function TopicHealth({ topic }) {
 }
 
 const PROBLEMS = { no_leader: 'No leader', under_min_isr: 'Below min ISR', under_replicated: 'Under-replicated', moving: 'Moving' };
-const REPLICAS = { catching_up: ['warn', 'catches up'], moving: ['warn', 'is being added'], down: ['bad', 'is down'], offline: ['bad', 'has a failed disk'] };
+const REPLICAS = {
+  waiting: ['warn', 'waits for an election'], catching_up: ['warn', 'catches up'], moving: ['warn', 'is being added'], down: ['bad', 'is down'], offline: ['bad', 'has a failed disk'],
+};
 
 function Replica({ broker, state, lacks }) {
   const [kind, reason] = REPLICAS[state] ?? [];
@@ -50,7 +52,7 @@ export const Partitions = ({ topic, ...rest }) => html`<${List} label="Partition
   { label: 'Partition', sort: topic && 'partition', cell: (p) => p.partition },
   { label: 'State', sort: 'health', cell: (p) => html`<${Badge} kind=${TONES[p.health]}>${PROBLEMS[p.problems[0]] ?? 'In sync'}<//>` },
   { label: 'Leader', sort: 'leader', class: 'tight', cell: (p) => (p.leader == null ? '–' : html`<a href=${link(['brokers', p.leader])}>Broker ${p.leader}</a>`) },
-  { label: 'Replicas', class: 'tight', cell: (p) => p.replicas.map((replica) => html`<${Replica} ...${replica} />`) },
+  { label: 'Replicas', class: 'tight', cell: (p) => p.replicas.map((replica) => [html`<${Replica} ...${replica} />`, ' ']) },
   { label: 'Epoch', num: true, cell: (p) => count(p.epoch) },
   topic && { label: 'Start', num: true, cell: (p) => count(p.start) },
   topic && { label: 'End', num: true, cell: (p) => count(p.end) },
@@ -63,7 +65,9 @@ export const Partitions = ({ topic, ...rest }) => html`<${List} label="Partition
 // ---- groups ----
 
 export const GroupState = ({ state }) => html`<${Badge} kind=${state === 'Stable' ? 'ok' : state === 'Empty' ? '' : 'warn'}>${state}<//>`;
-export const lag = (group) => (group.is_partial && group.lag != null ? '≥ ' : '') + count(group.lag);
+// A sum lacks the partitions whose leader does not answer.
+export const atLeast = (n, { is_partial }) => (is_partial && n != null ? '≥ ' : '') + count(n);
+export const lag = (group) => atLeast(group.lag, group);
 
 export const Groups = ({ topic, ...rest }) => html`<${List} label="Groups" rowKey=${(g) => g.name} ...${rest} columns=${[
   { label: 'Group', sort: 'name', class: 'name', cell: (g) => html`<${Links} kind="groups" names=${[g.name]} />` },
@@ -83,7 +87,7 @@ export function Value({ name, value }) {
   const format = /\.ms$/.test(name) ? duration : /\.bytes$/.test(name) && bytes;
   const meaning = format && /^\d{4,}$/.test(value) && (value.length > 18 ? 'no limit' : format(value));
   return value == null || value === '' ? html`<span class="muted">${value == null ? 'not set' : 'empty'}</span>`
-    : html`<code>${value}</code> ${meaning && html`<span class="muted tight">${meaning}</span>`}`;
+    : html`<code>${value}</code> ${meaning && html`<span class="muted tight">(${meaning})</span>`}`;
 }
 
 // Settings that differ from the default come first. `action(setting)` gives the button of a row.

@@ -165,7 +165,9 @@ export function Plot({ title, times, lines, format = compact, height = 120, rang
   const [index, setIndex] = useState(null);
   latest.current = { range, onCursor };
   useLayoutEffect(() => {
-    const axis = { stroke: colour('muted'), font: '11px system-ui, sans-serif', ticks: { show: false }, grid: { stroke: colour('line'), width: 1 } };
+    const axis = { stroke: colour('muted'), font: '11px Inter, system-ui, sans-serif', ticks: { show: false }, grid: { stroke: colour('line'), width: 1 } };
+    // An axis of bytes has round numbers only at powers of two.
+    const steps = format(1024).includes('KiB') && { incrs: Array.from({ length: 50 }, (_, n) => 2 ** n) };
     const size = () => ({ width: box.current.clientWidth, height });
     const u = plot.current = new uPlot({
       ...size(), ms: 1, legend: { show: false }, padding: [8, 4, 0, 0],
@@ -173,7 +175,7 @@ export function Plot({ title, times, lines, format = compact, height = 120, rang
       scales: { x: { range: (_, from, to) => latest.current.range ?? [from, to] }, y: { range: (_, low, high) => [0, high > 0 ? high * 1.1 : 1] } },
       axes: [
         { ...axis, grid: { show: false }, size: 22, space: 90, values: (_, ticks, a, b, step) => ticks.map((t) => clock(t).slice(0, step < 6e4 ? 8 : 5)) },
-        { ...axis, size: 64, space: 28, values: (_, ticks) => ticks.map((n) => format(n)) },
+        { ...axis, size: 64, space: 28, ...steps, values: (_, ticks) => ticks.map((n) => format(n)) },
       ],
       series: [{}, ...lines.map((_, i) => {
         const stroke = colour('plot' + (i % 5));

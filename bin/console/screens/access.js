@@ -58,7 +58,7 @@ function DeleteUser({ name, list, onClose }) {
 
 const Users = ({ list }) => html`<${List} label="Users" search="Search users" list=${list} rowKey=${(u) => u.name} columns=${[
   { label: 'User', class: 'name', cell: (u) => html`<a href=${link(['access', 'acls'], { q: 'User:' + u.name })}>${u.name}</a>${me.principal === 'User:' + u.name && html`<${Badge}>You<//>`}` },
-  { label: 'Mechanisms', class: 'tight', cell: (u) => u.mechanisms.map((m) => html`<${Badge}>${m.name}<//>`) },
+  { label: 'Mechanisms', class: 'tight', cell: (u) => u.mechanisms.map((m) => [html`<${Badge}>${m.name}<//>`, ' ']) },
   may('ALTER') && { num: true, cell: ({ name }) => [
     offer('Change password', { 'aria-label': 'Change password of ' + name }, (close) => html`<${Password} user=${name} list=${list} onClose=${close} />`),
     me.principal !== 'User:' + name

@@ -8,7 +8,7 @@ const TARGETS = [['earliest', 'Earliest record'], ['latest', 'Latest record'], [
 const keyOf = (p) => `${p.topic}/${p.partition}`;
 const PLACE = [
   { label: 'Topic', class: 'name', cell: (p) => html`<a href=${link(['topics', p.topic])}>${p.topic}</a>` },
-  { label: 'Partition', num: true, cell: (p) => p.partition },
+  { label: 'Partition', cell: (p) => p.partition },
 ];
 const Cut = ({ rows }) => rows.length > ROWS_MAX && html`<small>The table shows ${ROWS_MAX} of ${count(rows.length)} partitions.</small>`;
 

@@ -34,15 +34,15 @@ export default function Overview() {
       <p class="health card ${error ? '' : TONES[cluster.health.level]}" role="status">${error && 'Last known state: '}${cluster.health.sentence}</p>
       <${Facts} items=${[
         ['Brokers up', html`<a href="#/brokers">${counts.brokers_up} of ${counts.brokers}</a>`],
-        ['Topics', html`<a href="#/topics">${count(counts.topics)}</a>`],
+        ['Topics', html`<a href="#/topics?internal=1">${count(counts.topics)}</a>`],
         ['Groups', html`<a href="#/groups">${count(counts.groups)}</a>`],
         ['Partitions', count(counts.partitions)],
         ['Under-replicated', problems(counts.under_replicated, 'under_replicated')],
         ['Without a leader', problems(counts.without_leader, 'no_leader')],
       ]} />
       ${counts.topics === 0 && html`<${Empty} title="This cluster has no topics yet"
-        command=${`echo hello | ottla produce greetings --bootstrap ${cluster.brokers[0]?.address}`}>
-        <a href="#/topics">Create a topic</a> here, or write the first record from a terminal:<//>`}
+        command=${['ottla topic create greetings', 'echo hello | ottla produce greetings'].map((line) => `${line} --bootstrap ${cluster.brokers[0]?.address}`).join('\n')}>
+        <a href="#/topics">Create a topic</a> here, or in a terminal:<//>`}
       ${me.cluster_operations?.includes('DESCRIBE') && html`<${Plots} />`}
       <${Section} title="Brokers"><${Brokers} cluster=${cluster} /><//>
       ${cluster.advice.length > 0 && html`<${Section} title="Advice"><ul class="card advice">${cluster.advice.map((advice) => html`<li key=${advice.kind}>

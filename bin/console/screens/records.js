@@ -82,7 +82,7 @@ function SearchForm({ search, error, onSearch }) {
   const isRefined = useMemo(() => SEARCH.slice(5).some((name) => search[name]) || !!search.key, []);
   return html`<form ref=${form} class="stack card" role="search" aria-label="Records" onSubmit=${submit}>
     <div class="toolbar">
-      <${Field} label="Contains" class="grow" placeholder="A word in the key, value or headers" ...${bind('q')} />
+      <${Field} label="Contains" class="grow" placeholder="In key, value or headers" ...${bind('q')} />
       <${Field} label="Filter (CEL)" class="filter" placeholder=${EXAMPLES[0]} aria-invalid=${!!place} ...${bind('filter')} />
       <${Field} label="From" class="place" list="froms" placeholder="newest" ...${bind('from')} />
       <${Field} label="To" class="place" list="tos" placeholder="the end" ...${bind('to')} />

@@ -104,7 +104,7 @@ function draw(canvas, { lanes, events, spans, view: [from, to], now, selected, s
   Object.assign(canvas, { width: width * ratio, height: height * ratio });
   canvas.style.height = height + 'px';
   c.scale(ratio, ratio);
-  c.font = '11px system-ui, sans-serif';
+  c.font = '11px Inter, system-ui, sans-serif';
   c.textBaseline = 'middle';
   const tones = {}, fill = (name) => { c.fillStyle = tones[name] ??= colour(name); };
   const x = (ms) => LEFT + Math.max(-.1, Math.min(1.1, (ms - from) / (to - from))) * (width - LEFT - RIGHT);
@@ -135,7 +135,8 @@ function draw(canvas, { lanes, events, spans, view: [from, to], now, selected, s
       c.fillRect(left, top + 29, wide, 12);
       c.strokeRect(left, top + 29, wide, 12);
       fill('bad');
-      if (span.to < now && left + wide > (labelled.get(span.lane) ?? 0)) {
+      const isInTheWay = (s) => !s.isGap && s.lane === span.lane && Math.abs(x(s.from) - left - wide) < 56 && s.to > span.to;
+      if (span.to < now && left + wide > (labelled.get(span.lane) ?? 0) && !spans.some(isInTheWay)) {
         c.fillText(span.label, left + wide + 4, top + 35);
         labelled.set(span.lane, left + wide + 56);
       }

@@ -1,14 +1,14 @@
 // The tabs of a topic beside its records: partitions, consumers and settings.
 import { patch, post, remove, url, usePoll } from '../api.js';
 import { useList } from '../lists.js';
-import { Groups, Partitions, Settings, TopicHealth, Value } from '../tables.js';
+import { atLeast, Groups, Partitions, Settings, TopicHealth, Value } from '../tables.js';
 import { html, announce, bytes, count, go, may, plural, useState, Confirm, Dialog, Empty, Facts, Field, Opener, Problem, Table, TopicPage } from '../ui.js';
 
 function PartitionsTab({ topic, query }) {
   const list = useList(['topics', topic.name, 'partitions'], query, { sort: 'partition' });
   return html`<${Facts} items=${[
     ['Partitions', count(topic.partitions)], ['Replication factor', count(topic.replication_factor)],
-    ['Records', count(topic.records)], ['Size of one replica', bytes(topic.bytes)],
+    ['Records', atLeast(topic.records, topic)], ['Size of one replica', bytes(topic.bytes)],
   ]} /><${Partitions} topic list=${list} />`;
 }
 

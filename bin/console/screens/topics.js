@@ -1,7 +1,7 @@
 // The list of topics, and the dialog that creates one.
 import { post, url } from '../api.js';
 import { List, Switch, useList } from '../lists.js';
-import { TopicHealth } from '../tables.js';
+import { atLeast, TopicHealth } from '../tables.js';
 import { html, announce, bytes, count, go, link, me, Badge, Dialog, Empty, Field, Opener, Page } from '../ui.js';
 
 const RETENTIONS = [['', 'Default'], [36e5, '1 hour'], [864e5, '1 day'], [6048e5, '7 days'], [2592e6, '30 days'], [-1, 'For ever']];
@@ -35,7 +35,7 @@ export default function Topics({ query }) {
       { label: 'State', sort: 'health', cell: (t) => html`<${TopicHealth} topic=${t} />` },
       { label: 'Partitions', sort: 'partitions', num: true, cell: (t) => count(t.partitions) },
       { label: 'Replicas', sort: 'replication_factor', num: true, cell: (t) => count(t.replication_factor) },
-      { label: 'Records', sort: 'records', num: true, cell: (t) => count(t.records) },
+      { label: 'Records', sort: 'records', num: true, cell: (t) => atLeast(t.records, t) },
       { label: 'Size', sort: 'bytes', num: true, cell: (t) => bytes(t.bytes) },
     ]} empty=${html`<${Empty} title="No topics yet" command="ottla topic create greetings --partitions 3">
       ${me.login && 'The list has only the topics that you may describe. '}You can also create a topic from a terminal:<//>`}>
