@@ -104,7 +104,8 @@ pub fn measure(client: &mut Client, round: &mut Round, survey: &Survey, groups: 
     let named: BTreeSet<&TopicPartition> = groups.iter().flat_map(|group| group.partitions.keys()).collect();
     let partitions: Vec<&Partition> = named.into_iter().filter_map(|at| survey.partition(at)).collect();
     let sizes = Sizes::of_logs(client, round, &partitions);
-    let (begun, mut fetches) = (Instant::now(), 0);
+    // Groups often stand at the same offset, such as the first one.
+    let (begun, mut fetched) = (Instant::now(), BTreeMap::new());
     for (at, position) in groups.iter_mut().flat_map(|group| &mut group.partitions) {
         position.lag.log = sizes.log(at);
         let (Some(records), Some(leader)) = (position.records(), survey.partition(at).and_then(|partition| partition.leader))
@@ -112,11 +113,14 @@ pub fn measure(client: &mut Client, round: &mut Round, survey: &Survey, groups: 
             continue;
         };
         let may_read = survey.topic(&at.topic).is_some_and(|topic| topic.operations.contains(&Operation::Read));
+        let place = (at.clone(), records);
         if records == 0 {
             position.seconds = Some(0);
-        } else if may_read && fetches < FETCHES_MAX && begun.elapsed() < TIMING_MAX {
-            fetches += 1;
+        } else if let Some(seconds) = fetched.get(&place) {
+            position.seconds = *seconds;
+        } else if may_read && fetched.len() < FETCHES_MAX && begun.elapsed() < TIMING_MAX {
             position.seconds = round.ask(client, leader, |client| lag::seconds(client, at, position.lag)).flatten();
+            fetched.insert(place, position.seconds);
         }
     }
 }
