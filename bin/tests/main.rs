@@ -9,6 +9,8 @@ mod client;
 mod command_tree;
 mod commands;
 mod committed_records;
+mod console_api;
+mod console_cluster;
 mod console_gateway;
 mod console_login;
 mod console_server;
