@@ -1,6 +1,6 @@
 """Part `chart` of the lane `packages`: Helm installs the chart with TLS and users, grows it, shrinks it and restarts it.
 
-A producer outside of the cluster writes all the time, and must see no error. `kubernetes.py` says which parts are real.
+A producer outside of the cluster writes all the time, and no write may fail. `kubernetes.py` says which parts are real.
 """
 import os
 import subprocess
@@ -28,7 +28,7 @@ def run(folder, files):
     stopped = [pod for pod in cluster.pods.values() if pod.is_deleted and "subdomain" in pod.spec]
     expect(len(stopped) == 5 and all(pod.exits[-1] == 0 for pod in stopped), f"pods ended with {[(pod.name, pod.exits) for pod in stopped]}")
     expect("604800001" in inside(cluster, "ottla config get --broker 0 log.retention.ms"), "the new setting has no effect")
-    say(f"chart: after a rolling restart, all {producer.check()} records are there once, and the producer saw no error")
+    say(f"chart: after a rolling restart, all {producer.check()} records are there once, and no write has failed")
 
 
 def helm(verb, *options, **how):
