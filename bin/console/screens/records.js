@@ -17,6 +17,9 @@ const EXAMPLES = [
 const idOf = (record) => `${record.partition}/${record.offset}`;
 const formatOf = (part) => (part.note ? `${part.format}, ${part.note}` : part.format);
 
+// The table shows times in the browser's zone, so the form takes them in that zone too. The address gets them in UTC.
+const withZone = (text) => (/^\d{4}-\d\d-\d\d[ T][\d:.]+$/.test(text) && new Date(text.replace(' ', 'T')).toJSON()) || text;
+
 // Indents valid JSON without parsing it, so large numbers keep their digits.
 function indented(text) {
   let depth = 0;
@@ -34,7 +37,7 @@ const dump = (hex) => hex.replace(/.{1,32}/g, (line, at) => {
 // Runs the search of this address. Records arrive faster than a page can draw, so it draws at most ten times a second.
 function useSearch(topic, search, turn) {
   const [, redraw] = useState();
-  const run = useMemo(() => ({ rows: [], dropped: 0 }), [url([topic], search), turn]);
+  const run = useMemo(() => ({ rows: [], dropped: 0, readBefore: 0 }), [url([topic], search), turn]);
   const draw = () => { run.timer ??= setTimeout(() => { run.timer = null; redraw({}); }, run.drawn ? 100 : 0); };
   const keep = (record) => {
     // A row keeps a copy of its beginning, because a slice would hold the whole text. The detail view asks for the record again.
@@ -50,7 +53,7 @@ function useSearch(topic, search, turn) {
   };
   const start = (resume) => {
     const { signal } = run.control = new AbortController();
-    Object.assign(run, { isRunning: true, end: null, error: null });
+    Object.assign(run, { isRunning: true, end: null, error: null, progress: null, readBefore: run.readBefore + (run.end?.read ?? 0) });
     stream(url(['topics', topic, 'records'], { ...search, resume }), (name, data) => {
       if (name === 'record') keep(data);
       else run.progress = data;
@@ -77,7 +80,7 @@ function SearchForm({ search, error, onSearch }) {
   const letters = [...search.filter ?? ''], at = place ? place[1] - 1 : 0;
   const submit = (event) => {
     event.preventDefault();
-    onSearch(draft);
+    onSearch({ ...draft, from: withZone(draft.from), to: withZone(draft.to) });
   };
   const isRefined = useMemo(() => SEARCH.slice(5).some((name) => search[name]) || !!search.key, []);
   return html`<form ref=${form} class="stack card" role="search" aria-label="Records" onSubmit=${submit}>
@@ -102,7 +105,7 @@ function SearchForm({ search, error, onSearch }) {
         <${Field} label="Show keys as" options=${FORMATS} ...${bind('key_format')} />
         <${Field} label="Show values as" options=${FORMATS} ...${bind('value_format')} />
       </div>
-      <small>From and To take an offset, an age such as -5m, or a time in UTC such as 2026-01-31T18:30. A filter knows
+      <small>From and To take an offset, an age such as -5m, or a time such as 2026-01-31 18:30. A filter knows
         key, value, headers, partition, offset and timestamp, and key_text and value_text as plain strings.</small>
       <div class="row">${EXAMPLES.map((filter) => html`<button type="button" class="example" onClick=${() => {
         setDraft({ ...draft, filter });
@@ -145,8 +148,8 @@ function Detail({ topic, partition, offset, search, onAgain }) {
           ${onAgain && !record.marker && html`<button type="button" onClick=${() => again().catch(setFailure)}>Send again…</button>`}</div></div>
       ${part('Key', 'key')}${part('Value', 'value')}
       ${record.headers.length > 0 && html`<${Table} label="Headers" rows=${record.headers} columns=${[
-        { label: 'Header', class: 'name mono', cell: (h) => h.key },
-        { label: 'Value', class: 'prose mono', cell: (h) => (h.value ? h.value.text + (h.value.is_cut ? '…' : '') : html`<${Badge}>null<//>`) },
+        { label: 'Header', class: 'name', cell: (h) => html`<code>${h.key}</code>` },
+        { label: 'Value', class: 'prose', cell: (h) => (h.value ? html`<code>${h.value.text}${h.value.is_cut && '…'}</code>` : html`<${Badge}>null<//>`) },
         { label: 'Format', cell: (h) => h.value && formatOf(h.value) },
       ]} />`}
       ${record.header_count > record.headers.length && html`<p class="note warn">This shows ${record.headers.length} of ${count(record.header_count)} headers. An export has all.</p>`}`}
@@ -157,7 +160,8 @@ function Detail({ topic, partition, offset, search, onAgain }) {
 function Write({ topic, record, onClose, onDone }) {
   const fieldOf = (part) => ({ text: part?.base64 ?? part ?? '', as: part === null ? 'null' : part?.base64 ? 'base64' : 'text' });
   const [parts, setParts] = useState({ key: fieldOf(record.key), value: fieldOf(record.value) });
-  const [file, setFile] = useState();
+  // The record's own partition is the default only as long as its key stays.
+  const [file, setFile] = useState(), [partition, setPartition] = useState();
   const part = (name, label, rest) => {
     const set = (change) => setParts((old) => ({ ...old, [name]: { ...old[name], ...change } })), { text, as } = parts[name];
     return html`<div class="fields"><${Field} label=${label} class="filter" disabled=${as === 'null'} value=${text} onValue=${(text) => set({ text })} ...${rest} />
@@ -178,14 +182,16 @@ function Write({ topic, record, onClose, onDone }) {
     ${!file && html`${part('key', 'Key')}${part('value', 'Value', { rows: 7 })}
       <${Field} label="Headers" name="headers" placeholder='{"source": "web"}' defaultValue=${record.headers?.length ? JSON.stringify(record.headers) : ''} />`}
     <div class="fields"><${Field} label="Topic" name="topic" required defaultValue=${topic} />
-      ${!file && html`<${Field} label="Partition" name="partition" type="number" min="0" placeholder="by key" defaultValue=${record.partition} />`}
+      ${!file && html`<${Field} label="Partition" name="partition" type="number" min="0" placeholder="by key"
+        value=${partition ?? (parts.key.text === fieldOf(record.key).text ? record.partition : null) ?? ''} onValue=${setPartition} />`}
       ${!record.offset && html`<${Field} label="Or a file of JSON lines" type="file" hint="As an export has them, up to 1 MiB." onChange=${(e) => setFile(e.target.files[0])} />`}</div>
   <//>`;
 }
 
-function status({ isRunning, progress, end, error, rows, dropped }) {
+function status({ isRunning, progress, end, error, rows, dropped, readBefore }) {
   if (!progress) return error ? '' : 'Searching…';
-  const found = `${plural(rows.length + dropped, 'record')} found, ${count(progress.read)} read`;
+  const matched = rows.length + dropped;
+  const found = `${plural(matched, 'record')} found, ${count(Math.max(matched, readBefore + progress.read))} read`;
   if (isRunning) return progress.is_live ? `Live: ${found}.` : `Searching: ${found}, ${Math.floor(100 * progress.done / (progress.total || 1))} % done.`;
   return `${found}. ${{ limit: 'There may be more.', end_of_log: 'The search is complete.' }[end?.reason] ?? 'The search has stopped.'}`;
 }
@@ -201,7 +207,7 @@ export default function Records({ parts: [, topic], query }) {
   const search = Object.fromEntries(SEARCH.filter((name) => query.get(name)).map((name) => [name, query.get(name)]));
   const [turn, setTurn] = useState(0), [paused, setPaused] = useState(), [shown, setShown] = useState(PAGE), [writing, setWriting] = useState();
   const run = useSearch(topic, search, turn), { progress, end } = run, isLive = search.to === 'live';
-  const operations = usePoll(run.progress && url(['topics', topic]), 0).data?.operations;
+  const operations = usePoll(url(['topics', topic]), 0).data?.operations;
   const mayWrite = !me.read_only && (operations?.includes('WRITE') ?? true);
   useEffect(() => { setPaused(); setShown(PAGE); }, [run.rows]);
   const find = (values) => {
@@ -243,7 +249,7 @@ export default function Records({ parts: [, topic], query }) {
       { label: 'Headers', cell: (r) => r.headers },
     ]} empty=${isFiltered ? html`<${Empty} title="No record matches" />`
       : html`<${Empty} title="This topic has no records" command=${`echo 'hello' | ottla produce ${topic}`}>Write one here, or in a terminal.<//>`} /></div>`}
-    ${(rows.length > shown || (!isLive && rows.length > 0)) && html`<div class="row"><button type="button"
+    ${(rows.length > shown || (!isLive && (end?.next || shown > PAGE))) && html`<div class="row"><button type="button"
       aria-disabled=${rows.length <= shown && !end?.next} onClick=${() => (rows.length > shown || end?.next) && more()}>Show more</button>
       <small>The table shows ${count(Math.min(shown, rows.length))} of ${plural(rows.length, 'record')}.</small></div>`}
     ${writing ? html`<${Write} topic=${topic} record=${writing} onClose=${() => setWriting()} onDone=${() => {
