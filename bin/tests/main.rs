@@ -13,6 +13,7 @@ mod console_api;
 mod console_cluster;
 mod console_gateway;
 mod console_login;
+mod console_records;
 mod console_server;
 mod controller_log;
 mod docs;
