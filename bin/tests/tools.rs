@@ -209,11 +209,17 @@ fn dev_keeps_the_environment_from_its_brokers() {
     let address = format!("127.0.0.1:{port}");
     let status = ["cluster", "status", "--patience-ms", "20000", "--bootstrap", &address];
     let (code, out, err) = run(ottla().args(status));
+    let first = std::io::BufRead::lines(std::io::BufReader::new(dev.stdout.take().expect("piped"))).next();
+    let first = first.and_then(Result::ok).unwrap_or_default();
+    let console =
+        first.strip_prefix("Console: http://").map(|address| crate::broker::http::Http::at(address.trim_end_matches('/')));
+    let status = console.map(|console| console.get("/api/topics").status);
     // As Ctrl-C: it stops its broker in order and ends.
     let is_told = Command::new("kill").args(["-TERM", &dev.id().to_string()]).status().expect("there is a kill");
     let end = dev.wait().expect("it is our child");
     assert!(is_told.success() && end.success(), "{end}");
     assert_eq!((code, err.as_str()), (Some(0), ""));
     assert!(out.contains(&format!("\n1       {address}  yes")), "{out}");
+    assert_eq!(status, Some(200), "the first line names the console: {first}");
     let _ = std::fs::remove_dir_all(&folder);
 }
