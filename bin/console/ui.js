@@ -158,6 +158,9 @@ export function useTheme() {
   return document.documentElement.dataset.theme;
 }
 
+// A value between two gaps has no line, so it gets a point.
+const alone = ({ data }, line) => data[line].flatMap((value, i, all) => (value != null && all[i - 1] == null && all[i + 1] == null ? [i] : []));
+
 // Draws `lines` ([{label, values}]) over `times` (ms). All plots share one cursor, and the caption shows the values under it.
 // `range` is [from, to] in ms. `onCursor(ms or null)` reports the pointer, and `cursor` (ms) sets it from outside.
 export function Plot({ title, times, lines, format = compact, height = 120, range, cursor, onCursor }) {
@@ -174,12 +177,12 @@ export function Plot({ title, times, lines, format = compact, height = 120, rang
       cursor: { y: false, drag: { x: false }, sync: { key: 'all' } },
       scales: { x: { range: (_, from, to) => latest.current.range ?? [from, to] }, y: { range: (_, low, high) => [0, high > 0 ? high * 1.1 : 1] } },
       axes: [
-        { ...axis, grid: { show: false }, size: 22, space: 90, values: (_, ticks, a, b, step) => ticks.map((t) => clock(t).slice(0, step < 6e4 ? 8 : 5)) },
+        { ...axis, grid: { show: false }, size: 22, space: 64, values: (_, ticks, a, b, step) => ticks.map((t) => (t % 1000 ? '' : clock(t).slice(0, step < 6e4 ? 8 : 5))) },
         { ...axis, size: 64, space: 28, ...steps, values: (_, ticks) => ticks.map((n) => format(n)) },
       ],
       series: [{}, ...lines.map((_, i) => {
         const stroke = colour('plot' + (i % 5));
-        return { stroke, width: 1.5, fill: lines.length < 3 ? stroke + '1a' : null, points: { show: false } };
+        return { stroke, width: 1.5, fill: lines.length < 3 ? stroke + '1a' : null, points: { show: false, size: 4, fill: stroke, filter: alone } };
       })],
       hooks: { setCursor: [({ cursor: { idx, left, event } }) => {
         setIndex(idx);

@@ -27,6 +27,8 @@ function Plots() {
 export default function Overview() {
   const { data: cluster, error } = usePoll(url(['cluster']), 500);
   const counts = cluster?.counts;
+  const address = cluster?.brokers[0]?.address;
+  const option = address && address !== '127.0.0.1:9092' ? ' --bootstrap ' + address : '';
   const problems = (n, problem) => (n ? html`<a href=${'#/brokers?problem=' + problem}>${count(n)}</a>` : count(n));
   return html`<${Page} title="Overview" actions=${cluster && html`<span class="muted">Cluster <code>${cluster.id}</code></span>`}>
     <${Problem} error=${error} />
@@ -41,7 +43,7 @@ export default function Overview() {
         ['Without a leader', problems(counts.without_leader, 'no_leader')],
       ]} />
       ${counts.topics === 0 && html`<${Empty} title="This cluster has no topics yet"
-        command=${['ottla topic create greetings', 'echo hello | ottla produce greetings'].map((line) => `${line} --bootstrap ${cluster.brokers[0]?.address}`).join('\n')}>
+        command=${['ottla topic create greetings', 'echo hello | ottla produce greetings'].map((line) => line + option).join('\n')}>
         <a href="#/topics">Create a topic</a> here, or in a terminal:<//>`}
       ${me.cluster_operations?.includes('DESCRIBE') && html`<${Plots} />`}
       <${Section} title="Brokers"><${Brokers} cluster=${cluster} /><//>
