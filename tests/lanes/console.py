@@ -100,6 +100,8 @@ def lane():
     consoles = free_ports(3)
     for broker, port in zip(cluster.brokers, consoles):
         broker.set("ottla.console.listener=127.0.0.1:%d" % port, "ottla.metrics.listener=off")
+    # A setting with markup in its value, for the part `hostile`.
+    cluster.brokers[2].set("log.dirs=%s<img id=evil>" % cluster.brokers[2].data)
     with cluster:
         wait_registered(cluster.bootstrap)
         drive({"ottla": binary(), "chromium": shutil.which("chromium"), "folder": cluster.folder, "bootstrap": cluster.bootstrap,

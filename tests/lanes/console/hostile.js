@@ -106,6 +106,10 @@ async function hostile() {
   const tab = await Tab.create();
   await tab.visit('topics');
   await staysText(tab, 'tbody', TOPICS[1]);
+  for (const fragment of ['brokers/3/settings', 'brokers/3/folders']) {
+    await tab.visit(fragment);
+    await staysText(tab, 'tbody', '<img id=evil>');
+  }
   for (const part of [inRecords, inGroups, inAddressesAndErrors, inTimelines]) await part(tab);
 }
 

@@ -72,8 +72,14 @@ async function topics() {
   await tab.audit();
   await tab.press('Enter');
   await until('the new retention', async () => await retention() === '3600000');
+  await tab.sees(/3600000 \(1 h\)\s+This topic/, 'main > .table');
+  await tab.enter('button', 'Edit retention.ms');
+  await tab.tick('Use the default: 604800000 (7 d)');
+  await tab.enter('button', 'Check');
+  await tab.enter('button', 'Save');
+  await until('the default retention', async () => await retention() === '604800000');
+  await until('the end of the dialog', async () => !await tab.text('dialog'));
 
-  await tab.sees('Saved retention.ms');
   await tab.enter('button', 'Delete topic');
   await tab.expecting(/404/, async () => {
     await tab.confirm('returns');
@@ -116,6 +122,22 @@ async function groups() {
   await tab.choose('Continue at', 'Offsets');
   await tab.sees('payments/0', 'dialog');
   await tab.audit();
+  const effect = async (text) => {
+    await tab.enter('button', 'Show the effect');
+    await tab.sees(text, 'dialog');
+    await tab.enter('button', 'Back');
+  };
+  await effect('read 0 records again, and skip 0');
+  await tab.choose('Continue at', 'Shift');
+  await tab.type('Records', '-10');
+  await effect('read 60 records again');
+  await tab.choose('Continue at', 'Time');
+  await tab.reach(await tab.field('Time'));
+  for (const key of [...'01012001', 'Tab', ...'010101A']) await tab.press(key);
+  await effect('read 1,750 records again');
+  await tab.choose('Continue at', 'Another group');
+  await tab.type('Group', 'fraud-check');
+  await effect('read 0 records again');
   await tab.choose('Continue at', 'Earliest record');
   await tab.enter('button', 'Show the effect');
   await tab.sees('read 1,750 records again', 'dialog');
