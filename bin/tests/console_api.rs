@@ -260,7 +260,7 @@ fn bad_input_gets_a_sentence() {
 }
 
 /// A broker that checks ACLs and has a listener with SCRAM, and the console of its super user `admin`.
-fn secured(name: &str) -> (Broker, Http) {
+pub fn secured(name: &str) -> (Broker, Http) {
     let (plain, sasl, peers, console) = (free_port(), free_port(), free_port(), format!("127.0.0.1:{}", free_port()));
     let properties = format!(
         "node.id=1\ncontroller.quorum.voters=1@127.0.0.1:{peers}\nottla.console.listener={console}\n\

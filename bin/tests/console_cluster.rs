@@ -6,7 +6,7 @@ use crate::console_api::{column, fields, produce, until};
 use serde_json::{Value, json};
 
 /// Three brokers, and the console of the first one, when all are up.
-fn three(name: &str, settings: &str) -> ([Broker; 3], Http) {
+pub fn three(name: &str, settings: &str) -> ([Broker; 3], Http) {
     let ports = [1, 2, 3].map(|id| (id, free_port(), free_port(), free_port()));
     let voters = ports.map(|(id, _, peers, _)| format!("{id}@127.0.0.1:{peers}")).join(",");
     let start = |(id, clients, peers, console): (i32, u16, u16, u16)| {

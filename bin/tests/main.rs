@@ -11,6 +11,7 @@ mod commands;
 mod committed_records;
 mod console_api;
 mod console_cluster;
+mod console_events;
 mod console_gateway;
 mod console_login;
 mod console_records;

@@ -1,8 +1,9 @@
-//! The book's tables of settings, metrics, errors and limits are those of the program. `cargo fix-all` rewrites them.
+//! The book's tables of settings, metrics, errors, events and limits are those of the program. `cargo fix-all` rewrites them.
 //!
 //! A page has its generated part between `<!-- generated -->` and `<!-- /generated -->`.
 
 mod errors;
+mod events;
 mod limits;
 mod metrics;
 mod settings;
