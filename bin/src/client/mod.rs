@@ -158,6 +158,11 @@ impl Client {
         self.patience = patience;
     }
 
+    /// Closes all connections. The next request opens a new one.
+    pub fn disconnect(&mut self) {
+        self.links.clear();
+    }
+
     /// Sends a request once and waits for the answer.
     pub fn ask<R: Request>(&mut self, target: Target, request: &R) -> Result<R::Response, Failure> {
         self.ask_for(self.patience, target, request)

@@ -53,6 +53,8 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
         NoPlan::File(sentence) => Refusal::invalid(sentence),
     })?;
     if !is_dry_run {
+        // The timeline has only the first such commit of a connection, and the gateway keeps connections between requests.
+        client.disconnect();
         client.commit(&name, Committer::OUTSIDE, &reset::offsets(&plan)).map_err(|failure| explain(client, &name, failure))?;
     }
     let total = |figure: fn(&Move) -> Option<i64>| plan.values().filter_map(figure).fold(0, i64::saturating_add);
