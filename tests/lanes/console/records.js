@@ -64,12 +64,18 @@ async function million() {
   await tab.visit('topics/million/records');
   await tab.rows(100);
   const devtools = await tab.page.context().newCDPSession(tab.page);
-  let heapMax = 0;
+  let heapMax = 0, weighedAt = 0;
+  // The browser decides how much garbage it leaves lying, so only the heap after a collection says what the page holds.
+  const weigh = async () => {
+    await devtools.send('HeapProfiler.collectGarbage');
+    heapMax = Math.max(heapMax, (await devtools.send('Runtime.getHeapUsage')).usedSize);
+    weighedAt = Date.now();
+  };
   const finished = async (wanted) => {
     // The search may take longer than one wait, as long as it moves on.
     for (let text = ''; !wanted.test(text);) {
       text = await until('progress of the search', async () => {
-        heapMax = Math.max(heapMax, (await devtools.send('Runtime.getHeapUsage')).usedSize);
+        if (Date.now() - weighedAt > 1000) await weigh();
         const next = await tab.text('.progress');
         return next !== text && next;
       });
@@ -87,9 +93,10 @@ async function million() {
 
   await tab.visit('topics/million/records?' + new URLSearchParams({ filter: 'value.city == "Lima"', from: 'oldest', to: 'live' }));
   await finished(/142,857 records found, 1,000,000 read/);
-  await tab.sees('The page keeps the last 2,000');
-  console.log(`  the page's heap had at most ${(heapMax / 1e6).toFixed(1)} MB (promised: ${HEAP_BYTES_MAX / 1e6})`);
+  await weigh();
+  console.log(`  the page's heap, after a collection, had at most ${(heapMax / 1e6).toFixed(1)} MB (promised: ${HEAP_BYTES_MAX / 1e6})`);
   if (heapMax > HEAP_BYTES_MAX) fail('the page needs too much memory');
+  await tab.sees('The page keeps the last 2,000');
   await tab.close();
   await api('DELETE', 'topics/million', { confirm: 'million' });
 }
