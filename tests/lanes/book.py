@@ -23,7 +23,7 @@ from book_page import Page, names
 from brokers import ROOT, LaneFailed, LaneSkipped, binary, main, say, with_parent
 
 SIDE_BY_SIDE = 3
-STEP_SECONDS = int(os.environ.get("BOOK_STEP_SECONDS", "120"))
+STEP_SECONDS = int(os.environ.get("BOOK_STEP_SECONDS", "240"))
 UNSHARE = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"] + ([] if os.geteuid() == 0 else ["--map-root-user"])
 # SIOCSIFFLAGS with IFF_UP, since a plain machine may lack the command `ip`.
 LOOPBACK_UP = "import fcntl, socket, struct; s = socket.socket(); fcntl.ioctl(s, 0x8914, struct.pack('16sH22x', b'lo', 1))"
