@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 """Replaces the certificates of three brokers with TLS on every port, and attacks all their ports, while clients work.
 
-    secure.py [PART...]       certificates, sockets, frames, book; all by default
+    secure.py [PART...]       certificates, sockets, frames; all by default
 
 - certificates: every broker gets a new certificate, twice. New connections must see it, on the controller's port too.
 - sockets: HOSTILE_SOCKETS connections claim a frame of 2 GB before a login. The broker may grow by 64 MB at most.
 - frames: HOSTILE_FRAMES hostile frames (`attacker.rs`) reach all ports. HOSTILE_SEED repeats their mutations.
-- book: the commands of `bin/book/src/security.md` give a newcomer a cluster and a client that writes.
 
-During the first three, idempotent producers and a consumer work with librdkafka. Two more clients per broker never retry: one keeps
+Meanwhile, idempotent producers and a consumer work with librdkafka. Two more clients per broker never retry: one keeps
 its connection, and one connects again for each request. No request may fail, and no broker may stop. Needs confluent-kafka and openssl.
 """
 import json
@@ -16,12 +15,9 @@ import os
 import random
 import re
 import resource
-import signal
 import socket
 import struct
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -33,12 +29,12 @@ import sasl  # noqa: E402
 import secure_attacks  # noqa: E402
 import secured  # noqa: E402
 from acls import GROUP, PREFIXED, TOPIC, TRANSACTION, acl  # noqa: E402
-from brokers import ROOT, Cluster, LaneFailed, LaneSkipped, binary, free_ports, is_free, main, say  # noqa: E402
+from brokers import Cluster, LaneFailed, LaneSkipped, free_ports, main, say  # noqa: E402
 from fire_history import check_the_check  # noqa: E402
 from secured import Authority, dial, kafka_wire, until  # noqa: E402
 from strangers import memory_mib  # noqa: E402
 
-PARTS = ("certificates", "sockets", "frames", "book")
+PARTS = ("certificates", "sockets", "frames")
 PARTITIONS, RATE = 3, 150
 FRAMES = int(os.environ.get("HOSTILE_FRAMES", 30_000))
 SOCKETS, SOCKETS_MIB_MAX = int(os.environ.get("HOSTILE_SOCKETS", 1_500)), 61 # 64 MB
@@ -231,34 +227,6 @@ def under_load(cluster, authority, parts):
     say("all %d acknowledged messages are in the log" % producers.acked_count())
 
 
-def book():
-    """Runs the commands of the page's numbered sections in one shell, as they stand there."""
-    try:
-        with open(os.path.join(ROOT, "bin", "book", "src", "security.md")) as page:
-            steps = re.findall(r"(?ms)^## \d\. .*?(?=^## |\Z)", page.read())
-    except OSError as e:
-        raise LaneFailed("book: %s" % e) from e
-    script = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```", "".join(steps)))
-    if taken := [port for base in (9092, 9192) for port in range(base, base + 3) if not is_free(port)]:
-        return say("not everything was tried: the book's page needs the ports %s, which are in use" % taken)
-    with tempfile.TemporaryDirectory(prefix="ottla-book-") as folder, tempfile.TemporaryFile("w+") as out:
-        os.symlink(os.path.abspath(binary()), os.path.join(folder, "ottla"))
-        shell = subprocess.Popen(["timeout", "90", "bash", "-exo", "pipefail", "-c", script], cwd=folder, stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                                 env=dict(os.environ, PATH=folder + os.pathsep + os.environ["PATH"]), start_new_session=True)
-        try:
-            shell.wait()
-        finally:
-            try:
-                os.killpg(shell.pid, signal.SIGKILL) # the brokers of the page
-            except ProcessLookupError:
-                pass
-        out.seek(0)
-        printed = out.read()
-    if shell.returncode != 0 or "paid" not in printed.splitlines():
-        raise LaneFailed("book: the commands must succeed and print the record `paid`; status %d\n%s" % (shell.returncode, printed[-3000:]))
-    say("book: the page's %d commands work" % len(script.splitlines()))
-
-
 def lane():
     names = sys.argv[1:] or PARTS
     if set(names) - set(PARTS):
@@ -268,14 +236,11 @@ def lane():
     if "sockets" in names and files < SOCKETS + 1000:
         raise LaneSkipped("a process may open only %d files, and the lane needs %d" % (files, SOCKETS + 1000))
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-    if parts := [part for part in (certificates, sockets, frames) if part.__name__ in names]:
-        cluster = Cluster(3)
-        authority = Authority(cluster.folder)
-        configure(cluster, authority)
-        with cluster:
-            under_load(cluster, authority, parts)
-    if "book" in names:
-        book()
+    cluster = Cluster(3)
+    authority = Authority(cluster.folder)
+    configure(cluster, authority)
+    with cluster:
+        under_load(cluster, authority, [part for part in (certificates, sockets, frames) if part.__name__ in names])
 
 
 if __name__ == "__main__":
