@@ -54,6 +54,11 @@ fn the_table_of_settings_is_true() {
 }
 
 #[test]
+fn the_console_does_not_import_the_command_line() {
+    expect_none("layers of the binary", &layers::upward_imports_of_binary(&Tree::read()));
+}
+
+#[test]
 fn imports_inside_core_only_go_down() {
     expect_none("layers of core", &layers::upward_imports(&Tree::read()));
 }

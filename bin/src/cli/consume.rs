@@ -157,15 +157,7 @@ impl Consume {
 
     fn find_positions(&self, client: &mut Client) -> Result<BTreeMap<TopicPartition, Committed>, Failed> {
         let topic = Text::from(self.topic.as_str());
-        let all = client.persist(|client| client.partitions(&topic))?;
-        let numbers: Vec<i32> = all.iter().map(|partition| partition.partition_index).collect();
-        if let Some(partition) = self.partition.filter(|partition| !numbers.contains(partition)) {
-            return Err(Failed(format!(
-                "topic {topic} has no partition {partition}; it has {} partitions, numbered from 0",
-                numbers.len()
-            )));
-        }
-        let chosen = numbers.into_iter().filter(|number| self.partition.is_none_or(|partition| partition == *number));
+        let chosen = super::chosen_partitions(client, &topic, self.partition)?.into_iter();
         let chosen: BTreeSet<TopicPartition> = chosen.map(|number| TopicPartition::new(&topic, number)).collect();
         let at = |offset| Committed { offset, leader_epoch: -1 };
         let time = match self.start() {

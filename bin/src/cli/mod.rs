@@ -16,7 +16,6 @@ pub mod group;
 pub mod log;
 mod names;
 pub mod output;
-pub mod partitioner;
 pub mod produce;
 mod quota;
 mod reach;
@@ -29,7 +28,7 @@ mod user;
 pub use reach::{Reach, host_and_port};
 pub use topic::setting as key_and_value;
 
-use crate::client::Failure;
+use crate::client::{Client, Failure};
 use clap::{Args, Subcommand};
 use std::io::Write;
 use std::process::ExitCode;
@@ -159,6 +158,20 @@ pub struct Failed(pub String);
 impl From<Failure> for Failed {
     fn from(failure: Failure) -> Failed {
         Failed(failure.to_string())
+    }
+}
+
+/// The numbers of a topic's partitions, or only that of `--partition`, which must exist.
+fn chosen_partitions(client: &mut Client, topic: &str, choice: Option<i32>) -> Result<Vec<i32>, Failed> {
+    let all = client.persist(|client| client.partitions(topic))?;
+    let numbers: Vec<i32> = all.iter().map(|partition| partition.partition_index).collect();
+    match choice {
+        None => Ok(numbers),
+        Some(partition) if numbers.contains(&partition) => Ok(vec![partition]),
+        Some(partition) => Err(Failed(format!(
+            "topic {topic} has no partition {partition}; it has {} partitions, numbered from 0",
+            numbers.len()
+        ))),
     }
 }
 

@@ -4,16 +4,14 @@
 //! to time.
 
 mod lines;
-mod producer;
-mod transaction;
 
 use super::names::TopicName;
 use super::output::{Cell, Format, Report, Section};
-use super::{Failed, Print, Reach};
+use super::{Failed, Print, Reach, chosen_partitions};
+use crate::client::producer::{Acks, Producer, Settings};
 use crate::signals::Stop;
 pub use lines::produce_lines;
 use ottla_core::record::{Codec, Draft};
-pub use producer::{Acks, Producer, Settings};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -78,7 +76,10 @@ impl Produce {
         if self.transactional_id.is_some() && self.acks != Acks::All {
             return Err(Failed("a transaction needs --acks all".to_owned()));
         }
-        let client = self.reach.client();
+        let mut client = self.reach.client();
+        if self.partition.is_some() {
+            chosen_partitions(&mut client, &settings.topic, self.partition)?;
+        }
         let mut producer = match &self.transactional_id {
             Some(id) => Producer::start_transactional(client, settings, id, self.transaction_timeout_ms)?,
             None => Producer::start(client, settings)?,
@@ -94,13 +95,20 @@ impl Produce {
             let known = |part: &&[u8]| self.null_marker.as_ref().is_none_or(|null| null.as_bytes() != *part);
             producer.add(&Draft { key: key.filter(known), value: Some(value).filter(known), ..Draft::default() })?;
             records += 1;
-            if self.transaction_records.is_some_and(|every| records % every == 0) { producer.commit() } else { Ok(()) }
+            if self.transaction_records.is_some_and(|every| records % every == 0) {
+                producer.commit()?;
+            }
+            Ok(())
         });
         let outcome = outcome.and_then(|()| {
             if self.transactional_id.is_some() {
                 std::thread::sleep(SIGNAL_DELAY);
             }
-            if stop.signal().is_some() { Err(Failed("stopped at the end of the input".to_owned())) } else { producer.commit() }
+            if stop.signal().is_some() {
+                Err(Failed("stopped at the end of the input".to_owned()))
+            } else {
+                Ok(producer.commit()?)
+            }
         });
         if let Err(failure) = outcome {
             // If the abort fails, the timeout ends the transaction.

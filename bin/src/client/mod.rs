@@ -1,4 +1,4 @@
-//! [`Client`]: a simple blocking Kafka client for the command line tools.
+//! [`Client`]: a simple blocking Kafka client for the command line tools and the console.
 //!
 //! The client finds the cluster through any bootstrap server and sends each request to the right broker. It retries while an error is
 //! retriable, up to `--patience-ms`. It works with Kafka as well as with Ottla.
@@ -24,6 +24,7 @@ mod log_offsets;
 mod login;
 mod member;
 mod mistake;
+pub mod producer;
 mod properties;
 mod quotas;
 mod range_assignor;

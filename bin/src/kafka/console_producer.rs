@@ -4,8 +4,9 @@ mod line_format;
 
 use super::KafkaTool;
 use super::client_settings::{ClientSettings, pairs};
-use crate::cli::produce::{Acks, Producer, Settings, produce_lines};
+use crate::cli::produce::produce_lines;
 use crate::cli::{Failed, host_and_port, print};
+use crate::client::producer::{Acks, Producer, Settings};
 use crate::signals::Stop;
 use clap::Parser;
 use line_format::LineFormat;

@@ -3,6 +3,8 @@
 //!
 //! Looks at every `crate::…` path outside comments, literals and unit tests, grouped imports included. Modules of one layer may
 //! know each other. A module that is in no layer is a finding: give it a place here.
+//!
+//! The binary has fewer rules: see [`BINARY_LAYERS`].
 
 use super::rust_text::{code_only, without_tests};
 use super::{Findings, Tree};
@@ -57,6 +59,25 @@ pub fn upward_imports(tree: &Tree) -> Findings {
                 None => findings.push(format!("{}:{line}: `crate::{name}` has no layer in tests/src/tidy/layers.rs", file.path)),
             }
         }
+    }
+    findings
+}
+
+/// The modules of `bin/src/` that serve the console, from the bottom up, and the command line above them. A broker must not run
+/// code that prints or exits, and the HTTP server must not know its handlers. Other modules are free.
+pub const BINARY_LAYERS: &[&[&str]] =
+    &[&["client", "decode", "history"], &["cel", "http"], &["metrics"], &["console"], &["cli", "kafka", "dev", "docs", "serve"]];
+
+/// Every import between the modules of [`BINARY_LAYERS`] that goes up.
+#[must_use]
+pub fn upward_imports_of_binary(tree: &Tree) -> Findings {
+    let layer = |module: &str| BINARY_LAYERS.iter().position(|layer| layer.contains(&module));
+    let mut findings = Findings::new();
+    for file in tree.select("bin/src/", ".rs") {
+        let module = file.path.trim_start_matches("bin/src/").split(['/', '.']).next().unwrap_or_default();
+        let Some(own) = layer(module) else { continue };
+        let above = crate_paths(without_tests(&code_only(&file.text))).into_iter().filter(|(_, name)| layer(name) > Some(own));
+        findings.extend(above.map(|(_, name)| format!("{}: `{module}` imports `{name}`, which lies above it", file.path)));
     }
     findings
 }
@@ -127,6 +148,13 @@ mod tests {
         check("core/src/log/mod.rs", "/// See [`crate::raft::RaftGroup`].\nfn a() {}", 0);
         check("core/src/log/mod.rs", "fn a() {}\n#[cfg(test)]\nmod tests {\n use crate::broker::Broker;\n}", 0);
         check("core/src/config/mod.rs", "use crate::record::A;", 0);
+    }
+
+    #[test]
+    fn a_handler_that_imports_the_command_line_is_found() {
+        let found = |text| upward_imports_of_binary(&Tree::planted(&[("bin/src/console/a.rs", text)])).len();
+        assert_eq!(found("use crate::cli::produce::Producer;"), 1);
+        assert_eq!(found("use crate::{client::Client, datetime, http::Call};"), 0);
     }
 
     #[test]

@@ -1,10 +1,10 @@
 //! `ottla bench transactions`: measures how many transactions per second producers can commit.
 
-use super::super::produce::{Acks, Producer, Settings};
 use super::super::{Failed, Print, Reach};
 use super::Measure;
 use super::figures::Figures;
 use super::topic::NewTopic;
+use crate::client::producer::{Acks, Producer, Settings};
 use ottla_core::record::{Codec, Draft};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -92,5 +92,5 @@ fn transact(producer: &mut Producer, records: u64, value: &[u8]) -> Result<(), F
         let key = (records > 1).then_some(&key[..]);
         producer.add(&Draft { key, value: Some(value), ..Draft::default() })?;
     }
-    producer.commit()
+    Ok(producer.commit()?)
 }

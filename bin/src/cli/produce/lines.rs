@@ -1,7 +1,7 @@
 //! [`produce_lines`]: gives the lines of standard input to a producer, and flushes when the input pauses.
 
 use super::super::Failed;
-use super::producer::Producer;
+use crate::client::producer::Producer;
 use crate::signals::Stop;
 use std::io::BufRead;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -44,7 +44,7 @@ pub fn produce_lines(
             return outcome;
         }
     }
-    producer.flush()
+    Ok(producer.flush()?)
 }
 
 /// Reads standard input in a thread of its own, which ends with the process. Lines come without their line feeds.

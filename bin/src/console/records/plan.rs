@@ -5,7 +5,7 @@
 use super::output::Progress;
 use super::query::{Order, Place, Query};
 use super::source::{Replica, Source};
-use crate::cli::partitioner::partition_of;
+use crate::client::producer::partition_of;
 use crate::client::{Client, EARLIEST, Failure, LATEST};
 use crate::http::Refusal;
 use ottla_core::protocol::ErrorCode;

@@ -4,8 +4,7 @@
 
 use super::limits::ANSWER_MAX;
 use super::plan::no_partition;
-use crate::cli::partitioner::partition_of;
-use crate::cli::produce::{Acks, Producer, Settings};
+use crate::client::producer::{Acks, Producer, Settings, partition_of};
 use crate::datetime::now_ms;
 use crate::http::{Call, Refusal, Reply};
 use base64::Engine;
@@ -43,7 +42,7 @@ pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
         return Err(no_partition(&topic, partition, count));
     }
     let settings = Settings { topic, partition: None, acks: Acks::All, batch_records: u32::MAX, codec: Codec::None };
-    let mut producer = Producer::borrowing(call.client(), settings)?;
+    let mut producer = Producer::start(call.client(), settings)?;
     // The records without a key stay together and in order.
     let keyless = i32::try_from(now_ms().rem_euclid(count.into())).unwrap_or(0);
     let sent = records.iter().try_for_each(|record| {
@@ -52,7 +51,7 @@ pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
         let draft = Draft { key: record.key.as_deref(), value: record.value.as_deref(), headers: &headers, timestamp: 0 };
         producer.add_to(partition, &draft)
     });
-    let outcome = sent.and_then(|()| producer.send_batches());
+    let outcome = sent.and_then(|()| producer.flush());
     let written: i64 = producer.written().values().map(|written| written.records).sum();
     if let Err(failure) = outcome {
         let mut refusal = Refusal::from(failure);

@@ -4,8 +4,8 @@
 
 use super::{Load, Part, ProducerPerfTest};
 use crate::cli::Failed;
-use crate::cli::produce::{Acks, Producer, Settings};
 use crate::client::Client;
+use crate::client::producer::{Acks, Producer, Settings};
 use ottla_core::record::Draft;
 use std::time::{Duration, Instant};
 

@@ -5,7 +5,6 @@
 //!
 //! A program that ends without a commit leaves its transaction open. The next one with the same id aborts it, or the timeout does.
 
-use super::super::Failed;
 use crate::client::{Client, Failure, Target};
 use ottla_core::protocol::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, request::V3AndBelowTopics};
 use ottla_core::protocol::messages::end_txn::EndTxnRequest;
@@ -31,7 +30,7 @@ pub struct Transaction {
 
 impl Transaction {
     /// Fences earlier producers with this id, and ends the transaction that they left.
-    pub fn start(client: &mut Client, id: &str, timeout_ms: i32) -> Result<Transaction, Failed> {
+    pub fn start(client: &mut Client, id: &str, timeout_ms: i32) -> Result<Transaction, Failure> {
         let id = Text::from(id);
         let request = InitProducerIdRequest {
             transactional_id: Some(id.clone()),

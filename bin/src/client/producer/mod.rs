@@ -4,9 +4,11 @@
 //! the acknowledgements. With acks=all it is idempotent (KIP-98): batches carry a producer id and sequence numbers, so that the broker
 //! recognises a batch that arrives a second time.
 
-use super::super::Failed;
-use super::super::partitioner::partition_of;
-use super::transaction::Transaction;
+mod partitioner;
+mod transaction;
+
+pub use partitioner::partition_of;
+
 use crate::client::{Client, Failure, Target};
 use crate::datetime::now_ms;
 use ottla_core::log::sequence_plus;
@@ -16,6 +18,7 @@ use ottla_core::protocol::{Bytes, ErrorCode, Text};
 use ottla_core::record::{BatchBuilder, Codec, Draft};
 use std::borrow::BorrowMut;
 use std::collections::BTreeMap;
+use transaction::Transaction;
 
 /// A batch with this many bytes of records is full. Brokers accept 1 MiB by default.
 const BATCH_BYTES: usize = 512 * 1024;
@@ -39,7 +42,7 @@ pub enum Acks {
 pub struct Settings {
     /// The topic.
     pub topic: String,
-    /// The only partition, if there is a choice.
+    /// The partition of all records, which must exist. Without it, the key chooses the partition.
     pub partition: Option<i32>,
     /// When a record counts as written.
     pub acks: Acks,
@@ -77,14 +80,9 @@ pub struct Producer<C = Client> {
 }
 
 impl Producer {
-    /// Finds the partitions of the topic, which must exist.
-    pub fn start(client: Client, settings: Settings) -> Result<Producer, Failed> {
-        Ok(Producer::checked(client, settings)?.identified()?)
-    }
-
-    /// The same, for records in transactions. A transaction that takes longer than `timeout_ms` is aborted.
-    pub fn start_transactional(client: Client, settings: Settings, id: &str, timeout_ms: i32) -> Result<Producer, Failed> {
-        let mut producer = Producer::checked(client, settings)?;
+    /// A producer for records in transactions. A transaction that takes longer than `timeout_ms` is aborted.
+    pub fn start_transactional(client: Client, settings: Settings, id: &str, timeout_ms: i32) -> Result<Producer, Failure> {
+        let mut producer = Producer::new(client, settings)?;
         let transaction = Transaction::start(&mut producer.client, id, timeout_ms)?;
         producer.identity = Some(transaction.identity());
         producer.transaction = Some(transaction);
@@ -92,18 +90,18 @@ impl Producer {
     }
 
     /// Commits the transaction with all records so far.
-    pub fn commit(&mut self) -> Result<(), Failed> {
+    pub fn commit(&mut self) -> Result<(), Failure> {
         self.flush()?;
         self.end(true)
     }
 
     /// Aborts the transaction.
-    pub fn abort(&mut self) -> Result<(), Failed> {
+    pub fn abort(&mut self) -> Result<(), Failure> {
         self.batches.clear();
         self.end(false)
     }
 
-    fn end(&mut self, is_commit: bool) -> Result<(), Failed> {
+    fn end(&mut self, is_commit: bool) -> Result<(), Failure> {
         let Some(transaction) = &mut self.transaction else { return Ok(()) };
         if transaction.end(&mut self.client, is_commit)? {
             self.sequences.clear();
@@ -111,27 +109,18 @@ impl Producer {
         }
         Ok(())
     }
-
-    fn checked(client: Client, settings: Settings) -> Result<Producer, Failed> {
-        let producer = Producer::new(client, settings)?;
-        let (Settings { topic, partition, .. }, count) = (&producer.settings, producer.partitions);
-        if let Some(partition) = partition.filter(|partition| *partition >= count) {
-            return Err(Failed(format!(
-                "topic {topic} has no partition {partition}; it has {count} partitions, numbered from 0"
-            )));
-        }
-        Ok(producer)
-    }
-}
-
-impl<'a> Producer<&'a mut Client> {
-    /// A producer without transactions, for a caller that keeps its client and needs the error codes.
-    pub fn borrowing(client: &'a mut Client, settings: Settings) -> Result<Self, Failure> {
-        Producer::new(client, settings)?.identified()
-    }
 }
 
 impl<C: BorrowMut<Client>> Producer<C> {
+    /// A producer without transactions. The topic must exist.
+    pub fn start(client: C, settings: Settings) -> Result<Self, Failure> {
+        let mut producer = Producer::new(client, settings)?;
+        if producer.settings.acks == Acks::All {
+            producer.identity = identity(producer.client.borrow_mut())?;
+        }
+        Ok(producer)
+    }
+
     fn new(mut client: C, settings: Settings) -> Result<Self, Failure> {
         let partitions = client.borrow_mut().persist(|client| client.partitions(&settings.topic))?;
         Ok(Producer {
@@ -148,25 +137,18 @@ impl<C: BorrowMut<Client>> Producer<C> {
         })
     }
 
-    fn identified(mut self) -> Result<Self, Failure> {
-        if self.settings.acks == Acks::All {
-            self.identity = identity(self.client.borrow_mut())?;
-        }
-        Ok(self)
-    }
-
     /// The acknowledged records of each partition.
     pub fn written(&self) -> &BTreeMap<i32, Written> {
         &self.written
     }
 
     /// Adds a record with the present time.
-    pub fn add(&mut self, record: &Draft<'_>) -> Result<(), Failed> {
+    pub fn add(&mut self, record: &Draft<'_>) -> Result<(), Failure> {
         let partition = self.settings.partition.unwrap_or_else(|| match record.key {
             Some(key) => partition_of(key, self.partitions),
             None => self.sticky,
         });
-        Ok(self.add_to(partition, record)?)
+        self.add_to(partition, record)
     }
 
     /// The same, for a partition that the topic has.
@@ -180,16 +162,11 @@ impl<C: BorrowMut<Client>> Producer<C> {
         });
         batch.add(&Draft { timestamp: now_ms(), ..*record });
         let is_full = batch.count().unsigned_abs() >= self.settings.batch_records || batch.body_bytes() >= BATCH_BYTES;
-        if is_full { self.send_batches() } else { Ok(()) }
+        if is_full { self.flush() } else { Ok(()) }
     }
 
     /// Sends the collected batches and waits for the acknowledgements.
-    pub fn flush(&mut self) -> Result<(), Failed> {
-        Ok(self.send_batches()?)
-    }
-
-    /// The same, with the error code.
-    pub fn send_batches(&mut self) -> Result<(), Failure> {
+    pub fn flush(&mut self) -> Result<(), Failure> {
         let collected = std::mem::take(&mut self.batches);
         if collected.is_empty() {
             return Ok(());
