@@ -5,7 +5,7 @@
 
 use super::event_merge::{self, Recent};
 use super::event_sight;
-use crate::history::now_ms;
+use crate::datetime::now_ms;
 use crate::http::{Call, Gone, Refusal, Reply, Sink};
 use ottla_core::security::Operation;
 use ottla_net::EVENT_KINDS;
@@ -175,8 +175,7 @@ impl Filter {
 
 /// A whole number in the query.
 pub(super) fn number(call: &Call, name: &str) -> Result<Option<i64>, Refusal> {
-    let parse = |text: &str| text.parse().map_err(|_| Refusal::invalid(format!("{name} must be a whole number, not {text:?}.")));
-    call.query(name).filter(|text| !text.is_empty()).map(parse).transpose()
+    super::input::typed(call, name, "a whole number")
 }
 
 /// A time in the query: milliseconds since 1970, or before now if negative.

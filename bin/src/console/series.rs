@@ -1,7 +1,8 @@
 //! `GET /api/series`: figures of the last hour from all brokers, each alone and all together.
 
 use super::events::{moment, number, silent};
-use crate::history::{Combine, FIGURES, Figure, SECONDS_MAX, now_ms};
+use crate::datetime::now_ms;
+use crate::history::{Combine, FIGURES, Figure, SECONDS_MAX};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::security::Operation;
 use serde_json::{Map, Value, json};

@@ -5,8 +5,8 @@
 //!
 //! Invariant: lines in memory ≤ [`LINES_MAX`]; numbers ascend, also across restarts.
 
-use super::now_ms;
 use super::ring::Ring;
+use crate::datetime::now_ms;
 use ottla_core::time::WallTime;
 use ottla_net::{Event, Recorded};
 use std::collections::VecDeque;

@@ -20,9 +20,3 @@ pub struct History {
     /// The figures.
     pub series: Series,
 }
-
-/// Milliseconds since 1970.
-pub fn now_ms() -> i64 {
-    let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
-}

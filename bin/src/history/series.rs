@@ -5,7 +5,7 @@
 //! Invariant: samples ≤ [`SECONDS_MAX`].
 
 use super::figures::{Combine, FIGURES, Reading};
-use super::now_ms;
+use crate::datetime::now_ms;
 use crate::disk::Flushes;
 use ottla_net::Lookout;
 use std::collections::VecDeque;

@@ -4,6 +4,8 @@
 use crate::cli::Failed;
 use crate::cli::output::json_text;
 use crate::client::Found;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use ottla_core::protocol::messages::stored::group_metadata_key::GroupMetadataKey;
 use ottla_core::protocol::messages::stored::group_metadata_value::{GroupMetadataValue, Members};
 use ottla_core::protocol::messages::stored::offset_commit_key::OffsetCommitKey;
@@ -102,8 +104,8 @@ fn member(member: &Members, version: i16) -> String {
     json.push_str(&format!(
         ",\"sessionTimeout\":{},\"subscription\":\"{}\",\"assignment\":\"{}\"}}",
         member.session_timeout,
-        base64(&member.subscription),
-        base64(&member.assignment)
+        STANDARD.encode(&member.subscription),
+        STANDARD.encode(&member.assignment)
     ));
     json
 }
@@ -114,31 +116,4 @@ fn with_version(version: i16, data: &str) -> String {
 
 fn nullable(text: Option<&Text>) -> String {
     text.map_or_else(|| "null".to_owned(), |text| json_text(text))
-}
-
-/// Base64 with padding.
-fn base64(bytes: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for three in bytes.chunks(3) {
-        let bits = (0..3).fold(0, |bits, at| bits << 8 | usize::from(three.get(at).copied().unwrap_or(0)));
-        for digit in 0..4 {
-            let letter = if digit > three.len() { '=' } else { char::from(LETTERS[bits >> (18 - 6 * digit) & 63]) };
-            text.push(letter);
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::base64;
-
-    #[test]
-    fn bytes_are_padded_base64() {
-        let cases = [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foob", "Zm9vYg=="), ("\u{7f}~~", "f35+")];
-        for (bytes, text) in cases {
-            assert_eq!(base64(bytes.as_bytes()), text);
-        }
-    }
 }
