@@ -24,6 +24,7 @@ from brokers import ROOT, LaneFailed, LaneSkipped, binary, main, say, with_paren
 
 SIDE_BY_SIDE = 3
 STEP_SECONDS = int(os.environ.get("BOOK_STEP_SECONDS", "240"))
+NOT_FOUND = 127  # the status of a command that the shell does not find
 UNSHARE = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"] + ([] if os.geteuid() == 0 else ["--map-root-user"])
 # SIOCSIFFLAGS with IFF_UP, since a plain machine may lack the command `ip`.
 LOOPBACK_UP = "import fcntl, socket, struct; s = socket.socket(); fcntl.ioctl(s, 0x8914, struct.pack('16sH22x', b'lo', 1))"
@@ -87,7 +88,7 @@ class Shell:
         if step.file:
             is_right = self.ask("install -D -m 644 %s %s%s" % (shlex.quote(script), shlex.quote(step.file), redirected)) == 0
         elif step.how == "fails":
-            is_right = self.ask(apart) not in (0, None)
+            is_right = self.ask(apart) not in (0, NOT_FOUND, None)
         elif step.how == "repeat":
             while (status := self.ask(apart)) is not None and (status or step.missing(printed())) and time.monotonic() < deadline:
                 time.sleep(0.5)
@@ -171,7 +172,8 @@ def check_the_check():
              + block("echo >>n; wc -l <n", "<!-- repeat -->", "2"))
     walk([Page("right", right)])
     for wrong in (block("false\ntrue"), block("false | true"), block("echo ab", output="a"), block("true", "<!-- fails -->"),
-                  block("sleep 99"), block("false", "<!-- keeps running, ready at: up -->"), block("false", "<!-- repeat -->")):
+                  block("sleep 99"), block("false", "<!-- keeps running, ready at: up -->"), block("false", "<!-- repeat -->"),
+                  block("otla", "<!-- fails -->"), block("true", "<!-- hiden: false -->")):
         with Shell({}, 10) as shell:
             shell.seconds = 0.5
             try:

@@ -13,7 +13,7 @@ A comment on its own line changes the next block:
     <!-- run by lane NAME -->            another lane of `.ci/run` does the same
     <!-- keeps running -->               a server for a terminal of its own. The page goes on when the ```text block matches
     <!-- keeps running, ready at: TEXT -->   the same; the page goes on when the output contains TEXT
-    <!-- fails -->                       the commands must fail
+    <!-- fails -->                       the commands must fail, but they must exist
     <!-- repeat -->                      the commands run in a subshell again and again, until they succeed and the output matches
 
 These comments stand anywhere:
@@ -93,6 +93,8 @@ class Page:
             self.needs += comment.split()[1:]
         elif marker := MARKER.fullmatch(" ".join(comment.split())):
             return [part for part in marker.groups() if part is not None]
+        elif re.match(r"[\w ,]+:", comment) and not comment.startswith("other names:"):
+            raise LaneFailed("%s: this comment is no known marker, so it would check nothing" % place)
         return None
 
     def with_earlier(self):
