@@ -18,7 +18,7 @@ from brokers import LaneFailed, say
 def check():
     """Returns the reason in a list if this machine can't have mdBook."""
     try:
-        program = os.path.join(book_needs.conda("mdbook"), "mdbook")
+        program = os.path.join(book_needs.conda("mdbook", "mdbook"), "mdbook")
     except book_needs.Missing as e:
         return ["mdBook (%s)" % e]
     with tempfile.TemporaryDirectory(prefix="ottla-html-") as folder:

@@ -23,6 +23,20 @@ def command(name):
     return lambda: catalogue.need_command(name, name)
 
 
+def scripts(name, commands):
+    """Writes a script for each command line, and returns the variables with which a shell finds them."""
+    folder = os.path.join(BUILD, "scripts", name)
+    os.makedirs(folder, exist_ok=True)
+    for command, argv in commands.items():
+        # Another page may run the script at this moment.
+        path = os.path.join(folder, command)
+        with open(path + ".new", "w") as out:
+            out.write('#!/bin/sh\nexec %s "$@"\n' % shlex.join(argv))
+        os.chmod(path + ".new", 0o755)
+        os.replace(path + ".new", path)
+    return {"PATH": folder}
+
+
 def java():
     """Maven's own repository has the client afterwards. Java finds it whatever HOME says."""
     catalogue.java()
@@ -59,12 +73,7 @@ def mirrormaker():
     """The script of Kafka's download, for the same classes from Maven. KAFKA_LIBS has them, with Kafka Connect."""
     pom = os.path.join(ROOT, "jepsen", "ecosystem", "pom.xml")
     argv = catalogue.java_program("org.apache.kafka.connect.mirror.MirrorMaker", [], pom, log="warn")
-    folder = os.path.join(BUILD, "clients", "ecosystem")
-    script = os.path.join(folder, "connect-mirror-maker.sh")
-    with open(script, "w") as out:
-        out.write('#!/bin/sh\nexec %s "$@"\n' % shlex.join(argv))
-    os.chmod(script, 0o755)
-    return {"PATH": folder, "KAFKA_LIBS": os.path.join(folder, "libs")}
+    return dict(scripts("mirrormaker", {"connect-mirror-maker.sh": argv}), KAFKA_LIBS=os.path.join(BUILD, "clients", "ecosystem", "libs"))
 
 
 def simulator():
@@ -75,10 +84,10 @@ def simulator():
     return None
 
 
-def conda(package):
+def conda(package, program):
     """A program from conda-forge; returns the folder that has it."""
     folder = os.path.join(BUILD, package)
-    if not os.path.exists(os.path.join(folder, "bin", package)):
+    if not os.path.exists(os.path.join(folder, "bin", program)):
         catalogue.run("micromamba", ["micromamba", "create", "-y", "-q", "-p", folder, "-c", "conda-forge", package])
     return os.path.join(folder, "bin")
 

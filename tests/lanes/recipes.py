@@ -8,12 +8,12 @@ Maven, so small scripts here stand in for those of its download.
 """
 import glob
 import os
-import shlex
 import sys
 
 import book_needs
 import kafkatools
 from book import run_pages
+from book_needs import conda, scripts
 from book_page import names
 from brokers import ROOT, main
 from catalogue import BUILD, java_program, need_command, run  # book_needs.py knows where it is
@@ -22,20 +22,6 @@ from unpacked import unpack
 FOLDER = os.path.join(BUILD, "recipes")
 DEBEZIUM = "3.7.1.Final"
 PYTHON_PACKAGES = ("confluent-kafka==2.16.1", "psycopg[binary]==3.2.10")
-
-
-def scripts(name, commands):
-    """Writes a script for each command line, and returns the variables with which a shell finds them."""
-    folder = os.path.join(FOLDER, name)
-    os.makedirs(folder, exist_ok=True)
-    for command, argv in commands.items():
-        # Another page may run the script at this moment.
-        path = os.path.join(folder, command)
-        with open(path + ".new", "w") as out:
-            out.write('#!/bin/sh\nexec %s "$@"\n' % shlex.join(argv))
-        os.chmod(path + ".new", 0o755)
-        os.replace(path + ".new", path)
-    return {"PATH": folder}
 
 
 def rsyslog():
@@ -48,10 +34,8 @@ def rsyslog():
 
 def postgresql():
     """The machine's, or conda-forge's. The server refuses root, so it gets another user id in a namespace."""
-    found = glob.glob("/usr/lib/postgresql/*/bin/initdb") + glob.glob(os.path.join(BUILD, "postgresql/bin/initdb"))
-    if not found:
-        run("micromamba", ["micromamba", "create", "-y", "-q", "-p", os.path.join(BUILD, "postgresql"), "-c", "conda-forge", "postgresql"])
-    folder = os.path.dirname(found[0]) if found else os.path.join(BUILD, "postgresql", "bin")
+    found = glob.glob("/usr/lib/postgresql/*/bin/initdb")
+    folder = os.path.dirname(found[0]) if found else conda("postgresql", "initdb")
     as_user = ["unshare", "--map-user=65534", "--map-group=65534"]
     return scripts("postgresql", {name: as_user + [os.path.join(folder, name)] for name in ("initdb", "pg_ctl", "psql")})
 
