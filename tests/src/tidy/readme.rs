@@ -12,11 +12,12 @@ use super::{Findings, Tree};
 pub const README_LINES_MAX: usize = 200;
 
 /// The sections that follow a request through the code, with the documents in which they stand.
-const FOLLOWED: [(&str, &str); 5] = [
+const FOLLOWED: [(&str, &str); 6] = [
     ("README.md", "Follow one produce"),
     ("bin/book/src/development.md", "Follow one fetch"),
     ("bin/book/src/development.md", "Follow one commit"),
     ("bin/book/src/development.md", "Follow one transaction"),
+    ("bin/book/src/development.md", "Follow one request to the console"),
     ("bin/book/src/development.md", "Follow one compaction"),
 ];
 
