@@ -27,7 +27,7 @@ impl Output for Events<'_> {
     fn end(&mut self, end: End, progress: &Progress, next: Option<String>) {
         let (reason, error, message) = match end {
             End::Limit => ("limit", None, None),
-            End::EndOfLog => ("end_of_log", None, None),
+            End::RangeRead => ("end_of_log", None, None),
             End::Budget(sentence) => ("budget", None, Some(sentence)),
             End::Cancelled => ("cancelled", None, None),
             End::Failed(refusal) => ("error", Some(refusal.error), Some(refusal.message)),

@@ -136,7 +136,7 @@ impl Output for Export<'_> {
     fn end(&mut self, end: End, progress: &Progress, _: Option<String>) {
         let mut sentences = progress.gaps.clone();
         match end {
-            End::Limit | End::EndOfLog | End::Cancelled => {}
+            End::Limit | End::RangeRead | End::Cancelled => {}
             End::Budget(sentence) | End::Failed(Refusal { message: sentence, .. }) => sentences.push(sentence),
         }
         let (file, message) = (&mut self.file, sentences.join(" "));

@@ -23,7 +23,7 @@ pub enum End {
     /// It has found as many records as the user wants.
     Limit,
     /// It has read all records of its range.
-    EndOfLog,
+    RangeRead,
     /// The expression needs too many steps for a record, which the sentence names.
     Budget(String),
     /// The reader has left, or the stream is too old.

@@ -96,7 +96,7 @@ fn merge(client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, cursors:
             turns.extend(postponed.drain(..));
         }
     }
-    Ok(End::EndOfLog)
+    Ok(End::RangeRead)
 }
 
 /// Sends new records. It waits through any outage, and skips no record that the log still has.

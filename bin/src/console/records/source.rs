@@ -8,6 +8,9 @@ use ottla_core::protocol::messages::fetch::{FetchRequest, request, response};
 use ottla_core::protocol::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
+/// A partition, and its part of the answer to a fetch.
+type Answer = (i32, Result<Fetched, Failure>);
+
 /// The answer of one partition.
 pub type Fetched = response::Partitions;
 
@@ -86,7 +89,7 @@ impl Source {
         positions: &[(i32, i64)],
         bytes: usize,
         max_wait_ms: i32,
-    ) -> Result<Vec<(i32, Result<Fetched, Failure>)>, Failure> {
+    ) -> Result<Vec<Answer>, Failure> {
         let max_bytes = i32::try_from(bytes).unwrap_or(i32::MAX);
         let one = |&(partition, fetch_offset): &(i32, i64)| request::Partitions {
             partition,
