@@ -46,7 +46,11 @@ fn metrics_need_a_login_over_tls_and_health_does_not() {
     assert!(ask("/", WRONG).starts_with("HTTP/1.1 401 ") && began.elapsed().as_millis() >= 250);
     assert!(ask("/metrics", RIGHT).contains("\nottla_http_logins_failed_total 2\n"));
     assert!(ask("/health", "").ends_with("\r\n\r\nThe broker is registered, not fenced, and its disk works.\n"));
-    assert!(!get(socket(), "/metrics", RIGHT).contains("HTTP/"), "the listener has no plain HTTP");
+    let plain = get(socket(), "/metrics", RIGHT);
+    assert!(
+        plain.starts_with("HTTP/1.1 400 ") && plain.ends_with("\r\n\r\nThis port needs TLS. Begin the address with https://.\n"),
+        "{plain}"
+    );
     assert!(
         secured.broker.log().contains(&format!("https://127.0.0.1:{port}/metrics")) && !secured.broker.log().contains("hunter2")
     );
