@@ -61,7 +61,7 @@ export const Badge = ({ kind = '', children }) => html`<span class="badge ${kind
 
 // Shows a refusal. The frame's banner already reports a broker that does not answer.
 export const Problem = ({ error, always }) => error && (always || error.status !== 0) && html`<p class="note bad" role="alert">
-  ${error.message ?? String(error)} ${error.error && html`<code>${error.error}</code>`}</p>`;
+  ${error.message ?? String(error)} ${error.error && !error.message?.includes(error.error) && html`<code>${error.error}</code>`}</p>`;
 
 // An empty state. `command` is a line to type in a terminal.
 export const Empty = ({ title, command, children }) => html`<div class="empty">

@@ -135,7 +135,7 @@ function draw(canvas, { lanes, events, spans, view: [from, to], now, selected, s
       c.fillRect(left, top + 29, wide, 12);
       c.strokeRect(left, top + 29, wide, 12);
       fill('bad');
-      const isInTheWay = (s) => !s.isGap && s.lane === span.lane && Math.abs(x(s.from) - left - wide) < 56 && s.to > span.to;
+      const isInTheWay = (s) => s.lane === span.lane && s.to > span.to && x(s.from) < left + wide + 60;
       if (span.to < now && left + wide > (labelled.get(span.lane) ?? 0) && !spans.some(isInTheWay)) {
         c.fillText(span.label, left + wide + 4, top + 35);
         labelled.set(span.lane, left + wide + 56);
@@ -316,7 +316,7 @@ export default function Timeline({ query }) {
         <button type="button" onClick=${keys.Enter}>Zoom to it</button><button type="button" onClick=${keys.Escape}>Clear</button>`}>
       <p class="note"><span class="mono">${moment(selected.time)}</span> ${selected.text}</p>
       <div class="causes"><${Events} label="Events before the selected one" events=${causes} onSelect=${select} empty=${html`<p class="muted">No broker reported an event in that time.</p>`} /></div><//>`}
-    <${Section} title=${shown ? plural(shown.length, 'event') : 'Events'}>
-      <${Events} label="Events" events=${shown} selected=${selected} onSelect=${select} empty=${html`<${Empty} title="No events in this time.">Choose a longer time, or another filter.<//>`} /><//>`}
+    ${(shown || !error) && html`<${Section} title=${shown ? plural(shown.length, 'event') : 'Events'}>
+      <${Events} label="Events" events=${shown} selected=${selected} onSelect=${select} empty=${html`<${Empty} title="No events in this time.">Choose a longer time, or another filter.<//>`} /><//>`}`}
   <//>`;
 }
