@@ -1,4 +1,4 @@
-//! [`Timeline`]: the events of a simulated cluster and its faults, in the lines that the console opens.
+//! [`Timeline`]: writes the events and injected faults of a simulated run as JSON lines, which the console can display.
 //!
 //! It watches each broker with the chronicle that a real broker has, and changes nothing: a run has the same trace hash with it.
 //! Times are simulated milliseconds, whatever the brokers' own clocks say. The first line describes the run:

@@ -117,7 +117,7 @@ impl<'a> Parser<'a> {
                 (
                     at,
                     format!(
-                        "there is no variable {name}; put text in quotes, or use {}",
+                        "there is no variable {name}; write value.{name} for a field, or put text in quotes. The variables are {}",
                         VARIABLES.map(|(name, _)| name).join(", ")
                     ),
                 )

@@ -60,7 +60,7 @@ fn expressions_mean_the_same_as_in_cel() {
 fn errors_name_their_place() {
     for (text, expected) in [
         ("value.total = 1", "character 13: write =="),
-        ("'é' == web", "character 8: there is no variable web"),
+        ("'é' == web", "character 8: there is no variable web; write value.web for a field"),
         ("(1 > 2", "character 7: expected \")\""),
         ("key.beginsWith('a')", "character 5: there is no function beginsWith"),
         ("key == 'a", "character 8: this string has no closing quote"),

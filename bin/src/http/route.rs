@@ -56,7 +56,7 @@ impl Route {
             }
         }
         if other_methods.is_empty() {
-            return Err(Refusal::not_found("NOT_FOUND", "The API has no such path."));
+            return Err(Refusal::not_found("NOT_FOUND", "The API has no such path. /docs/http-api.html lists the paths."));
         }
         Err(Refusal::new(405, "METHOD_NOT_ALLOWED", format!("Use {} for this path.", other_methods.join(" or "))))
     }

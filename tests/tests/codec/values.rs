@@ -1,5 +1,5 @@
-//! Tests the primitive types of messages. They are not in the codec's own package, because its tests would compile all messages a
-//! second time.
+//! Tests the primitive types of messages. The tests are here, because unit tests in the codec's package would compile the generated
+//! code of all messages a second time.
 
 use ottla_core::protocol::{Bytes, DECODED_BYTES_MAX, DecodeError, Reader, Records, Uuid};
 

@@ -5,6 +5,7 @@
 use crate::cli::{Failed, Reach, print};
 use crate::client::{Client, Failure, Target};
 use ottla_core::protocol::messages::metadata::MetadataRequest;
+use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -26,7 +27,7 @@ impl Wait {
         loop {
             let patience = self.reach.patience().saturating_sub(start.elapsed());
             client.set_patience(patience.max(LOOK_EVERY));
-            match client.persist(|client| self.look(client))? {
+            match client.persist(|client| self.look(client)).map_err(explain)? {
                 Ok(1) => return print("1 broker answers, and all replicas are in sync.\n"),
                 Ok(count) => return print(&format!("{count} brokers answer, and all replicas are in sync.\n")),
                 Err(lack) if patience.is_zero() => return Err(Failed(format!("{lack}. See `ottla cluster status`."))),
@@ -52,4 +53,15 @@ impl Wait {
         }
         Ok(if brokers.len() < self.brokers.max(1) { Err("Too few brokers are online".to_owned()) } else { Ok(brokers.len()) })
     }
+}
+
+/// A broker without a controller accepts connections and stays silent. The failure then names the broker that runs, not the missing ones.
+fn explain(failure: Failure) -> Failed {
+    let is_silent = matches!(&failure, Failure::Unreachable { why, .. } if why.kind() == ErrorKind::TimedOut);
+    let Failed(text) = failure.into();
+    Failed(if is_silent {
+        format!("{text}. A broker that starts answers only when a majority of the controllers runs.")
+    } else {
+        text
+    })
 }
