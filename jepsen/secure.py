@@ -50,10 +50,12 @@ def configure(cluster, authority):
     for broker in cluster.brokers:
         broker.configure(lambda line: line.replace("PLAINTEXT://", "CLIENTS://"))
         broker.listen("MUTUAL")
-        broker.ports["HTTP"], broker.tls = free_ports(1)[0], authority.context()
+        broker.ports["HTTP"], broker.ports["CONSOLE"] = free_ports(2)
+        broker.tls = authority.context()
         broker.set(*secured.AUTHORIZER, *authority.certify(broker), *secured.mechanisms("CLIENTS", "PLAIN", *sasl.HASHES, users=("admin", "good", secure_attacks.USER)))
         broker.set("listener.security.protocol.map=CLIENTS:SASL_SSL,MUTUAL:SSL,CONTROLLER:SSL", "listener.name.mutual.ssl.client.auth=required",
                    "super.users=User:admin", "auto.leader.rebalance.enable=false", "ottla.metrics.listener=127.0.0.1:%d" % broker.ports["HTTP"],
+                   "ottla.console.listener=127.0.0.1:%d" % broker.ports["CONSOLE"],
                    "ottla.http.tls.enable=true", "ottla.http.users.file=" + secured.write(os.path.join(cluster.folder, "http.users"), ["a=b"]))
 
 
@@ -63,8 +65,8 @@ def prepare(cluster, authority):
     admin = sasl.login(dial(first.port, first.tls), "admin")
     for topic in (fire.TOPIC, "calm"):
         secured.create_topic(admin, topic, [nodes[n:] + nodes[:n] for n in range(PARTITIONS)])
-    for topic in sorted({name for one in secure_attacks.recorded_requests() for name in re.findall(rb"pb-[0-9a-f]{8}-(?:pr|lo|gt|tx)", one)}):
-        secured.create_topic(admin, topic.decode(), [[node] for node in nodes])
+    for topic in secure_attacks.topics():
+        secured.create_topic(admin, topic, [[node] for node in nodes])
     rules = [acl(TOPIC, fire.TOPIC, "good", "all"), acl(TOPIC, "calm", "good", "all"), acl(GROUP, "*", "good", "read")]
     rules += [acl(kind, secure_attacks.PREFIX, attacker, operation, PREFIXED)
               for kind, operation in ((TOPIC, "read"), (TOPIC, "write"), (GROUP, "read"), (TRANSACTION, "write"))]

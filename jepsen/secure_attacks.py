@@ -1,6 +1,8 @@
 """The hostile frames of secure.py: the real messages that `attacker.rs` mutates, and the ports to which it sends them."""
+import base64
 import json
 import os
+import re
 import subprocess
 
 from brokers import ROOT, LaneFailed
@@ -13,6 +15,24 @@ USER = "mallory"
 PREFIX = "pb-" # of the topics and groups in the recorded requests; mallory may read and write them
 WAYS = ("after_login", "decodable", "before_login", "sasl_messages", "tls_garbage", "tls_records", "no_certificate", "controller", "http")
 METRICS = b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic YTpi\r\nContent-Length: 0\r\n\r\n"
+READS = ("cluster", "topics?q=pb&sort=-name&limit=5", "groups", "events?since=-9000&limit=9", "topics/TOPIC/partitions",
+         "topics/TOPIC/records?from=-5m&limit=9&filter=value.a%5B1%5D%3E2", "topics/TOPIC/records?from=1&partition=0&q=a")
+
+
+def console_requests():
+    """Requests to the console: logins, and those of a user who has logged in."""
+    def http(method, path, *headers, body=""):
+        lines = ["%s /api/%s HTTP/1.1" % (method, path), "Host: 127.0.0.1", "X-Ottla: 1", "Content-Type: application/json", *headers]
+        return ("\r\n".join(lines) + "\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)).encode()
+    login, topic = "Authorization: Basic " + base64.b64encode(("%s:%s-pw" % (USER, USER)).encode()).decode(), topics()[0]
+    return [http("POST", "session", body=json.dumps({"user": USER, "password": USER + "-pw"})), http("GET", "cluster"),
+            http("POST", "topics/%s/records" % topic, login, body=json.dumps({"key": "a", "value": "b", "partition": 0}))] + [
+            http("GET", path.replace("TOPIC", topic), login) for path in READS]
+
+
+def topics():
+    """The topics of the recorded requests."""
+    return sorted({name.decode() for one in recorded_requests() for name in re.findall(rb"pb-[0-9a-f]{8}-(?:pr|lo|gt|tx)", one)})
 
 
 def header(api, version):
@@ -35,11 +55,12 @@ def exchange(mechanism, version):
 
 
 def target(broker, other):
-    """A broker has `port` (SASL in TLS), `peer_port`, and `ports` with MUTUAL and HTTP."""
+    """A broker has `port` (SASL in TLS), `peer_port`, and `ports` with MUTUAL, HTTP and CONSOLE."""
     return {"clients": broker.port, "controller": broker.peer_port, "mutual": broker.ports["MUTUAL"],
             "ports": [broker.port, broker.peer_port, *broker.ports.values()],
             "hellos": [hello(other.node, broker.node, klass) for klass in range(3)],
-            "pages": [{"port": broker.ports["HTTP"], "request": METRICS}]}
+            "pages": [{"port": broker.ports["HTTP"], "request": METRICS}] * 4
+                     + [{"port": broker.ports["CONSOLE"], "request": one} for one in console_requests()]}
 
 
 def attacker():
