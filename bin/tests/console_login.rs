@@ -69,6 +69,22 @@ fn a_user_logs_in_until_its_password_changes() {
 }
 
 #[test]
+fn a_login_that_waits_does_not_keep_its_parsed_json() {
+    let address = format!("127.0.0.1:{}", free_port());
+    let secured = Secured::start("console-crowd", &format!("ottla.console.listener={address}"));
+    // Each body takes 2 MB when it is parsed.
+    let deep = format!(",{}0{}", r#"{"":"#.repeat(100), "}".repeat(100)).repeat(32);
+    let (body, before) = (format!(r#"{{"user":"a","password":"b","x":[0{deep}]}}"#), secured.broker.memory_most());
+    std::thread::scope(|scope| {
+        for _ in 0..60 {
+            scope
+                .spawn(|| assert!([401, 503].contains(&Http::at(&address).send("POST", "/api/session", body.as_bytes()).status)));
+        }
+    });
+    assert!(secured.broker.memory_most() < before + 40 * 1024 * 1024, "{before} -> {}", secured.broker.memory_most());
+}
+
+#[test]
 fn a_user_of_plain_logs_in() {
     let (clients, sasl, address) = (free_port(), free_port(), format!("127.0.0.1:{}", free_port()));
     let properties = format!(

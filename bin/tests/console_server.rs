@@ -106,6 +106,9 @@ fn each_bound_has_its_answer_and_health_never_waits() {
     let chunk = format!("{:x}\r\n{}", BODY_BYTES_MAX + 1, " ".repeat(BODY_BYTES_MAX + 1));
     assert_eq!(status(&format!("{post}Transfer-Encoding: chunked\r\n\r\n{chunk}")), "413");
     assert_eq!(http.send("POST", "/api/topics", "[".repeat(BODY_BYTES_MAX).as_bytes()).status, 400);
+    let wide = http.post("/api/topics/t/records", &json!({ "value": "", "decoded": vec![json!({}); 5000] }));
+    assert!(wide.text().contains("over 8192 values"), "{}", wide.text());
+    assert_eq!(http.send("GET", "/api/topics", b"{}").status, 413);
 
     let slow: Vec<TcpStream> =
         (0..CONNECTIONS_MAX).map(|_| begin(&http.address, &format!("{post}Content-Length: 9\r\n\r\n{{"))).collect();

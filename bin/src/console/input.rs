@@ -20,16 +20,16 @@ pub struct Input(Map<String, Value>);
 impl Input {
     /// The body of a call, which may have these fields and `confirm`. An empty body has no fields.
     pub fn of(call: &Call, fields: &[&str]) -> Result<Input, Refusal> {
-        if call.body().is_empty() { Ok(Input(Map::new())) } else { Input::object(&call.json()?, fields) }
+        if call.body().is_empty() { Ok(Input(Map::new())) } else { Input::object(call.json()?, fields) }
     }
 
     /// An object that may have these fields and `confirm`.
-    pub fn object(value: &Value, fields: &[&str]) -> Result<Input, Refusal> {
-        let object = value.as_object().ok_or_else(|| Refusal::invalid("Send a JSON object."))?;
+    pub fn object(value: Value, fields: &[&str]) -> Result<Input, Refusal> {
+        let Value::Object(object) = value else { return Err(Refusal::invalid("Send a JSON object.")) };
         match object.keys().find(|name| *name != "confirm" && !fields.contains(&name.as_str())) {
             Some(name) if fields.is_empty() => Err(Refusal::invalid(format!("The field {name} is unknown."))),
             Some(name) => Err(Refusal::invalid(format!("The field {name} is unknown; the fields are {}.", fields.join(", ")))),
-            None => Ok(Input(object.clone())),
+            None => Ok(Input(object)),
         }
     }
 

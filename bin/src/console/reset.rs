@@ -70,7 +70,7 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
 impl Wish {
     fn of(input: &Input) -> Result<Wish, Refusal> {
         let offset = |value: &Value| -> Result<(TopicPartition, Goal), Refusal> {
-            let one = Input::object(value, &["topic", "partition", "offset"])?;
+            let one = Input::object(value.clone(), &["topic", "partition", "offset"])?;
             let at = TopicPartition { topic: one.needed_text("topic")?.into(), partition: one.needed_number("partition", 0)? };
             Ok((at, Goal::Offset(one.needed_number("offset", 0)?)))
         };

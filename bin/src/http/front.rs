@@ -102,14 +102,19 @@ impl Front {
         if method != Method::GET && self.0.sessions.is_read_only(&caller) {
             return Err(Refusal::new(403, "READ_ONLY", format!("This console changes nothing: {CONSOLE_ANONYMOUS} is read.")));
         }
-        let end = Instant::now() + BODY_MAX;
-        let room = self.0.body_bytes.acquire_many(announced_bytes(&body, BODY_BYTES_MAX)?);
+        // A visitor who may only read must not take the room of changes.
+        let (end, bytes_max) = (Instant::now() + BODY_MAX, if method == Method::GET { 0 } else { BODY_BYTES_MAX });
+        let room = self.0.body_bytes.acquire_many(announced_bytes(&body, bytes_max)?);
         let _room = timeout_at(end, room).await.map_err(|_| late_body())?;
         let mut call = Call::new(self.0.gateway.clone(), caller, parts, head.uri.query().unwrap_or_default());
-        call.body = read(body, BODY_BYTES_MAX, end).await?;
+        call.body = read(body, bytes_max, end).await?;
         call.headers = head.headers;
         let front = self.clone();
-        self.0.handlers.run(move || front.deliver(handle(&mut call)?, call)).await?
+        let work = move || {
+            super::json::check_size(&call.body)?;
+            front.deliver(handle(&mut call)?, call)
+        };
+        self.0.handlers.run(work).await?
     }
 
     /// A file of the page or of the book. May block.
@@ -129,11 +134,8 @@ impl Front {
             (None, self.0.sessions.log_out())
         } else if method == Method::POST {
             let body = read(body, LOGIN_BYTES_MAX, Instant::now() + BODY_MAX).await?;
-            let login: Value = serde_json::from_slice(&body).unwrap_or_default();
-            let Some((user, password)) = login["user"].as_str().zip(login["password"].as_str()) else {
-                return Err(Refusal::invalid("A login is JSON with the texts user and password."));
-            };
-            let (caller, cookie) = self.0.sessions.log_in(user, password, address).await?;
+            let (user, password) = credentials(&body)?;
+            let (caller, cookie) = self.0.sessions.log_in(&user, &password, address).await?;
             (Some(caller.principal), cookie)
         } else {
             return Err(Refusal::new(405, "METHOD_NOT_ALLOWED", "Use POST or DELETE for this path."));
@@ -204,6 +206,13 @@ pub fn protect(mut response: Response<Body>) -> Response<Body> {
     }
     response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
+}
+
+/// The name and the password of a login. The parsed JSON can be large, so it must not wait with the login.
+fn credentials(body: &[u8]) -> Result<(String, String), Refusal> {
+    let login: Value = serde_json::from_slice(body).unwrap_or_default();
+    let text = |name: &str| login[name].as_str().map(str::to_owned);
+    text("user").zip(text("password")).ok_or_else(|| Refusal::invalid("A login is JSON with the texts user and password."))
 }
 
 /// Reads a body until `end`.

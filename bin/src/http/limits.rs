@@ -10,6 +10,8 @@ pub const HEAD_BYTES_MAX: usize = 16 * 1024;
 pub const HEAD_MAX: Duration = Duration::from_secs(5);
 /// Bytes of a request's body: 413.
 pub const BODY_BYTES_MAX: usize = 1024 * 1024;
+/// Values in one JSON text of a body: 400.
+pub const JSON_VALUES_MAX: usize = 8192;
 /// Bytes of all bodies in memory. A further request waits up to [`BODY_MAX`]: 408.
 pub const BODIES_BYTES_MAX: usize = 16 * BODY_BYTES_MAX;
 /// Time for the body of a request: 408.

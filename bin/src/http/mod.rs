@@ -13,6 +13,7 @@ mod caller;
 mod front;
 mod gateway;
 mod here;
+mod json;
 pub mod limits;
 mod origin;
 mod pool;

@@ -1,0 +1,38 @@
+//! Bounds the memory of a body before a handler parses it. A parsed object takes over a hundred times the bytes of its text.
+
+use super::Refusal;
+use super::limits::JSON_VALUES_MAX;
+
+/// Refuses a body in which one JSON text has too many values. The parser finds all other faults.
+pub(super) fn check_size(body: &[u8]) -> Result<(), Refusal> {
+    let (mut bytes, mut depth, mut values, mut is_in_string) = (body.iter(), 0_usize, 0, false);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => _ = bytes.next(),
+            _ if is_in_string => {}
+            b'{' | b'[' => (depth, values) = (depth + 1, values + 1),
+            b',' => values += 1,
+            b'}' | b']' if depth <= 1 => (depth, values) = (0, 0),
+            b'}' | b']' => depth -= 1,
+            _ => {}
+        }
+        if values > JSON_VALUES_MAX {
+            return Err(Refusal::invalid(format!("The JSON has over {JSON_VALUES_MAX} values. Send several smaller requests.")));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_text_counts_alone_and_strings_do_not_count() {
+        let is_fit =
+            |start: &str, piece: &str| check_size((start.to_owned() + &piece.repeat(JSON_VALUES_MAX)).as_bytes()).is_ok();
+        assert!(is_fit("", "{\"a\":[1,2]}\n") && is_fit(r#"["\""#, "{,"));
+        assert!(!is_fit("[", "0,") && !is_fit("[", "{},") && !is_fit(r#"["]\\""#, ",0"));
+    }
+}
