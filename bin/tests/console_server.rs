@@ -59,6 +59,8 @@ fn the_page_of_another_site_can_neither_read_nor_change() {
             );
         }
     }
+    let from = |site: &str, path: &str| http.with("Sec-Fetch-Site", site).get(path).status;
+    assert_eq!([from("cross-site", "/api/topics"), from("none", "/api/topics"), from("cross-site", "/")], [403, 200, 200]);
     assert!(!http.send("OPTIONS", "/api/topics", b"").head.contains("access-control"));
     http.with("Sec-Fetch-Site", "same-origin").post("/api/topics", &topic).ok();
     for host in ["evil.example", "localhost.evil.example:80", "127.0.0.1.evil.example", ""] {

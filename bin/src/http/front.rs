@@ -6,7 +6,7 @@ use super::limits::{
     BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_MAX, CONNECTIONS_MAX, FILES_MAX, HANDLERS_MAX, LOGIN_BYTES_MAX, REUSE_MAX,
     STACK_BYTES, STREAM_MAX, STREAMS_MAX,
 };
-use super::origin::{Hosts, check_change};
+use super::origin::{Hosts, check_change, check_site};
 use super::pool::Pool;
 use super::{Assets, Body, Bounds, Call, Caller, Gateway, Refusal, Reply, Route, Sessions, Sink, Site};
 use crate::configuration::{CONSOLE_ANONYMOUS, NodeConfiguration};
@@ -86,6 +86,7 @@ impl Front {
             let front = self.clone();
             return self.0.files.run(move || front.file(head.uri.path(), &head.headers)).await;
         }
+        check_site(&head.headers)?;
         if method != Method::GET {
             check_change(&head.headers, !body.is_end_stream())?;
         }

@@ -31,18 +31,27 @@ impl Hosts {
     }
 }
 
-/// Refuses a change that a page of another site may have sent.
+/// Refuses a request of another site's page. It could not read the answer, but it could start searches and downloads, and time them.
+pub(super) fn check_site(headers: &HeaderMap) -> Result<(), Refusal> {
+    // With `none`, the user has typed the address.
+    if headers.get("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none") {
+        return Err(cross_site("Only the console's own page may use the API from a browser."));
+    }
+    Ok(())
+}
+
+/// Refuses a change that a page of another site may have sent, also from a browser that does not name the site.
 pub(super) fn check_change(headers: &HeaderMap, has_body: bool) -> Result<(), Refusal> {
     let media_type = header(headers, "content-type").and_then(|value| value.split(';').next()).map(str::trim);
     let is_json = media_type.map_or(!has_body, |given| JSON.iter().any(|known| known.eq_ignore_ascii_case(given)));
-    let message = if headers.get("sec-fetch-site").is_some_and(|site| site != "same-origin") {
-        "Only the console's own page may send a change from a browser."
-    } else if header(headers, "x-ottla") != Some("1") || !is_json {
-        "A change needs the headers Content-Type: application/json and X-Ottla: 1."
-    } else {
-        return Ok(());
-    };
-    Err(Refusal::new(403, "CROSS_SITE_REQUEST", message))
+    if header(headers, "x-ottla") != Some("1") || !is_json {
+        return Err(cross_site("A change needs the headers Content-Type: application/json and X-Ottla: 1."));
+    }
+    Ok(())
+}
+
+fn cross_site(message: &str) -> Refusal {
+    Refusal::new(403, "CROSS_SITE_REQUEST", message)
 }
 
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
