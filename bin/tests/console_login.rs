@@ -97,31 +97,50 @@ fn a_user_of_plain_logs_in() {
     assert_eq!((basic(&http, "bob:build").get("/api/topics").status, http.get("/api/topics").status), (401, 401));
 }
 
-#[test]
-fn with_tls_a_certificate_logs_in_and_the_cookie_is_secure() {
-    let port = free_port();
-    let settings = format!(
-        "ottla.console.listener=127.0.0.1:{port}\nottla.http.tls.enable=true\nlistener.name.http.ssl.client.auth=requested"
-    );
-    let secured = Secured::start("console-tls", &settings);
+/// Sends one request over TLS, with or without the broker's certificate.
+fn ask(secured: &Secured, port: u16, is_certified: bool, line: &str, body: &str) -> String {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(secured.keys.join("ca.pem")).expect("a certificate")).expect("a CA");
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().expect("it has them");
     let (config, pem) = (config.with_root_certificates(roots), secured.keys.join("broker-1/broker.pem"));
     let (certificate, key) = (CertificateDer::from_pem_file(&pem).expect("it has one"), PrivateKeyDer::from_pem_file(&pem));
     let certified = config.clone().with_client_auth_cert(vec![certificate], key.expect("it has one")).expect("they match");
-    let ask = |config: ClientConfig, line: &str, body: &str| {
-        let session = ClientConnection::new(config.into(), "localhost".try_into().expect("a name")).expect("a session");
-        let mut stream = StreamOwned::new(session, TcpStream::connect(("127.0.0.1", port)).expect("it listens"));
-        let headers =
-            format!("Host: localhost\r\nX-Ottla: 1\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
-        stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).expect("it reads");
-        let mut answer = Vec::new();
-        let _ = stream.read_to_end(&mut answer);
-        String::from_utf8_lossy(&answer).into_owned()
-    };
-    assert!(ask(certified, "GET /api/me", "").contains(r#""principal":"User:CN=broker-1""#));
-    assert!(ask(config.clone().with_no_client_auth(), "GET /api/topics", "").starts_with("HTTP/1.0 401 "));
+    let config = if is_certified { certified } else { config.with_no_client_auth() };
+    let session = ClientConnection::new(config.into(), "localhost".try_into().expect("a name")).expect("a session");
+    let mut stream = StreamOwned::new(session, TcpStream::connect(("127.0.0.1", port)).expect("it listens"));
+    let headers = format!("Host: localhost\r\nX-Ottla: 1\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
+    stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).expect("it reads");
+    let mut answer = Vec::new();
+    let _ = stream.read_to_end(&mut answer);
+    String::from_utf8_lossy(&answer).into_owned()
+}
+
+/// A broker whose console asks for certificates, the console's port, and the body of a login.
+fn with_tls(name: &str, more: &str) -> (Secured, u16, String) {
+    let port = free_port();
+    let settings = format!(
+        "ottla.console.listener=127.0.0.1:{port}\nottla.http.tls.enable=true\nlistener.name.http.ssl.client.auth=requested\n{more}"
+    );
+    let secured = Secured::start(name, &settings);
     let login = json!({ "user": "admin", "password": secured.password() }).to_string();
-    assert!(ask(config.with_no_client_auth(), "POST /api/session", &login).contains("; SameSite=Strict; Secure\r\n"));
+    (secured, port, login)
+}
+
+#[test]
+fn with_tls_a_certificate_logs_in_and_the_cookie_is_secure() {
+    let (secured, port, login) = with_tls("console-tls", "");
+    assert!(ask(&secured, port, true, "GET /api/me", "").contains(r#""principal":"User:CN=broker-1""#));
+    assert!(ask(&secured, port, false, "GET /api/topics", "").starts_with("HTTP/1.0 401 "));
+    assert!(ask(&secured, port, false, "POST /api/session", &login).contains("; SameSite=Strict; Secure\r\n"));
+}
+
+#[test]
+fn the_console_needs_a_certificate_and_a_password_if_the_listeners_need_both() {
+    let both = "listener.security.protocol.map=MUTUAL:SSL,CONTROLLER:SASL_SSL,SASL_PLAINTEXT:SASL_SSL\n\
+                listener.name.mutual.ssl.client.auth=none\nlistener.name.sasl_ssl.ssl.client.auth=required\n\
+                listener.name.sasl_plaintext.ssl.client.auth=required\nlistener.name.ssl.ssl.client.auth=none";
+    let (secured, port, login) = with_tls("console-both", both);
+    assert!(ask(&secured, port, true, "GET /api/topics", "").starts_with("HTTP/1.0 401 "));
+    assert!(ask(&secured, port, false, "POST /api/session", &login).contains("CERTIFICATE_REQUIRED"));
+    assert!(ask(&secured, port, true, "POST /api/session", &login).contains("User:admin"));
 }

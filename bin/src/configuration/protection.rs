@@ -61,6 +61,16 @@ impl NodeConfiguration {
     pub fn admits_anonymous(&self) -> bool {
         self.clients.iter().any(|at| !at.protocol.has_sasl() && at.protocol.client_auth(&at.settings) != "required")
     }
+
+    /// Whether a listener takes a certificate as a login.
+    pub fn admits_certificate_alone(&self) -> bool {
+        self.clients.iter().any(|at| !at.protocol.has_sasl() && at.protocol.client_auth(&at.settings) != "none")
+    }
+
+    /// Whether a listener with SASL lets clients in without a certificate.
+    pub fn admits_password_alone(&self) -> bool {
+        self.clients.iter().any(|at| at.protocol.has_sasl() && at.protocol.client_auth(&at.settings) != "required")
+    }
 }
 
 fn checks_clients(protocol: Protocol, settings: &ListenerSettings) -> bool {

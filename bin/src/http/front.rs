@@ -14,6 +14,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION, SET_COOKIE};
+use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
@@ -92,7 +93,7 @@ impl Front {
         }
         let address = from.ip().to_canonical();
         if path == "/api/session" {
-            return self.session(&method, body, address).await;
+            return self.session(&head, body, address).await;
         }
         let caller = self.0.sessions.caller(&head, address).await?;
         if (&method, path) == (&Method::GET, "/api/me") {
@@ -130,13 +131,13 @@ impl Front {
     }
 
     /// Logs in or out.
-    async fn session(&self, method: &Method, body: Incoming, address: IpAddr) -> Result<Response<Body>, Refusal> {
-        let (principal, cookie) = if method == Method::DELETE {
+    async fn session(&self, head: &Parts, body: Incoming, address: IpAddr) -> Result<Response<Body>, Refusal> {
+        let (principal, cookie) = if head.method == Method::DELETE {
             (None, self.0.sessions.log_out())
-        } else if method == Method::POST {
+        } else if head.method == Method::POST {
             let body = read(body, LOGIN_BYTES_MAX, Instant::now() + BODY_MAX).await?;
             let (user, password) = credentials(&body)?;
-            let (caller, cookie) = self.0.sessions.log_in(&user, &password, address).await?;
+            let (caller, cookie) = self.0.sessions.log_in(head, &user, &password, address).await?;
             (Some(caller.principal), cookie)
         } else {
             return Err(Refusal::new(405, "METHOD_NOT_ALLOWED", "Use POST or DELETE for this path."));

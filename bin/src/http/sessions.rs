@@ -6,11 +6,13 @@
 //!
 //! The seal covers the user's stored password, so every broker accepts the cookie, and a new password or the user's deletion ends it.
 //! No broker stores a session. A logout only deletes the cookie.
+//!
+//! A password alone, or a certificate alone, is enough only if it is enough for one of the listeners for clients.
 
 use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
 use super::pool::Pool;
 use super::{Caller, Refusal};
-use crate::configuration::{Anonymous, NodeConfiguration, plain_passwords};
+use crate::configuration::{Anonymous, HTTP_TLS, NodeConfiguration, plain_passwords};
 use crate::host::TokioHost;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -34,6 +36,8 @@ pub struct Sessions {
     host: TokioHost,
     /// The rights of a visitor without a login; `None` if the console needs one.
     anonymous: Option<Anonymous>,
+    admits_password_alone: bool,
+    admits_certificate_alone: bool,
     has_tls: bool,
     checks: Pool,
 }
@@ -46,6 +50,8 @@ impl Sessions {
             plain: plain_passwords(node),
             host: host.clone(),
             anonymous: node.console.anonymous.or((!node.checks_clients()).then_some(Anonymous::Write)),
+            admits_password_alone: node.admits_password_alone(),
+            admits_certificate_alone: node.admits_certificate_alone(),
             has_tls: node.http.tls.is_some(),
             checks: Pool::new(LOGINS_MAX),
         }
@@ -63,21 +69,34 @@ impl Sessions {
     pub(super) async fn caller(&self, head: &Parts, address: IpAddr) -> Result<Option<Caller>, Refusal> {
         let mut identity = None;
         // Without passwords, these headers belong to a proxy or to another cluster on the same host.
-        if self.passwords.exist() {
+        if self.passwords.exist() && self.takes_password(head) {
             identity = match head.headers.get(AUTHORIZATION).and_then(basic) {
                 Some((user, password)) => Some(self.check(user, password, address).await?),
                 None => self.by_cookie(head)?,
             };
         }
-        let identity = identity.or_else(|| head.extensions.get::<Arc<Identity>>().map(|certified| Identity::clone(certified)));
+        let identity = identity.or_else(|| certified(head).filter(|_| self.admits_certificate_alone).cloned());
         Ok(identity.map(|identity| Caller::new(identity, address)).or(self.anonymous.map(|_| Caller::anonymous(address))))
     }
 
     /// Checks a password, and returns the user with the value of Set-Cookie.
-    pub(super) async fn log_in(&self, user: &str, password: &str, address: IpAddr) -> Result<(Caller, HeaderValue), Refusal> {
+    pub(super) async fn log_in(
+        &self,
+        head: &Parts,
+        user: &str,
+        password: &str,
+        address: IpAddr,
+    ) -> Result<(Caller, HeaderValue), Refusal> {
         if !self.passwords.exist() {
             let message = "This broker has no users with passwords: no listener has SCRAM or PLAIN.";
             return Err(Refusal::new(401, ErrorCode::UnsupportedSaslMechanism.name(), message));
+        }
+        if !self.takes_password(head) {
+            let message = format!(
+                "All listeners with SASL need a client certificate, so the console needs one, too. It asks for it with {HTTP_TLS}=true \
+                 and listener.name.http.ssl.client.auth=requested."
+            );
+            return Err(Refusal::new(401, "CERTIFICATE_REQUIRED", message));
         }
         // The seal comes first: if the password changes during the check, the cookie is of the old password and is void.
         let token = self.token(user, self.seconds_now().saturating_add(SESSION_MAX.as_secs()));
@@ -88,6 +107,10 @@ impl Sessions {
     /// The value of Set-Cookie that deletes the cookie.
     pub(super) fn log_out(&self) -> HeaderValue {
         self.cookie("", Duration::ZERO)
+    }
+
+    fn takes_password(&self, head: &Parts) -> bool {
+        self.admits_password_alone || certified(head).is_some()
     }
 
     /// A wrong password keeps its thread during the pause, which bounds the guesses per second.
@@ -141,6 +164,11 @@ impl Sessions {
     fn seconds_now(&self) -> u64 {
         u64::try_from(self.host.now().wall.0 / 1000).unwrap_or_default()
     }
+}
+
+/// The identity in the certificate of a request's connection.
+fn certified(head: &Parts) -> Option<&Identity> {
+    head.extensions.get::<Arc<Identity>>().map(Arc::as_ref)
 }
 
 /// The user and the end that a token claims, unless it has ended.
