@@ -5,9 +5,15 @@
 use super::limits::LOOK_MAX;
 use crate::history::History;
 use ottla_net::{Lookout, NodeMetrics};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
+
+/// A look stays valid for one millisecond per so many partitions and groups.
+const ITEMS_PER_MS: usize = 10;
+/// The longest time for which it stays valid.
+const VALID_MAX: Duration = Duration::from_secs(1);
 
 /// This broker.
 pub struct Here {
@@ -19,16 +25,52 @@ pub struct Here {
     pub history: History,
     lookout: Lookout,
     runtime: Handle,
+    latest: Latest<Option<Arc<NodeMetrics>>>,
 }
+
+/// The last result of some costly work, and the end of its validity.
+struct Latest<T>(Mutex<Option<(T, Instant)>>);
 
 impl Here {
     /// The broker with this id. The runtime is that of the HTTP thread.
     pub fn new(id: i32, history: History, lookout: Lookout, runtime: Handle) -> Here {
-        Here { id, started: Instant::now(), history, lookout, runtime }
+        Here { id, started: Instant::now(), history, lookout, runtime, latest: Latest(Mutex::new(None)) }
     }
 
     /// The broker's figures; `None` if its loop has ended or does not answer within [`LOOK_MAX`]. Blocks the thread.
-    pub fn metrics(&self) -> Option<NodeMetrics> {
-        self.runtime.block_on(async { timeout(LOOK_MAX, self.lookout.look()).await.ok().flatten() })
+    ///
+    /// The loop visits all partitions for a look, and no quota counts that. So all callers share one look.
+    pub fn metrics(&self) -> Option<Arc<NodeMetrics>> {
+        self.latest.get(|| {
+            let node = self.runtime.block_on(async { timeout(LOOK_MAX, self.lookout.look()).await.ok().flatten() });
+            let items = node.as_ref().map_or(0, |node| node.broker.cluster_partitions + node.broker.groups.len());
+            (node.map(Arc::new), Duration::from_millis((items / ITEMS_PER_MS) as u64).min(VALID_MAX))
+        })
+    }
+}
+
+impl<T: Clone> Latest<T> {
+    /// Does the work, unless it runs already or its result is still valid.
+    fn get(&self, work: impl FnOnce() -> (T, Duration)) -> T {
+        let asked = Instant::now();
+        let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((result, _)) = latest.as_ref().filter(|(_, end)| asked < *end) {
+            return result.clone();
+        }
+        let (result, validity) = work();
+        *latest = Some((result.clone(), Instant::now() + validity));
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn callers_share_a_result_while_it_is_valid() {
+        let latest = Latest(Mutex::new(None));
+        let results = [(1, Duration::ZERO), (2, Duration::from_secs(3600)), (3, Duration::ZERO)].map(|next| latest.get(|| next));
+        assert_eq!(results, [1, 2, 2]);
     }
 }
