@@ -47,6 +47,7 @@ def check_files():
         ("users.enabled=true", "needs tls.secret"),
         ("external.enabled=true", "opens the cluster"),
         ("console.expose=true", "opens the console"),
+        ("console.expose=true,users.enabled=true,tls.secret=x", "passwords without TLS"),
         ("controllers=2", "must be 1, 3 or 5"),
         ("settings.listeners=x", "sets listeners itself"),
     ]:

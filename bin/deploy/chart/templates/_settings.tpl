@@ -40,6 +40,9 @@
 {{- if not (or .Values.users.enabled .Values.console.anonymous) }}
 {{- fail "console.expose opens the console to all pods. Set users.enabled=true, or console.anonymous to read or write." }}
 {{- end -}}
+{{- if and .Values.users.enabled (not (hasKey .Values.settings "ottla.http.tls.enable")) }}
+{{- fail "console.expose would send passwords without TLS. Add ottla.http.tls.enable to settings: true, or false if your network encrypts." }}
+{{- end -}}
 {{- $_ := set $all "ottla.console.listener" "0.0.0.0:8080" -}}
 {{- $service := printf "%s.%s.svc.%s" (include "ottla.name" .) .Release.Namespace .Values.clusterDomain -}}
 {{- $_ := set $all "ottla.console.hosts" (append .Values.console.hosts $service | join ",") -}}

@@ -22,10 +22,6 @@ metadata:
   labels: {{- include "ottla.labels" . | nindent 4 }}
 spec:
   selector: {{- include "ottla.brokers" . | nindent 4 }}
-  {{- if .Values.console.expose }}
-  # A login at the console holds for one broker.
-  sessionAffinity: ClientIP
-  {{- end }}
   ports:
     - {name: kafka, port: 9092}
     {{- if .Values.console.expose }}
