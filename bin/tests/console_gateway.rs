@@ -1,7 +1,7 @@
 //! The gateway: the console of one broker acts on another broker for its user, and only a broker can do that.
 
 use crate::broker::http::Http;
-use crate::broker::{Broker, folder, free_port};
+use crate::broker::{Broker, Process, folder, free_port, ottla};
 use crate::tls::stores;
 use bytes::Bytes;
 use ottla_net::encode_frame;
@@ -10,6 +10,7 @@ use ring::hmac;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 const SECRET: &str = "the secret of this test";
@@ -140,4 +141,19 @@ fn only_a_broker_can_use_the_gateway_and_within_bounds() {
     assert_eq!(visitors[0].ask(b"/peer/report"), None, "the oldest has lost its place");
     assert!(visitors[2].ask(b"/api/topics").is_some_and(|answer| answer.starts_with(b"-")));
     assert_eq!(visitors[3].ask(&vec![b'/'; QUESTION_BYTES_MAX]), None);
+}
+
+#[test]
+fn a_broker_whose_listeners_need_a_login_refuses_a_visitor_without_one() {
+    let (clients, port) = (free_port(), free_port());
+    let properties = format!(
+        "node.id=1\nlisteners=SASL_PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{port}\ncluster.id={CLUSTER}\n\
+         ottla.cluster.secret={SECRET}\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\nottla.console.listener=off\n"
+    );
+    let folder = folder("gateway-anonymous");
+    std::fs::write(folder.join("b.properties"), properties + "log.dirs=data").expect("writable");
+    let _broker = Process::start(ottla().args(["serve", "--config", "b.properties"]).current_dir(folder).stderr(Stdio::null()));
+    let verdict = |visit: &[u8]| Visitor::connect(port, SECRET, visit).1.map(|text| String::from_utf8_lossy(&text).into_owned());
+    eventually(|| TcpStream::connect(("127.0.0.1", port)).ok().and_then(|_| verdict(VISIT)), |text| text.as_deref() == Some(""));
+    assert!(verdict(&[&[1, 0][..], &VISIT[2..]].concat()).is_some_and(|reason| reason.contains("without a login")));
 }

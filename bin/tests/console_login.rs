@@ -98,7 +98,7 @@ fn a_user_of_plain_logs_in() {
 }
 
 /// Sends one request over TLS, with or without the broker's certificate.
-fn ask(secured: &Secured, port: u16, is_certified: bool, line: &str, body: &str) -> String {
+fn ask(secured: &Secured, port: u16, is_certified: bool, head: &str, body: &str) -> String {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(secured.keys.join("ca.pem")).expect("a certificate")).expect("a CA");
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().expect("it has them");
@@ -109,7 +109,7 @@ fn ask(secured: &Secured, port: u16, is_certified: bool, line: &str, body: &str)
     let session = ClientConnection::new(config.into(), "localhost".try_into().expect("a name")).expect("a session");
     let mut stream = StreamOwned::new(session, TcpStream::connect(("127.0.0.1", port)).expect("it listens"));
     let headers = format!("Host: localhost\r\nX-Ottla: 1\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
-    stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).expect("it reads");
+    stream.write_all(format!("{head}\r\n{headers}\r\n\r\n{body}").as_bytes()).expect("it reads");
     let mut answer = Vec::new();
     let _ = stream.read_to_end(&mut answer);
     String::from_utf8_lossy(&answer).into_owned()
@@ -129,9 +129,9 @@ fn with_tls(name: &str, more: &str) -> (Secured, u16, String) {
 #[test]
 fn with_tls_a_certificate_logs_in_and_the_cookie_is_secure() {
     let (secured, port, login) = with_tls("console-tls", "");
-    assert!(ask(&secured, port, true, "GET /api/me", "").contains(r#""principal":"User:CN=broker-1""#));
-    assert!(ask(&secured, port, false, "GET /api/topics", "").starts_with("HTTP/1.0 401 "));
-    assert!(ask(&secured, port, false, "POST /api/session", &login).contains("; SameSite=Strict; Secure\r\n"));
+    assert!(ask(&secured, port, true, "GET /api/me HTTP/1.0", "").contains(r#""principal":"User:CN=broker-1""#));
+    assert!(ask(&secured, port, false, "GET /api/topics HTTP/1.0", "").starts_with("HTTP/1.0 401 "));
+    assert!(ask(&secured, port, false, "POST /api/session HTTP/1.0", &login).contains("; SameSite=Strict; Secure\r\n"));
 }
 
 #[test]
@@ -140,7 +140,13 @@ fn the_console_needs_a_certificate_and_a_password_if_the_listeners_need_both() {
                 listener.name.mutual.ssl.client.auth=none\nlistener.name.sasl_ssl.ssl.client.auth=required\n\
                 listener.name.sasl_plaintext.ssl.client.auth=required\nlistener.name.ssl.ssl.client.auth=none";
     let (secured, port, login) = with_tls("console-both", both);
-    assert!(ask(&secured, port, true, "GET /api/topics", "").starts_with("HTTP/1.0 401 "));
-    assert!(ask(&secured, port, false, "POST /api/session", &login).contains("CERTIFICATE_REQUIRED"));
-    assert!(ask(&secured, port, true, "POST /api/session", &login).contains("User:admin"));
+    assert!(ask(&secured, port, true, "GET /api/topics HTTP/1.0", "").starts_with("HTTP/1.0 401 "));
+    assert!(ask(&secured, port, false, "POST /api/session HTTP/1.0", &login).contains("CERTIFICATE_REQUIRED"));
+    assert!(ask(&secured, port, true, "POST /api/session HTTP/1.0", &login).contains("User:admin"));
+    let basic =
+        format!("GET /api/me HTTP/1.0\r\nAuthorization: Basic {}", STANDARD.encode(format!("admin:{}", secured.password())));
+    assert_eq!(
+        [false, true].map(|is_certified| ask(&secured, port, is_certified, &basic, "").contains("User:admin")),
+        [false, true]
+    );
 }

@@ -138,6 +138,8 @@ fn a_console_for_other_machines_needs_a_login_or_an_explicit_setting() {
         refusal(&["listeners=SASL_PLAINTEXT://:1", "ottla.console.anonymous=read"])
             .contains("all listeners for clients need one")
     );
+    let mutual = ["listeners=SSL://:1", "ssl.client.auth=required", "ottla.console.anonymous=read"];
+    assert!(refusal(&mutual).contains("all listeners for clients need one"));
 
     let (_broker, http) = Broker::with_console("console-read", "ottla.console.anonymous=read");
     assert_eq!(http.get("/api/me").ok()["read_only"], true);

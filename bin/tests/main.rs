@@ -15,6 +15,7 @@ mod console_events;
 mod console_gateway;
 mod console_login;
 mod console_records;
+mod console_rights;
 mod console_server;
 mod controller_log;
 mod docs;
