@@ -281,6 +281,7 @@ fn an_administrator_manages_users_acls_and_roles() {
     refused(&http.post("/api/users", &json!({ "name": "alice" })), 409, "already exists");
     assert_eq!(http.patch("/api/users/alice", &json!({ "password": "two words" })).ok()["password"], Value::Null);
     http.login("alice", "two words");
+    refused(&http.patch("/api/users/alice", &json!({ "password": "x".repeat(1025) })), 400, "at most 1024 bytes");
     refused(&http.patch("/api/users/bob", &json!({})), 404, "User bob does not exist");
     let users = http.get("/api/users?q=ali").ok();
     assert_eq!(column(&users["items"][0]["mechanisms"], "name"), json!(["SCRAM-SHA-256", "SCRAM-SHA-512"]));

@@ -7,6 +7,7 @@ use super::listing::{Key, Listing};
 use crate::client::Client;
 use crate::client::access::user_name;
 use crate::entropy::random_secret;
+use crate::http::limits::CREDENTIAL_BYTES_MAX;
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::ErrorCode;
 use serde_json::{Value, json};
@@ -57,6 +58,9 @@ pub fn delete(call: &mut Call) -> Result<Reply, Refusal> {
 }
 
 fn set(client: &mut Client, name: &str, given: Option<&str>) -> Result<Reply, Refusal> {
+    if given.is_some_and(|given| given.len() > CREDENTIAL_BYTES_MAX) {
+        return Err(Refusal::invalid(format!("A password may have at most {CREDENTIAL_BYTES_MAX} bytes.")));
+    }
     let password = given.map_or_else(random_secret, |given| Ok(given.to_owned()));
     let password = password.map_err(|why| Refusal::new(500, ErrorCode::UnknownServerError.name(), why))?;
     client.set_password(name, &password)?;
