@@ -40,6 +40,13 @@ impl Secured {
         Secured { broker: Broker::start_with(name, ports["PLAINTEXT"], ("broker.properties", &text), &[]), keys, ports }
     }
 
+    /// The same, once the first user exists. Until then, the console answers a login with 503.
+    pub fn with_user(name: &str, settings: &str) -> Secured {
+        let secured = Secured::start(name, settings);
+        assert!((0..500).any(|_| secured.broker.print(&["user", "list"]).contains("admin")));
+        secured
+    }
+
     /// The address of a listener.
     pub fn address(&self, listener: &str) -> String {
         format!("127.0.0.1:{}", self.ports[listener])
