@@ -3,6 +3,9 @@
 use crate::access_commands::AUTHORIZER;
 use crate::broker::http::{Answer, Http};
 use crate::broker::{Broker, Process, free_port};
+use crate::client::Client;
+use ottla_core::protocol::messages::join_group::{self, JoinGroupRequest};
+use ottla_core::protocol::messages::sync_group::{self, SyncGroupRequest};
 use serde_json::{Value, json};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -205,6 +208,44 @@ fn a_group_with_members_is_refused_with_their_names() {
         );
         refused(&http.post(&format!("{path}/reset"), &body), 409, "has members: till at 127.0.0.1.");
         refused(&delete(&http, &path, &json!({ "confirm": protocol })), 409, "has members: till at 127.0.0.1.");
+    }
+}
+
+#[test]
+fn partitions_that_a_member_makes_up_are_left_out() {
+    let (broker, http) = with_orders("api-assignment", "group.initial.rebalance.delay.ms=0");
+    http.post("/api/groups/g/reset", &json!({ "to": "earliest", "topic": "orders", "confirm": "g" })).ok();
+    let mut client = Client::connect(&broker);
+    let protocols = vec![join_group::request::Protocols { name: "range".into(), metadata: vec![0; 10].into() }];
+    let join = JoinGroupRequest {
+        group_id: "g".into(),
+        session_timeout_ms: 600_000,
+        protocol_type: "consumer".into(),
+        protocols,
+        ..Default::default()
+    };
+    let joined = client.ask(&join, 0);
+    // Version 0 with two topics, each with 500 partitions.
+    let mut bytes = vec![0, 0, 0, 0, 0, 2];
+    for topic in ["orders", &"x".repeat(30_000)] {
+        bytes.extend(i16::try_from(topic.len()).expect("short").to_be_bytes().into_iter().chain(topic.bytes()));
+        bytes.extend([500].into_iter().chain(1..=500).flat_map(i32::to_be_bytes));
+    }
+    bytes.extend([0; 4]);
+    let assignments = vec![sync_group::request::Assignments { member_id: joined.member_id.clone(), assignment: bytes.into() }];
+    let sync = SyncGroupRequest {
+        group_id: "g".into(),
+        generation_id: joined.generation_id,
+        member_id: joined.member_id,
+        assignments,
+        ..Default::default()
+    };
+    assert_eq!(client.ask(&sync, 0).error_code, 0);
+    let dry_run = http.post("/api/groups/g/reset?dry_run=true", &json!({ "to": "latest" }));
+    let answers = [http.get("/api/groups/g"), dry_run, http.get("/api/groups")];
+    assert_eq!(answers.each_ref().map(|answer| answer.text().len() < 10_000), [true; 3]);
+    for answer in &answers[..2] {
+        assert_eq!(answer.ok()["members"][0]["assignment"], json!([{ "topic": "orders", "partitions": [1] }]));
     }
 }
 

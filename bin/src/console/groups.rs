@@ -29,7 +29,7 @@ pub fn list(call: &mut Call) -> Result<Reply, Refusal> {
     let is_by_lag = ["lag", "lag_seconds"].contains(&listing.sort);
     let needs_all = is_by_lag || listing.sort == "members" || topic.is_some();
     if needs_all {
-        standings::describe(client, &mut round, &mut all);
+        standings::describe(client, &mut round, &survey, &mut all);
         all.retain(|group| topic.as_ref().is_none_or(|topic| group.consumes(topic)));
     }
     if is_by_lag {
@@ -43,7 +43,7 @@ pub fn list(call: &mut Call) -> Result<Reply, Refusal> {
         _ => Key::text(&group.name),
     });
     if !needs_all {
-        standings::describe(client, &mut round, &mut page.items);
+        standings::describe(client, &mut round, &survey, &mut page.items);
     }
     if !is_by_lag {
         standings::measure(client, &mut round, &survey, &mut page.items);
@@ -59,6 +59,8 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
     let client = call.client();
     client.set_patience(COORDINATOR_PATIENCE);
     let group = find(client, &name)?.ok_or_else(|| unknown(&name))?;
+    let survey = Survey::of_all(client)?;
+    let group = standings::within(&survey, group);
     let owners: BTreeMap<TopicPartition, Text> = group
         .members
         .iter()
@@ -70,7 +72,6 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
         ("members", members(&group)),
     ];
     let mut standing = Standing::of(group, &client.committed(&name, None)?);
-    let survey = Survey::of_all(client)?;
     standings::measure(client, &mut Round::without(BTreeSet::new()), &survey, std::slice::from_mut(&mut standing));
     let mut shown = standing.summary();
     for (field, value) in details {

@@ -4,6 +4,7 @@
 
 use super::groups::{explain, find, in_use, members, unknown};
 use super::input::{Input, is_dry_run, needed, patient};
+use super::standings::within;
 use super::survey::Survey;
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
 use crate::client::{Client, Committer, TopicPartition};
@@ -46,6 +47,10 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
         None if matches!(wish, Wish::Each(_)) && selection.topic.is_none() => return Err(unknown(&name)),
         Some(_) | None => {}
     }
+    let members = match group.filter(|group| !group.members.is_empty()) {
+        Some(group) => members(&within(&Survey::of_all(client)?, group)),
+        None => json!([]),
+    };
     let goals = wish.goals(client, &name, &selection)?;
     let plan = reset::plan(client, &name, &goals).map_err(|why| match why {
         NoPlan::Failure(failure) => failure.into(),
@@ -60,7 +65,7 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
     let total = |figure: fn(&Move) -> Option<i64>| plan.values().filter_map(figure).fold(0, i64::saturating_add);
     Ok(Reply::Json(json!({
         "dry_run": is_dry_run,
-        "members": group.as_ref().map_or_else(|| json!([]), members),
+        "members": members,
         "skipped": total(skipped),
         "read_again": total(read_again),
         "partitions": plan.iter().map(|(at, change)| show(at, change)).collect::<Value>(),

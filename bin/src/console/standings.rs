@@ -79,7 +79,7 @@ impl Standings {
 }
 
 /// Asks the coordinators for the members and the committed offsets of groups.
-pub fn describe(client: &mut Client, round: &mut Round, groups: &mut [Standing]) {
+pub fn describe(client: &mut Client, round: &mut Round, survey: &Survey, groups: &mut [Standing]) {
     for coordinator in groups.iter().map(|group| group.coordinator).collect::<BTreeSet<_>>() {
         let mut there: Vec<&mut Standing> = groups.iter_mut().filter(|group| group.coordinator == coordinator).collect();
         for some in there.chunks_mut(GROUPS_PER_REQUEST) {
@@ -92,11 +92,23 @@ pub fn describe(client: &mut Client, round: &mut Round, groups: &mut [Standing])
                 if let Some(standing) = some.iter_mut().find(|standing| standing.name == group.id)
                     && let Some(committed) = committed.get(&group.id)
                 {
-                    **standing = Standing::of(group, committed);
+                    **standing = Standing::of(within(survey, group), committed);
                 }
             }
         }
     }
+}
+
+/// A group whose members have only partitions of the survey. A member of a classic group can assign any names and numbers, and
+/// an answer repeats the name for each number.
+pub fn within(survey: &Survey, mut group: Group) -> Group {
+    for member in &mut group.members {
+        member.partitions.retain(|topic, numbers| {
+            numbers.retain(|number| survey.partition(&TopicPartition::new(topic, *number)).is_some());
+            !numbers.is_empty()
+        });
+    }
+    group
 }
 
 /// Asks the leaders for the lag of described groups.

@@ -65,7 +65,7 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
         shown["settings"] = settings::of_topic(client.configs(&Resource::topic(&name), &[])?);
     }
     let mut groups = Standings::list(client, &mut round, &survey).all;
-    standings::describe(client, &mut round, &mut groups);
+    standings::describe(client, &mut round, &survey, &mut groups);
     groups.retain(|group| group.consumes(&name));
     for group in &mut groups {
         group.partitions.retain(|at, _| at.topic == name);
