@@ -15,6 +15,8 @@ const PATTERN_SIZES: [(usize, usize); 3] = [(4 << 10, 1), (16 << 10, 4), (64 << 
 const PATTERN_CACHE_BYTES: usize = 256 << 10;
 /// Levels of groups and repetitions in a regular expression. Its compiler recurses.
 const PATTERN_LEVELS_MAX: u32 = 24;
+/// Capturing groups in a regular expression. A match may take memory for each pair of a group and a state.
+const PATTERN_GROUPS_MAX: usize = 16;
 /// Bytes of a string that is converted to a number, a timestamp or a duration.
 const CONVERTED_BYTES_MAX: usize = 64;
 
@@ -153,6 +155,10 @@ impl Pattern {
                 if matches!(error, regex::Error::Syntax(_)) { builder.unicode(false).build() } else { Err(error) }
             });
             match built {
+                // The whole match counts as a group.
+                Ok(regex) if regex.captures_len() > 1 + PATTERN_GROUPS_MAX => {
+                    return Err(format!("this regular expression has more than {PATTERN_GROUPS_MAX} groups; write (?: for ("));
+                }
                 Ok(regex) => return Ok(Pattern { regex, steps_per_byte }),
                 Err(regex::Error::Syntax(lines)) => {
                     let why = lines.lines().last().unwrap_or_default().trim_start_matches("error: ");

@@ -106,6 +106,13 @@ fn hostile_expressions_end_at_a_bound() {
 }
 
 #[test]
+fn the_groups_of_a_pattern_have_a_bound() {
+    let filter = |group: &str, count| format!("key.matches('k{}')", group.repeat(count));
+    assert_eq!([filter("(x?)", 16), filter("(?:x?)", 99)].map(|text| judge(&text, b"")), [Ok(true), Ok(true)]);
+    fails(&filter("()", 600), ORDER, "more than 16 groups");
+}
+
+#[test]
 fn mutated_expressions_and_values_never_panic() {
     const EXTREMES: [&str; 8] =
         ["170141183460469231731687303715884105727", "9223372036854775", "1e999", "-", "'\\U0010ffff'", "é", "\\", "99999999999"];
