@@ -326,6 +326,9 @@ fn a_compression_bomb_is_skipped_and_named() {
     assert!(records.len() == 1 && end["gaps"][0].as_str().is_some_and(|gap| gap.contains("offsets 0 to 0")), "{end}");
     assert!(http.get(&format!("{RECORDS}?format=jsonl")).text().lines().last().is_some_and(|line| line.contains("INCOMPLETE")));
     assert_eq!(http.get(&format!("{RECORDS}/0/0")).status, 422);
+    http.post("/api/groups/g/reset", &json!({"to": "earliest", "topic": "orders", "confirm": "g"})).ok();
+    let group = http.get("/api/groups/g").ok();
+    assert_eq!([&group["lag"], &group["lag_seconds"]], [&json!(2), &Value::Null]);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use super::{Failed, Print, Reach};
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
 use crate::client::{Assignment, Client, Committer, Failure, Group, Scope, TopicPartition, lag};
 use crate::datetime::{datetime, duration, now_ms};
+use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
 use ottla_core::protocol::ErrorCode;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -269,7 +270,7 @@ fn describe(client: &mut Client, name: &str) -> Result<Report, Failed> {
         if let Some(deleted) = lag.deleted() {
             eprintln!("warning: {deleted} records of {at} were deleted before the group read them; LAG counts them");
         }
-        let seconds = lag::seconds(client, &at, lag)?;
+        let seconds = lag::seconds(client, &at, lag, DECOMPRESSED_BYTES_MAX)?;
         offsets.row(vec![
             at.topic.as_str().into(),
             at.partition.into(),

@@ -47,15 +47,16 @@ pub fn partitions(group: &Group, committed: &BTreeMap<TopicPartition, Committed>
 }
 
 /// Seconds since the next record of the group was written; 0 if it has read all. Fetches one batch, because brokers can't look up the time
-/// of an offset. `None` if the leader does not send it within the client's patience.
-pub fn seconds(client: &mut Client, at: &TopicPartition, lag: Lag) -> Result<Option<i64>, Failure> {
+/// of an offset. `None` if the leader does not send it within the client's patience. Fails if the batch has more than
+/// `batch_bytes_max` after decompression.
+pub fn seconds(client: &mut Client, at: &TopicPartition, lag: Lag, batch_bytes_max: usize) -> Result<Option<i64>, Failure> {
     let (Some(committed), Some((start, end))) = (lag.committed, lag.log) else { return Ok(None) };
     // Retention may have deleted the records after the committed offset.
     let next = Committed { offset: committed.offset.max(start), ..committed };
     if next.offset >= end {
         return Ok(Some(0));
     }
-    let mut reader = Reader::new(OutOfRange::Fail).partition_bytes(1);
+    let mut reader = Reader::new(OutOfRange::Fail).partition_bytes(1).decompressed_bytes(batch_bytes_max);
     reader.assign(BTreeMap::from([(at.clone(), next)]));
     let (mut written, begun) = (None, Instant::now());
     // The first batches may have no records for users.

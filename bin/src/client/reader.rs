@@ -62,6 +62,7 @@ pub struct Reader {
     out_of_range: OutOfRange,
     isolation: i8,
     partition_bytes: i32,
+    decompressed_bytes: usize,
     positions: BTreeMap<TopicPartition, Committed>,
     /// The partitions of each leader; empty if it must ask for them.
     leaders: BTreeMap<i32, Vec<TopicPartition>>,
@@ -78,6 +79,7 @@ impl Reader {
             out_of_range,
             isolation: 0,
             partition_bytes: PARTITION_BYTES,
+            decompressed_bytes: limits::DECOMPRESSED_BYTES_MAX,
             positions: BTreeMap::new(),
             leaders: BTreeMap::new(),
             ask_again: None,
@@ -88,6 +90,11 @@ impl Reader {
     /// The same reader, with another maximum of bytes of one partition in a response. A response has at least one batch.
     pub fn partition_bytes(self, bytes: i32) -> Reader {
         Reader { partition_bytes: bytes, ..self }
+    }
+
+    /// The same reader, which fails at a batch that has more bytes after decompression.
+    pub fn decompressed_bytes(self, bytes: usize) -> Reader {
+        Reader { decompressed_bytes: bytes, ..self }
     }
 
     /// The same reader, which skips the records of transactions that did not commit.
@@ -217,7 +224,7 @@ impl Reader {
     ) -> Result<Flow, Failure> {
         let broken = |what: String| Failure::Nonsense(format!("{at}: {what}"));
         let codec = header.codec().map_err(|number| broken(format!("compression {number} does not exist")))?;
-        let body = decompress_body(codec, body, limits::DECOMPRESSED_BYTES_MAX)
+        let body = decompress_body(codec, body, self.decompressed_bytes)
             .map_err(|fault| broken(format!("a batch can't be decompressed: {fault:?}")))?;
         let start = self.positions[at].offset;
         for record in Records::new(&body, header.record_count) {

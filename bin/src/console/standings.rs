@@ -20,6 +20,8 @@ const GROUPS_PER_REQUEST: usize = 100;
 /// The lag in time costs one fetch for each partition that lags. After this time, or so many fetches, further ones stay unknown.
 const TIMING_MAX: Duration = Duration::from_secs(2);
 const FETCHES_MAX: usize = 1000;
+/// Bytes of a batch after decompression. The lag in time stays unknown at a larger one.
+const BATCH_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The groups that the caller may list.
 #[derive(Debug)]
@@ -131,7 +133,8 @@ pub fn measure(client: &mut Client, round: &mut Round, survey: &Survey, groups: 
         } else if let Some(seconds) = fetched.get(&place) {
             position.seconds = *seconds;
         } else if may_read && fetched.len() < FETCHES_MAX && begun.elapsed() < TIMING_MAX {
-            position.seconds = round.ask(client, leader, |client| lag::seconds(client, at, position.lag)).flatten();
+            position.seconds =
+                round.ask(client, leader, |client| lag::seconds(client, at, position.lag, BATCH_BYTES_MAX)).flatten();
             fetched.insert(place, position.seconds);
         }
     }
