@@ -130,6 +130,14 @@ fn pages_of_a_search_have_every_record_once() {
 }
 
 #[test]
+fn the_next_page_skips_no_record_that_has_become_older_than_the_age() {
+    let (_broker, http) = start("records-age", "1");
+    write(&http, ["a", "b", "c"].map(|value| json!({"value": value})));
+    eventually("all records are too old", || values(&http, "from=-1ms").is_empty());
+    assert_eq!(values(&http, "from=-1ms&resume=0:1"), ["b", "c"]);
+}
+
+#[test]
 fn matches_that_exceed_the_memory_of_a_search_still_arrive() {
     let (_broker, http) = start("records-held", "12");
     for partition in 0..12 {

@@ -47,7 +47,8 @@ pub fn ranges(
         match (query.resume.as_ref().map(|positions| positions.get(&partition)), query.order) {
             (None, _) => {}
             (Some(None), _) => start = end,
-            (Some(Some(position)), Order::OldestFirst) => start = start.max(*position),
+            // An age such as -5m means a later offset by now, and would skip records.
+            (Some(Some(position)), Order::OldestFirst) => start = of(&starts).unwrap_or(0).max(*position),
             (Some(Some(position)), Order::NewestFirst) => end = end.min(*position).max(0),
         }
         ranges.insert(partition, start.min(end)..end);
