@@ -408,3 +408,22 @@ fn a_user_with_few_rights_sees_only_its_own_topics_and_groups() {
         refused(answer, 403, "_AUTHORIZATION_FAILED");
     }
 }
+
+#[test]
+fn a_reset_that_is_refused_for_one_topic_changes_no_other() {
+    let (broker, admin) = secured("api-half");
+    let allow = |operation: &str, kind: &str, name: &str| {
+        admin.post("/api/acls", &json!({ "principal": "bob", "operation": operation, "resource_type": kind, "name": name })).ok()
+    };
+    for (topic, operation) in [("orders", "read"), ("secret", "describe")] {
+        admin.post("/api/topics", &json!({ "name": topic })).ok();
+        produce(&broker, topic, 0, 3);
+        admin.post("/api/groups/g/reset", &json!({ "to": "earliest", "topic": topic, "confirm": "g" })).ok();
+        allow(operation, "topic", topic);
+    }
+    allow("read", "group", "g");
+    admin.post("/api/users", &json!({ "name": "bob", "password": "of bob" })).ok();
+    let answer = admin.login("bob", "of bob").post("/api/groups/g/reset", &json!({ "to": "latest", "confirm": "g" }));
+    refused(&answer, 403, "TOPIC_AUTHORIZATION_FAILED");
+    assert_eq!(column(&admin.get("/api/groups/g").ok()["partitions"], "committed"), json!(["0", "0"]));
+}

@@ -10,6 +10,7 @@ use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
 use crate::client::{Client, Committer, TopicPartition};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::ErrorCode;
+use ottla_core::security::Operation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,6 +59,7 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
         NoPlan::File(sentence) => Refusal::invalid(sentence),
     })?;
     if !is_dry_run {
+        require_read(client, &goals)?;
         // The timeline has only the first such commit of a connection, and the gateway keeps connections between requests.
         client.disconnect();
         client.commit(&name, Committer::OUTSIDE, &reset::offsets(&plan)).map_err(|failure| explain(client, &name, failure))?;
@@ -70,6 +72,17 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
         "read_again": total(read_again),
         "partitions": plan.iter().map(|(at, change)| show(at, change)).collect::<Value>(),
     })))
+}
+
+/// The coordinator would commit the offsets of the other topics, and refuse only those of a topic without READ.
+fn require_read(client: &mut Client, goals: &Goals) -> Result<(), Refusal> {
+    for name in goals.keys().map(|at| &at.topic).collect::<BTreeSet<_>>() {
+        if !Survey::of_topic(client, name)?.topic(name).is_some_and(|topic| topic.operations.contains(&Operation::Read)) {
+            let sentence = format!("The reset needs the operation READ on topic {name}. It has changed nothing.");
+            return Err(Refusal::new(403, ErrorCode::TopicAuthorizationFailed.name(), sentence));
+        }
+    }
+    Ok(())
 }
 
 impl Wish {
