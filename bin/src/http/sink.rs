@@ -6,8 +6,11 @@ use super::Body;
 use super::limits::{PIECE_BYTES_MAX, PIECES_MAX, STREAM_MAX};
 use bytes::Bytes;
 use serde_json::Value;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
+
+/// Time after the end of a stream in which its handler can still say that the content is incomplete.
+const FAREWELL: Duration = Duration::from_secs(30);
 
 /// The reader has left, or the stream is too old.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,7 +32,7 @@ impl Sink {
 
     /// Sends bytes. Blocks while the reader is behind.
     pub fn send(&mut self, bytes: impl AsRef<[u8]>) -> Result<(), Gone> {
-        if self.is_gone() {
+        if self.pieces.is_closed() || Instant::now() >= self.end + FAREWELL {
             return Err(Gone);
         }
         let mut pieces = bytes.as_ref().chunks(PIECE_BYTES_MAX);
@@ -44,5 +47,17 @@ impl Sink {
     /// Whether the handler must stop.
     pub fn is_gone(&self) -> bool {
         self.pieces.is_closed() || Instant::now() >= self.end
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stream_that_is_too_old_still_takes_its_last_line() {
+        let (mut sink, _body) = Sink::new();
+        sink.end = Instant::now();
+        assert_eq!((sink.is_gone(), sink.send("incomplete")), (true, Ok(())));
     }
 }

@@ -4,7 +4,7 @@
 
 use super::hit::Hit;
 use super::limits::{SHOWN_BYTES_MAX, SHOWN_HEADERS_MAX};
-use super::output::{End, Output, Progress};
+use super::output::{End, Output, Progress, TOO_OLD};
 use crate::decode::{Decoded, Decoder};
 use crate::http::{Gone, Sink};
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ impl Output for Events<'_> {
             End::Limit => ("limit", None, None),
             End::RangeRead => ("end_of_log", None, None),
             End::Budget(sentence) => ("budget", None, Some(sentence)),
-            End::Cancelled => ("cancelled", None, None),
+            End::Cancelled => ("cancelled", None, Some(TOO_OLD.to_owned())),
             End::Failed(refusal) => ("error", Some(refusal.error), Some(refusal.message)),
         };
         let mut data = figures(progress);

@@ -4,7 +4,7 @@
 //! has left long before a failure, so an incomplete file says so in its last line.
 
 use super::hit::Hit;
-use super::output::{End, Output, Progress};
+use super::output::{End, Output, Progress, TOO_OLD};
 use crate::decode::{Decoded, Decoder};
 use crate::http::limits::PIECE_BYTES_MAX;
 use crate::http::{Gone, Refusal, Sink};
@@ -136,7 +136,8 @@ impl Output for Export<'_> {
     fn end(&mut self, end: End, progress: &Progress, _: Option<String>) {
         let mut sentences = progress.gaps.clone();
         match end {
-            End::Limit | End::RangeRead | End::Cancelled => {}
+            End::Limit | End::RangeRead => {}
+            End::Cancelled => sentences.push(TOO_OLD.to_owned()),
             End::Budget(sentence) | End::Failed(Refusal { message: sentence, .. }) => sentences.push(sentence),
         }
         let (file, message) = (&mut self.file, sentences.join(" "));
@@ -185,4 +186,18 @@ fn quoted(file: &mut impl Write, text: &str) -> io::Result<()> {
         file.write_all(if piece.ends_with('"') { b"\"" } else { b"" })?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::Body;
+
+    #[test]
+    fn an_export_that_the_broker_ends_says_so() {
+        let (mut sink, Body::Pieces(mut pieces)) = Sink::new() else { panic!("a sink sends pieces") };
+        let decoder = Decoder { layout: None, key: None, value: None };
+        Export::new(&mut sink, Table::JsonLines, decoder).end(End::Cancelled, &Progress::default(), None);
+        assert!(pieces.try_recv().is_ok_and(|line| line.starts_with(br#"{"error":"INCOMPLETE""#)));
+    }
 }

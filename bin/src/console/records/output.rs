@@ -17,6 +17,9 @@ pub trait Output {
     fn is_gone(&self) -> bool;
 }
 
+/// The sentence for [`End::Cancelled`]. Only a reader that is still there gets it.
+pub const TOO_OLD: &str = "The broker has ended the search. A search lasts an hour at most.";
+
 /// Why a search has ended.
 #[derive(Debug)]
 pub enum End {
