@@ -4,6 +4,7 @@ use crate::access_commands::AUTHORIZER;
 use crate::broker::http::{Answer, Http};
 use crate::broker::{Broker, Process, free_port};
 use crate::client::Client;
+use ottla_core::protocol::messages::delete_records::{self, DeleteRecordsRequest};
 use ottla_core::protocol::messages::join_group::{self, JoinGroupRequest};
 use ottla_core::protocol::messages::sync_group::{self, SyncGroupRequest};
 use serde_json::{Value, json};
@@ -178,6 +179,16 @@ fn a_reset_shows_its_effect_first_and_the_lag_follows() {
     refused(&http.delete("/api/groups/billing"), 400, "confirm");
     delete(&http, "/api/groups/billing", &json!({ "confirm": "billing" })).ok();
     refused(&http.get("/api/groups/billing"), 404, "GROUP_ID_NOT_FOUND");
+}
+
+#[test]
+fn a_group_behind_the_start_of_the_log_has_the_age_of_the_first_record() {
+    let (broker, http) = with_orders("api-deleted", "");
+    http.post("/api/groups/g/reset", &json!({ "to": "earliest", "topic": "orders", "confirm": "g" })).ok();
+    let partitions = vec![delete_records::request::Partitions { partition_index: 0, offset: 5 }];
+    let topics = vec![delete_records::request::Topics { name: "orders".into(), partitions }];
+    Client::connect(&broker).ask(&DeleteRecordsRequest { topics, timeout_ms: 30_000 }, 1);
+    until(&http, "/api/groups/g", |group| group["partitions"][0]["start"] == "5" && group["lag_seconds"].is_i64());
 }
 
 #[test]

@@ -2,7 +2,10 @@
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, Process, free_port, ottla};
+use crate::client::Client;
 use crate::secured::Secured;
+use ottla_core::protocol::messages::produce::{self, ProduceRequest};
+use ottla_core::record::BatchBuilder;
 use serde_json::{Value, json};
 use std::io::{BufRead, Write};
 use std::process::Stdio;
@@ -175,6 +178,34 @@ fn filters_choose_records_and_explain_their_failures() {
     ] {
         assert!(values(&http, query).is_empty(), "{query}");
     }
+}
+
+#[test]
+fn headers_are_searched_by_name_and_shown_within_their_bounds() {
+    let (_broker, http) = start("records-headers", "1");
+    let headers = |count, bytes| vec![json!({"key": "trace", "value": "x".repeat(bytes)}); count];
+    write(
+        &http,
+        [json!({"value": "large", "headers": headers(10, 60_000)}), json!({"value": "many", "headers": headers(500, 0)})],
+    );
+    let records = search_in(&http, "orders", "from=oldest&q=TRACE").0;
+    assert_eq!(records.iter().map(|record| record["header_count"].clone()).collect::<Vec<_>>(), [10, 500]);
+    assert!(records[0].to_string().len() < 70_000 && records[1]["headers"].as_array().map(Vec::len) == Some(100));
+}
+
+#[test]
+fn a_topic_with_log_append_time_shows_the_time_of_the_broker() {
+    let (broker, http) = start("records-append-time", "1");
+    http.patch("/api/topics/orders/settings", &json!({"settings": {"message.timestamp.type": "LogAppendTime"}})).ok();
+    let mut batch = BatchBuilder::new();
+    batch.push(1_000, None, Some(b"old"));
+    let partition_data = vec![produce::request::PartitionData { index: 0, records: Some(batch.build().freeze().into()) }];
+    let topic_data = vec![produce::request::TopicData { name: "orders".into(), partition_data, ..Default::default() }];
+    let request = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() };
+    eventually("a record has the time of the broker", || {
+        Client::connect(&broker).ask(&request, 9);
+        search_in(&http, "orders", "").0.first().is_some_and(|record| record["timestamp"].as_i64() > Some(1_000))
+    });
 }
 
 #[test]

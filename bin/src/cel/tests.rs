@@ -113,6 +113,22 @@ fn the_groups_of_a_pattern_have_a_bound() {
 }
 
 #[test]
+fn each_copy_of_a_string_is_paid() {
+    let (plain, escaped) = ("x".repeat(1 << 20), format!(r#"{{"a":"\n{}"}}"#, "x".repeat(1 << 20)));
+    for (copy, value) in [("value.lowerAscii()", &plain), ("value + 'x'", &plain), ("value.a", &escaped)] {
+        fails(&format!("[1, 2, 3, 4, 5].map(x, {copy}) == []"), value, "more than 1000000 steps");
+    }
+}
+
+#[test]
+fn comparisons_are_right_at_their_borders() {
+    for (sign, expected) in [("<", "100"), ("<=", "110"), (">", "001"), (">=", "011")] {
+        let results = [41, 40, 39].map(|other| if judge(&format!("offset {sign} {other}"), b"") == Ok(true) { "1" } else { "0" });
+        assert_eq!(results.concat(), expected, "{sign}");
+    }
+}
+
+#[test]
 fn mutated_expressions_and_values_never_panic() {
     const EXTREMES: [&str; 8] =
         ["170141183460469231731687303715884105727", "9223372036854775", "1e999", "-", "'\\U0010ffff'", "é", "\\", "99999999999"];

@@ -194,6 +194,16 @@ mod tests {
     }
 
     #[test]
+    fn a_damaged_number_in_the_file_does_not_overflow() {
+        let folder = Scratch::new();
+        let line = Recorded { time: WallTime(5), event: Event::Ready {} }.line(Some(1), u64::MAX);
+        std::fs::write(folder.path().join("events.jsonl"), line).expect("written");
+        let journal = Journal::start(folder.path(), 1).expect("a thread");
+        journal.tell(Event::Stopping {});
+        assert_eq!(read(&journal), [(1, "broker_stopping".to_owned())]);
+    }
+
+    #[test]
     fn a_file_that_takes_nothing_leaves_the_newest_events_in_memory_and_the_rest_is_counted() {
         let folder = Scratch::new();
         let path = folder.path().join("events.jsonl");

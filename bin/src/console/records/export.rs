@@ -194,6 +194,13 @@ mod tests {
     use crate::http::Body;
 
     #[test]
+    fn every_beginning_of_a_formula_is_guarded() {
+        for text in ["=1", "+1", "-1", "@A", " =1", "\t1", "\r1", "＝1"] {
+            assert_eq!(guard(text), b"'", "{text:?}");
+        }
+    }
+
+    #[test]
     fn an_export_that_the_broker_ends_says_so() {
         let (mut sink, Body::Pieces(mut pieces)) = Sink::new() else { panic!("a sink sends pieces") };
         let decoder = Decoder { layout: None, key: None, value: None };
