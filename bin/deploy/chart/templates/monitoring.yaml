@@ -15,6 +15,14 @@ spec:
   endpoints:
     - port: metrics
       honorLabels: true
+      {{- if eq (get .Values.settings "ottla.http.tls.enable" | toString) "true" }}
+      scheme: https
+      tlsConfig:
+        # Prometheus connects to a pod's IP address, and all brokers share one certificate.
+        serverName: {{ $name }}-0.{{ $name }}-brokers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+        ca:
+          secret: { name: {{ required "ottla.http.tls.enable needs tls.secret." .Values.tls.secret | quote }}, key: {{ .Values.tls.ca | quote }} }
+      {{- end }}
 {{- end }}
 {{- with .Values.monitoring.rules }}
 ---
