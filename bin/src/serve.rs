@@ -293,7 +293,9 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     // Also without a console of its own: the console of another broker asks this one.
     let sampling = history.series.sample(lookout.clone(), http.runtime(), flushes.clone(), node.data.clone());
     sampling.map_err(|error| format!("The thread that samples figures can't start: {error}."))?;
-    let here = Here::new(node.broker.0, history, lookout.clone(), http.runtime());
+    let timed = flushes.clone();
+    let fsyncs = std::sync::Arc::new(move || timed.lock().unwrap_or_else(std::sync::PoisonError::into_inner).count());
+    let here = Here::new(node.broker.0, history, fsyncs, lookout.clone(), http.runtime());
     let volumes = Volumes(node.data.clone());
     let counted = Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials, volumes: volumes.clone() };
     http.running(&node, (&running, &host), here, lookout, counted)?;

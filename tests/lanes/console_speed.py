@@ -4,13 +4,15 @@
     cargo build --release -p ottla && python3 tests/lanes/console_speed.py [--against OLDER_BINARY]      about three minutes
 
 Search: a producer writes 10 MB/s to one broker, in short runs with and without a search. The search reads a million records again and
-again, and finds none. The runs alternate, and the medians of their p99s are compared.
+again, and finds none. The runs alternate, and the medians of their p99s are compared. A plain program that only spins, at the
+search's priority, shows the share of the machine.
 Idle: with --against, this binary and an older one take turns at full speed, with large and with small requests.
 
 Not a test: it never fails because of its figures.
 """
 import argparse
 import json
+import os
 import statistics
 import subprocess
 import threading
@@ -59,15 +61,18 @@ def searches(repeats):
     cluster.brokers[0].set("ottla.console.listener=127.0.0.1:%d" % port)
     with cluster:
         fill(cluster)
+        os.sync()
         for acks in ("all", "1"):
             def p99():
                 return figure(bench(cluster, "produce --topic busy --rate 610 --acks %s --warm-up 0 --seconds 2" % acks), "p99_us") / 1000
-            runs = {name: [] for name in ("no search", *SEARCHES)}
+            runs = {name: [] for name in ("no search", *SEARCHES, "a spinning program")}
             for _ in range(repeats):
                 runs["no search"].append(p99())
                 for name, query in SEARCHES.items():
                     with Searching(port, query):
                         runs[name].append(p99())
+                with subprocess.Popen(["nice", "-n", "10", "timeout", "2.5", "sh", "-c", "while :; do :; done"]):
+                    runs["a spinning program"].append(p99())
             for name, p99s in runs.items():
                 median = statistics.median(p99s)
                 say("p99 with acks=%s and %s: %.2f ms, %.1f times (runs: %s)" % (

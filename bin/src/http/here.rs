@@ -15,6 +15,9 @@ const ITEMS_PER_MS: usize = 10;
 /// The longest time for which it stays valid.
 const VALID_MAX: Duration = Duration::from_secs(1);
 
+/// Returns how many fsyncs the broker has done.
+pub type Fsyncs = Arc<dyn Fn() -> u64 + Send + Sync>;
+
 /// This broker.
 pub struct Here {
     /// Its `node.id`.
@@ -23,6 +26,8 @@ pub struct Here {
     pub started: Instant,
     /// Its events and its figures of the last hour.
     pub history: History,
+    /// Grows while producers write to it or to its leaders.
+    pub fsyncs: Fsyncs,
     lookout: Lookout,
     runtime: Handle,
     latest: Latest<Option<Arc<NodeMetrics>>>,
@@ -33,8 +38,8 @@ struct Latest<T>(Mutex<Option<(T, Instant)>>);
 
 impl Here {
     /// The broker with this id. The runtime is that of the HTTP thread.
-    pub fn new(id: i32, history: History, lookout: Lookout, runtime: Handle) -> Here {
-        Here { id, started: Instant::now(), history, lookout, runtime, latest: Latest(Mutex::new(None)) }
+    pub fn new(id: i32, history: History, fsyncs: Fsyncs, lookout: Lookout, runtime: Handle) -> Here {
+        Here { id, started: Instant::now(), history, fsyncs, lookout, runtime, latest: Latest(Mutex::new(None)) }
     }
 
     /// The broker's figures; `None` if its loop has ended or does not answer within [`LOOK_MAX`]. Blocks the thread.

@@ -37,7 +37,7 @@ pub use call::{Call, Reply};
 pub use caller::Caller;
 pub use front::{Front, protect};
 pub use gateway::Gateway;
-pub use here::Here;
+pub use here::{Fsyncs, Here};
 pub use refusal::Refusal;
 pub use route::Route;
 pub use server::{Bounds, Server, Site};

@@ -10,7 +10,7 @@ pub const SEARCHES_MAX: usize = 8;
 /// Records of a search without `limit`.
 pub const RECORDS_DEFAULT: u64 = 100;
 /// Bytes that one fetch asks for. The broker's loop handles them in one piece, while producers wait.
-pub const FETCH_BYTES_MAX: usize = 512 * 1024;
+pub const FETCH_BYTES_MAX: usize = 128 * 1024;
 /// Bytes of the first fetch of a partition. Most searches need only a few records of each.
 pub const FETCH_BYTES_FIRST: usize = 16 * 1024;
 /// Bytes of a batch after decompression. The search skips a larger batch, and says so.
@@ -33,3 +33,11 @@ pub const ANSWER_MAX: Duration = Duration::from_secs(3);
 pub const OUTAGE_MAX: Duration = Duration::from_secs(20);
 /// How much lower the priority of a search is. It then gets a tenth of a processor that the broker wants, too.
 pub const NICENESS: i32 = 10;
+/// Time after an fsync of the broker in which a search rests between its pieces of work.
+pub const BUSY_AFTER_FSYNC: Duration = Duration::from_millis(50);
+/// The shortest piece of work between two rests.
+pub const WORK_MIN: Duration = Duration::from_micros(100);
+/// A rest is this many times as long as the work before it.
+pub const REST_FACTOR: u32 = 2;
+/// The longest rest. A search that has waited for its reader or for a broker owes no more.
+pub const REST_MAX: Duration = Duration::from_millis(2);

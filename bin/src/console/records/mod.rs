@@ -10,6 +10,7 @@
 //! | `scan`, `sieve`, `hit` | walks through batches, applies the filters, keeps the matches |
 //! | `events`, `export` | the two forms of output |
 //! | `write` | produces records |
+//! | `pace` | rests while producers write |
 //! | `limits` | all bounds |
 //!
 //! A search is a Kafka consumer without a group. It runs on its stream's thread, with a low priority.
@@ -20,6 +21,7 @@ mod export;
 mod hit;
 mod limits;
 mod output;
+mod pace;
 mod plan;
 mod query;
 mod scan;
@@ -36,6 +38,7 @@ use events::Events;
 use export::{Export, Table};
 use hit::Hit;
 use output::{End, Output, Progress};
+use pace::Pace;
 use query::Query;
 use search::Search;
 use slot::{LOOKUPS, SEARCHES};
@@ -53,7 +56,7 @@ pub fn search(call: &mut Call) -> Result<Reply, Refusal> {
             Some(table) => Box::new(Export::new(sink, table, decoder)),
             None => Box::new(Events { sink, decoder }),
         };
-        search.run(call.client(), &mut *output);
+        search.run(Pace::new(call.here().fsyncs.clone()), call.client(), &mut *output);
         drop(slot);
     };
     Ok(Reply::Stream { content_type: table.map_or("text/event-stream", Table::content_type), file_name, write: Box::new(write) })
@@ -90,7 +93,7 @@ fn look_up(call: &mut Call, query: Query) -> Result<Hit, Refusal> {
     let absent = "The partition has no record at this offset. Retention or compaction may have deleted it, \
         or its transaction has not committed.";
     let mut only = Only(Err(Refusal::not_found("RECORD_NOT_FOUND", absent)));
-    Search::start(call, query)?.run(call.client(), &mut only);
+    Search::start(call, query)?.run(Pace::new(call.here().fsyncs.clone()), call.client(), &mut only);
     only.0
 }
 

@@ -5,6 +5,7 @@
 use super::hit::{Hit, take_record};
 use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX};
 use super::output::{End, Output, Progress, Tally};
+use super::pace::Pace;
 use super::query::{Order, Query};
 use super::source::Fetched;
 use crate::cel::{Fault, Subject};
@@ -14,14 +15,15 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Instant;
 
-/// Records and steps of the expression: about a millisecond.
-const WORK_BETWEEN_LOOKS: usize = 20_000;
+/// Records and steps of the expression: about a tenth of a millisecond.
+const WORK_BETWEEN_LOOKS: usize = 1_000;
 
 /// The part of a running search that sees records.
 pub struct Scan<'a> {
     pub query: Query,
     pub progress: Progress,
     pub output: &'a mut dyn Output,
+    pace: Pace,
     reported: Instant,
     work: usize,
 }
@@ -63,13 +65,14 @@ impl Catch {
 
 impl<'a> Scan<'a> {
     /// A scan that has seen no record.
-    pub fn new(query: Query, progress: Progress, output: &'a mut dyn Output) -> Scan<'a> {
-        Scan { query, progress, output, reported: Instant::now(), work: 0 }
+    pub fn new(query: Query, progress: Progress, pace: Pace, output: &'a mut dyn Output) -> Scan<'a> {
+        Scan { query, progress, output, pace, reported: Instant::now(), work: 0 }
     }
 
-    /// Ends the search if its reader has left, and reports the progress when that is due.
+    /// Ends the search if its reader has left, and rests and reports the progress when these are due.
     pub fn look(&mut self) -> Result<(), End> {
         self.work = 0;
+        self.pace.rest();
         if self.output.is_gone() {
             return Err(End::Cancelled);
         }

@@ -7,6 +7,7 @@ use super::cursor::Cursor;
 use super::hit::Hit;
 use super::limits::{ANSWER_MAX, FETCH_BYTES_MAX, HELD_BYTES_MAX};
 use super::output::{End, Output, Progress};
+use super::pace::Pace;
 use super::plan::{self, Offsets};
 use super::query::{Order, Query};
 use super::scan::{Catch, Scan};
@@ -52,9 +53,9 @@ impl Search {
     }
 
     /// Runs it to its end.
-    pub fn run(self, client: &mut Client, output: &mut dyn Output) {
+    pub fn run(self, pace: Pace, client: &mut Client, output: &mut dyn Output) {
         let Search { query, mut source, progress, mut cursors, ends } = self;
-        let mut scan = Scan::new(query, progress, output);
+        let mut scan = Scan::new(query, progress, pace, output);
         let mut steps = || {
             scan.output.progress(&scan.progress)?;
             let end = merge(client, &mut source, &mut scan, &mut cursors)?;
