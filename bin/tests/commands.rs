@@ -88,6 +88,8 @@ const FOR_PEOPLE: &[&str] = &[
     "cluster remove-controller",
     "cluster unregister",
     "cluster finalize",
+    "cluster wait",
+    "docs",
 ];
 
 fn run(words: &[&str]) -> Output {
