@@ -30,13 +30,15 @@ impl Signal {
 pub fn watch() -> Result<Receiver<Signal>, String> {
     let (sender, receiver) = channel();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("Signals can't be watched: {error}."))?;
+    let failed = |error: std::io::Error| format!("Signals can't be watched: {error}.");
+    let runtime = runtime.map_err(failed)?;
+    // Before this function returns: the caller may announce that it is ready, and get a signal at once.
+    let (mut interrupt, mut terminate) = {
+        let _context = runtime.enter();
+        (signal(SignalKind::interrupt()).map_err(failed)?, signal(SignalKind::terminate()).map_err(failed)?)
+    };
     let watch = move || {
         runtime.block_on(async {
-            let (Ok(mut interrupt), Ok(mut terminate)) = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()))
-            else {
-                return;
-            };
             loop {
                 let received = tokio::select! {
                     biased;
@@ -49,10 +51,7 @@ pub fn watch() -> Result<Receiver<Signal>, String> {
             }
         });
     };
-    thread::Builder::new()
-        .name("signals".to_string())
-        .spawn(watch)
-        .map_err(|error| format!("Signals can't be watched: {error}."))?;
+    thread::Builder::new().name("signals".to_string()).spawn(watch).map_err(failed)?;
     Ok(receiver)
 }
 
