@@ -122,16 +122,21 @@ fn a_move_and_a_graceful_stop_are_on_the_timeline() {
         of(answer, "leader_changed").iter().any(|event| fields(&event["fields"], "from cause") == json!([2, "stop"]))
     });
     first.print(&["kafka-topics", "--delete", "--topic", "wide"]);
-    until(&http, "/api/cluster", |cluster| cluster["counts"]["brokers_up"] == 3);
+    first.print(&["cluster", "wait", "--brokers", "3"]);
 
-    first.print(&["kafka-topics", "--create", "--topic", "orders", "--replica-assignment", "2:1"]);
+    // A leader reports a step of a move only if it learns of it from the controller's log first. The active controller always does.
+    let leader = until(&http, "/api/cluster", |cluster| cluster["controller"].is_i64())["controller"].as_i64().expect("checked");
+    let (old, new) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    first.print(&["kafka-topics", "--create", "--topic", "orders", "--replica-assignment", &format!("{leader}:{old}")]);
     produce(&first, "orders", 0, 5);
-    first.print(&["cluster", "drain", "1"]);
-    let answer = until(&http, "/api/events?topic=orders", |answer| !of(answer, "replica_removed").is_empty());
-    assert_eq!(of(&answer, "partition_reassigned")[0]["text"], "User:ANONYMOUS reassigned orders-0: 2,1 -> 2,3");
-    let peers =
-        ["replica_added", "replica_caught_up", "replica_removed"].map(|kind| of(&answer, kind)[0]["fields"]["peer"].clone());
-    assert_eq!(peers, [3, 3, 1]);
+    first.print(&["cluster", "drain", &old.to_string()]);
+    let steps = ["replica_added", "replica_caught_up", "replica_removed"];
+    let answer = until(&http, "/api/events?topic=orders", |answer| steps.iter().all(|kind| !of(answer, kind).is_empty()));
+    assert_eq!(
+        of(&answer, "partition_reassigned")[0]["text"],
+        format!("User:ANONYMOUS reassigned orders-0: {leader},{old} -> {leader},{new}")
+    );
+    assert_eq!(steps.map(|kind| of(&answer, kind)[0]["fields"]["peer"].clone()), [new, new, old]);
 }
 
 #[test]
