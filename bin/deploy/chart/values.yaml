@@ -57,7 +57,7 @@ external:
 console:
   # Serves the console on port 8080 of the service. Otherwise only `kubectl port-forward` reaches it.
   expose: false
-  # What a visitor may do if the cluster has no users: read or write.
+  # The rights of a visitor if the cluster has no users: read or write.
   anonymous: ""
   # Further host names under which browsers reach it.
   hosts: []

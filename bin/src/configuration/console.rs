@@ -6,7 +6,7 @@ use super::{HttpPlace, NodeConfiguration};
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-/// What a visitor without a login may do.
+/// The rights of a visitor without a login.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Anonymous {
     /// The console refuses every change.

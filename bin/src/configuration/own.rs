@@ -23,7 +23,7 @@ pub const HTTP_USERS_FILE: &str = "ottla.http.users.file";
 pub const HTTP_TLS: &str = "ottla.http.tls.enable";
 /// Address of the console and its API: `host:port`, or `off`.
 pub const CONSOLE_LISTENER: &str = "ottla.console.listener";
-/// What a visitor of the console may do in a cluster without logins: `read` or `write`.
+/// The rights of a visitor of the console in a cluster without logins: `read` or `write`.
 pub const CONSOLE_ANONYMOUS: &str = "ottla.console.anonymous";
 /// Further host names under which browsers reach the console.
 pub const CONSOLE_HOSTS: &str = "ottla.console.hosts";

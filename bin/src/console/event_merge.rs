@@ -13,7 +13,7 @@ const SAME_MS: i64 = 2_000;
 /// Milliseconds for which a stream remembers its events. A later second report appears again.
 const REMEMBERED_MS: i64 = 60_000;
 
-/// What a stream has sent lately.
+/// The events that a stream has sent lately.
 #[derive(Debug, Default)]
 pub struct Recent {
     /// The time of each subject, and the brokers that have reported it.

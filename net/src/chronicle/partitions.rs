@@ -22,7 +22,7 @@ const UNKNOWN: &str = "unknown";
 /// The topic and number of a partition, if it still exists.
 pub(super) type Names<'a> = &'a dyn Fn(LogId) -> Option<(String, i32)>;
 
-/// What this broker has last seen of another one.
+/// The last known state of another broker.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Contact {
     /// Its last message.
