@@ -7,6 +7,7 @@ import os
 import select
 import subprocess
 import sys
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from time import sleep
 
@@ -74,8 +75,18 @@ class InOrder(Reading):
 class Member:
     def __init__(self, number, bootstrap, group, topics, reading):
         self.number, self.reading, self.text = number, reading, b""
-        argv = ["kcat", "-q", "-u", "-b", bootstrap, "-f", FORMAT, "-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=500", "-G", group]
-        self.process = subprocess.Popen(argv + topics, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, preexec_fn=with_parent())
+        argv = ["kcat", "-u", "-b", bootstrap, "-f", FORMAT, "-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=500", "-G", group]
+        self.log = tempfile.TemporaryFile()
+        self.process = subprocess.Popen(argv + topics, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log, preexec_fn=with_parent())
+
+    def said(self):
+        """Its standard error so far."""
+        return os.pread(self.log.fileno(), 1 << 24, 0).decode(errors="replace")
+
+    def has_all_partitions(self):
+        """kcat prints a line for each rebalance, with `TOPIC [PARTITION]` for each partition that it gets or loses."""
+        rebalances = [line for line in self.said().splitlines() if " rebalanced " in line] or [""]
+        return rebalances[-1].partition(": assigned: ")[2].count("[") == len(self.reading.digests)
 
     def read(self):
         """Waits a moment for output. Returns False at its end."""
@@ -110,11 +121,17 @@ class Member:
     def leave(self):
         # If the signal comes during a poll, kcat commits that record and does not print it. So it first fills its pipe and waits there.
         sleep(1)
+        # If librdkafka 2.0 is closed during a rebalance, it leaves the group first and commits afterwards, which every broker refuses.
+        # So the second member completes the rebalance that the first one has caused by leaving.
+        if self.number == 1 and not self.has_all_partitions():
+            while not self.has_all_partitions() and self.read():
+                pass
+            sleep(1)
         self.process.terminate()
         while self.read():
             pass
         if self.process.wait() != 0:
-            sys.exit("kcat: status %d" % self.process.returncode)
+            sys.exit("kcat: status %d; %s" % (self.process.returncode, self.said()[-2000:]))
 
 
 def consume(bootstrap, group, topics):
