@@ -20,11 +20,12 @@ pub struct Package {
 /// Our packages, and the ones among them that each may depend on.
 pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
+    ("ottla-plan", &[]),
     ("ottla-core", &["ottla-protocol"]),
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
-    ("ottla-sim", &["ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla", &["ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla-tests", &["ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-sim", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-tests", &["ottla-plan", "ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
     // These two have dependencies only in their tests.
     ("ottla-core-tests", &[]),
     ("ottla-oracle", &[]),

@@ -1,0 +1,113 @@
+//! Plans as text: old versions stay readable, writing and reading change nothing, and a mistake names its line.
+
+use ottla_plan::{ClientKind, CrashKind, Fault, FaultKind, OperationKind, Plan, Setting, Statement, time};
+
+/// Every kind of line of version 1. Add lines to it, but never change one.
+const VERSION_1: &str = include_str!("version-1.plan");
+
+fn names<S: Statement>(lines: impl IntoIterator<Item = S>) -> std::collections::BTreeSet<&'static str> {
+    lines.into_iter().map(|line| line.row().name).collect()
+}
+
+#[test]
+fn a_plan_of_version_1_is_read_and_written_as_it_is() {
+    let plan = Plan::parse(VERSION_1).unwrap();
+    assert_eq!(plan.to_string(), VERSION_1);
+    let crash = Fault { at: 1_000_000, kind: FaultKind::Crash { node: 1, kind: CrashKind::PowerCut, down_us: 300_000 } };
+    assert_eq!(plan.faults[0], crash);
+    assert_eq!(crash.kind.describe(1), "crash of broker 2 (power-cut, back after 300ms)");
+}
+
+#[test]
+fn the_plan_of_version_1_has_every_kind_of_line() {
+    let plan = Plan::parse(VERSION_1).unwrap();
+    assert_eq!(names(plan.faults.iter().map(|it| it.kind.clone())), names(FaultKind::blanks()));
+    assert_eq!(names(plan.clients.iter().map(|it| it.kind.clone())), names(ClientKind::blanks()));
+    assert_eq!(names(plan.operations.iter().map(|it| it.kind.clone())), names(OperationKind::blanks()));
+}
+
+#[test]
+fn the_defaults_of_version_1_stay() {
+    let plan = Plan::parse(VERSION_1).unwrap();
+    for &setting in Setting::ALL.iter().filter(|setting| **setting != Setting::Brokers) {
+        assert_eq!(plan.settings.get(&setting), Some(&setting.row().default), "{setting:?}");
+    }
+}
+
+#[test]
+fn every_sentence_names_only_values_of_its_line() {
+    let faults = FaultKind::blanks().into_iter().map(|it| it.describe(1));
+    let clients = ClientKind::blanks().into_iter().map(|it| it.describe(1));
+    for sentence in faults.chain(clients).chain(OperationKind::blanks().into_iter().map(|it| it.describe(1))) {
+        assert!(!sentence.contains('{'), "{sentence}");
+    }
+}
+
+#[test]
+fn the_order_of_lines_does_not_matter() {
+    let mut lines: Vec<&str> = VERSION_1.lines().collect();
+    lines[2..].reverse();
+    assert_eq!(Plan::parse(&lines.join("\r\n")), Plan::parse(VERSION_1));
+}
+
+#[test]
+fn a_short_plan_has_calm_defaults() {
+    let plan = Plan::parse("# Mine.\nottla-plan 1\n\nat 2s pause broker=3 for=1s  # long\n").unwrap();
+    assert_eq!((plan.brokers(), plan.fault_count(), plan.heal_at, plan.faults[0].kind.node()), (3, 1, 7_000_000, Some(2)));
+    let plan = Plan::parse("ottla-plan 1\nat 2s pause broker=0 for=1s\nset first_broker_id 0\nset net.loss_ppm 1").unwrap();
+    assert_eq!((plan.fault_count(), plan.faults[0].kind.node()), (2, Some(0)));
+}
+
+#[test]
+fn times_keep_every_digit() {
+    for (us, text) in
+        [(0, "0s"), (999, "999us"), (1_000, "1ms"), (1_050, "1.05ms"), (1_000_001, "1.000001s"), (90_000_000, "90s")]
+    {
+        assert_eq!((time::write(us).as_str(), time::read(text)), (text, Ok(us)));
+    }
+}
+
+#[test]
+fn a_mistake_names_its_line() {
+    let error = |text: &str| Plan::parse(text).unwrap_err().to_string();
+    assert_eq!(error(""), "line 1: A plan begins with the line `ottla-plan 1`.");
+    assert_eq!(error("ottla-plan 2\nnew"), "line 1: The plan has version 2, but this program reads only versions up to 1.");
+    for (line, message) in [
+        ("crash", "`crash` begins no statement."),
+        ("seed", "Write `seed NUMBER`."),
+        ("heal 3s", "The plan has `heal` twice."),
+        ("set net.los 1", "`net.los` is no setting."),
+        ("set brokers 0", "`0` is no number from 1 to 64."),
+        ("set net.delay_min 1ms", "net.delay_min (1ms) must be at most net.delay_max (300us)."),
+        ("set disk.stall_max 11s", "disk.stall_max goes from 1us to 10s."),
+        ("topic t partitions=1 replicas=4", "The topic has 4 replicas, but the plan has 3 brokers."),
+        ("at 1 fail-fsync broker=1", "`1` is no time."),
+        ("at 0.5us fail-fsync broker=1", "`0.5us` is finer than a microsecond."),
+        ("at 99999999999999999999s fail-fsync broker=1", "`99999999999999999999s` is longer than 30 days."),
+        ("at 10s fail-fsync broker=1", "The line comes after `heal 9s`."),
+        ("at 1s burn", "`burn` is no fault."),
+        ("at 1s pause broker=1", "`pause` needs `for=TIME`."),
+        ("at 1s pause node=1 for=1s", "`pause` has no `node`. It takes broker, for."),
+        ("at 1s pause broker=0 for=1s", "broker: `0` is no broker."),
+        ("at 1s pause broker=4 for=1s", "The plan has no broker 4."),
+        ("at 1s split brokers=1,1 for=1s", "`brokers` has broker 1 twice."),
+        ("at 1s client=0 produce topic=t", "The plan has no client 0."),
+    ] {
+        let error = error(&format!("ottla-plan 1\nheal 9s\n{line}"));
+        assert!(error.starts_with(&format!("line 3: {message}")), "{error}");
+    }
+}
+
+#[test]
+fn no_damaged_line_makes_the_reader_panic() {
+    for line in VERSION_1.lines().skip(2) {
+        for (place, _) in line.char_indices() {
+            for damage in ["", "é", "=", "-", "99999999999999999999"] {
+                let text = format!("ottla-plan 1\nset brokers 5\n{}{damage}{}", &line[..place], &line[place + 1..]);
+                if let Ok(plan) = Plan::parse(&text) {
+                    assert_eq!(Plan::parse(&plan.to_string()), Ok(plan), "{text}");
+                }
+            }
+        }
+    }
+}
