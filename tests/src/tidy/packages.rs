@@ -21,11 +21,12 @@ pub struct Package {
 pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
     ("ottla-plan", &[]),
+    ("ottla-history", &[]),
     ("ottla-core", &["ottla-protocol"]),
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
-    ("ottla-sim", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-sim", &["ottla-plan", "ottla-history", "ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla-tests", &["ottla-plan", "ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-tests", &["ottla-plan", "ottla-history", "ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
     // These two have dependencies only in their tests.
     ("ottla-core-tests", &[]),
     ("ottla-oracle", &[]),
