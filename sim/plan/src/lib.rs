@@ -29,6 +29,7 @@ mod fault;
 mod field;
 mod operation;
 mod plan;
+mod reach;
 mod reader;
 mod setting;
 pub mod time;
