@@ -2,6 +2,7 @@
 //!
 //! Does not know what a world can run, or which faults brokers survive. The code that runs a plan checks that.
 
+use crate::check_clients::{check_client, check_operation};
 use crate::statement::{Argument, Statement};
 use crate::{Error, Field, Plan, Setting, Topic, time};
 
@@ -52,13 +53,15 @@ impl Plan {
             if self.clients[..n].iter().any(|other| other.id == client.id) {
                 return Err((Part::Client(n), format!("The plan has client {} twice.", client.id)));
             }
-            self.check_line(0, client.kind.clone().arguments()).map_err(|why| (Part::Client(n), why))?;
+            self.check_line(0, client.kind.clone().arguments())
+                .and_then(|()| check_client(&client.kind, &self.clients[..n]))
+                .map_err(|why| (Part::Client(n), why))?;
         }
         for (n, fault) in self.faults.iter().enumerate() {
             self.check_line(fault.at, fault.kind.clone().arguments()).map_err(|why| (Part::Fault(n), why))?;
         }
         for (n, operation) in self.operations.iter().enumerate() {
-            self.check_client(operation.client)
+            check_operation(operation, &self.clients)
                 .and_then(|()| self.check_line(operation.at, operation.kind.clone().arguments()))
                 .map_err(|why| (Part::Operation(n), why))?;
         }
@@ -105,13 +108,6 @@ impl Plan {
         } else {
             Ok(())
         }
-    }
-
-    fn check_client(&self, id: usize) -> Result<(), String> {
-        if self.clients.iter().any(|client| client.id == id) {
-            return Ok(());
-        }
-        Err(format!("The plan has no client {id}. Add a line `client {id} …`."))
     }
 
     fn check_line(&self, at: u64, mut arguments: Vec<Argument<'_>>) -> Result<(), String> {

@@ -23,6 +23,7 @@ mod statement;
 
 mod arguments;
 mod check;
+mod check_clients;
 mod client;
 mod error;
 mod fault;
@@ -36,11 +37,11 @@ pub mod time;
 mod topic;
 mod writer;
 
-pub use client::{Client, ClientKind};
+pub use client::{Client, ClientKind, Sharing};
 pub use error::Error;
 pub use fault::{CrashKind, End, Fault, FaultKind};
 pub use field::{Choice, Field};
-pub use operation::{Operation, OperationKind};
+pub use operation::{Acks, Coordinator, Counting, Fate, Operation, OperationKind, Side, Which};
 pub use plan::{Plan, VERSION};
 pub use setting::{Setting, SettingRow, Unit};
 pub use statement::{Argument, Statement, StatementRow};

@@ -99,6 +99,24 @@ fn a_mistake_names_its_line() {
 }
 
 #[test]
+fn a_mistake_of_a_client_or_an_operation_names_its_line() {
+    let head = "ottla-plan 1\ntopic t partitions=1 replicas=1\nclient 0 plain\nclient 1 member group=g topics=t";
+    for (line, message) in [
+        ("at 1s client=0 commit", "Client 0 is `plain`, but `commit` needs a client that is `member`."),
+        ("at 1s client=0 produce topic=t bytes=7", "`bytes` is 7, but goes from 8 to 500000 here."),
+        ("at 1s client=0 produce topic=t records=1000 bytes=501", "`bytes` is 501, but goes from 8 to 500 here."),
+        ("at 1s client=0 fetch topic=t partition=1", "The topic `t` has the partitions 0 to 0."),
+        ("client 2 member group=g topics=t protocol=consumer", "The members of a group have the same topics and protocol"),
+        ("client 2 member group=h topics=", "A member needs at least one topic"),
+        ("client 2 member group=h topics=t session=5s", "`rebalance` is 4s, but must be at least 5s."),
+        ("client 2 transactional id=", "`id` needs a name"),
+    ] {
+        let error = Plan::parse(&format!("{head}\n{line}")).unwrap_err().to_string();
+        assert!(error.starts_with(&format!("line 5: {message}")), "{error}");
+    }
+}
+
+#[test]
 fn no_damaged_line_makes_the_reader_panic() {
     for line in VERSION_1.lines().skip(2) {
         for (place, _) in line.char_indices() {
