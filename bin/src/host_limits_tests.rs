@@ -198,6 +198,7 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
         seed: 1,
         raft: ottla_core::broker::RaftSettings::default(),
         settings: Vec::new(),
+        first_producer_epoch: 0,
         mutant: Mutant::default(),
     };
     let mut recovery = Recovery::new(config, inventory);

@@ -392,6 +392,7 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
         profile: node.profile.clone(),
         upkeep: node.upkeep,
         security: node.security.clone(),
+        first_producer_epoch: 0,
         mutant: Mutant::default(),
     }
 }

@@ -290,6 +290,12 @@ impl Broker {
         self.coordinators.groups.runtime.state(log_id)
     }
 
+    /// The leader of a log as this broker knows it, for checkers.
+    #[must_use]
+    pub fn leadership(&self, log_id: LogId) -> Option<&crate::partition::Leadership> {
+        self.local.leaders.get(log_id)
+    }
+
     /// The cluster's state as this broker knows it, for checkers.
     #[must_use]
     pub fn cluster(&self) -> &ClusterState {

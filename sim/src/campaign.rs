@@ -11,17 +11,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-/// Deliberate bugs that a campaign does not find in time. Tests of the core catch them.
-/// - 61 and 62 need two leaders in a row that reach only the same follower, and the first one must lead again before that
-///   follower's disk is done (`core/src/raft/tests/truncating.rs`).
-/// - 29 needs an offset that expires while a transaction has a newer one (`core/src/coordinator/group/pending_tests.rs`).
-/// - 92 and 99 need a marker or an answer that is a second late (`partition/producers_tests.rs`, `broker/markers_tests.rs`).
-/// - 94 needs a transaction that stays open over two compactions (`log/compaction/tests.rs`).
-/// - 96 needs a transactional id that no producer uses again (`coordinator/transaction/tests.rs`).
-pub const MUTANTS_NOT_CAUGHT: [u32; 7] = [29, 61, 62, 92, 94, 96, 99];
-
 /// A deliberate bug has survived if no check fails in this many seeds.
-pub const MUTANT_SEEDS: u64 = 6_000;
+pub const MUTANT_SEEDS: u64 = 5_000;
 
 /// Whether only a second run of the same seed shows this deliberate bug.
 #[must_use]

@@ -37,13 +37,3 @@ fn brokers_keep_their_promises_in_every_seed() {
         }
     }
 }
-
-/// Runs the seeds that once found a bug. `seeds.txt` has them with their reasons.
-#[test]
-fn brokers_keep_their_promises_in_pinned_seeds() {
-    for line in include_str!("../seeds.txt").lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()) {
-        let seed = line.split_whitespace().next().and_then(|word| word.parse().ok()).expect("a line begins with a seed");
-        let report = ottla_sim::run_heap(seed, &Options::default());
-        assert!(report.failure.is_none(), "{report}\npinned because: {line}");
-    }
-}

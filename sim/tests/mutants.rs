@@ -5,7 +5,7 @@
 //! `cargo sim mutants > sim/mutants.txt` renews them.
 
 use ottla_core::mutant::Mutant;
-use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS, MUTANTS_NOT_CAUGHT};
+use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS};
 use ottla_sim::{Options, Report};
 
 /// The seed that caught the bug before. A new bug has none yet.
@@ -37,9 +37,8 @@ fn the_first_seed_catches_the_canary() {
 #[test]
 #[ignore = "slow; `.ci/run test` runs it"]
 fn the_simulator_catches_every_deliberate_bug() {
-    let known = Mutant::ALL.into_iter().filter(|(number, _)| !MUTANTS_NOT_CAUGHT.contains(number));
     let is_caught =
         |number, mutant| first_kill(mutant, seed_of(number), 1).or_else(|| first_kill(mutant, 0, MUTANT_SEEDS)).is_some();
-    let survivors: Vec<_> = known.filter(|(number, mutant)| !is_caught(*number, *mutant)).collect();
+    let survivors: Vec<_> = Mutant::ALL.into_iter().filter(|(number, mutant)| !is_caught(*number, *mutant)).collect();
     assert!(survivors.is_empty(), "these deliberate bugs survived {MUTANT_SEEDS} seeds: {survivors:?}");
 }

@@ -342,6 +342,7 @@ pub fn config(broker: BrokerId, voters: &[BrokerId]) -> BrokerConfig {
         seed: 7,
         raft: ottla_core::broker::RaftSettings::default(),
         settings: Vec::new(),
+        first_producer_epoch: 0,
         mutant: Mutant::None,
     }
 }

@@ -175,8 +175,17 @@ impl Local {
     fn coordinator_context(&self, now: Now, log_id: LogId, key: Caller) -> Context<'_> {
         let random = self.controller.draw(&[now.monotonic.0, log_id.0, key.request, key.part as u64]);
         let (cluster, settings) = (self.controller.state(), self.controller.settings());
-        let (room, mutant) = (self.room_for_records(now, log_id), self.mutant);
-        Context { now: self.coordinator_clock(now), random, broker: self.broker, cluster, settings, room, mutant }
+        let (room, first_producer_epoch, mutant) = (self.room_for_records(now, log_id), self.first_producer_epoch, self.mutant);
+        Context {
+            now: self.coordinator_clock(now),
+            random,
+            broker: self.broker,
+            cluster,
+            settings,
+            room,
+            first_producer_epoch,
+            mutant,
+        }
     }
 
     /// The clocks by which coordinators count timeouts.

@@ -58,7 +58,8 @@ impl Broker {
     /// Takes each lost replica one step further. Returns their requests to the controller.
     pub(super) fn renew_lost(&mut self, now: Now, out: &mut Outputs) -> Vec<VoterRequest> {
         let mut requests = Vec::new();
-        if !self.local.controller.is_registered() {
+        let waits = self.config.mutant.is(Mutant::NoRenewalAtLevelZero) && self.cluster().level() == 0;
+        if !self.local.controller.is_registered() || waits {
             return requests;
         }
         for log_id in self.local.replicas.offline().collect::<Vec<_>>() {

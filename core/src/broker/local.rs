@@ -18,6 +18,7 @@ pub(crate) struct Local {
     pub(crate) broker: BrokerId,
     pub(crate) cluster_id: String,
     pub(crate) mutant: Mutant,
+    pub(crate) first_producer_epoch: i16,
     /// Whether consumers read from a replica in their own rack.
     pub(crate) is_rack_aware: bool,
     /// `replica.lag.time.max.ms`.

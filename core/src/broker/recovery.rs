@@ -128,6 +128,7 @@ impl Recovery {
                 broker: self.config.broker,
                 cluster_id: self.config.cluster_id.clone(),
                 mutant: self.config.mutant,
+                first_producer_epoch: self.config.first_producer_epoch,
                 is_rack_aware: self.settings.text("replica.selector.class").is_some_and(|class| class.ends_with(RACK_AWARE)),
                 replica_lag_ms_max: self.settings.replica_lag_time_max_ms,
                 fetch_bytes_max: self

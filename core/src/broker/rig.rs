@@ -490,6 +490,7 @@ fn config(settings: &[(&str, &str)], raft: RaftSettings) -> BrokerConfig {
         seed: 7,
         raft,
         settings: settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),
+        first_producer_epoch: 0,
         mutant: Mutant::None,
     }
 }

@@ -60,7 +60,9 @@ fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: 
         _ if !members.is_voter(from) => return None,
         VoterChange::Settle(term) => {
             members.pending.take()?;
-            members.term = members.term.max(term);
+            if !mutant.is(Mutant::SettledTermForgotten) {
+                members.term = members.term.max(term);
+            }
         }
         VoterChange::Promote(broker) | VoterChange::Demote(broker) => {
             if members.pending.replace(broker).is_some_and(|other| other != broker) && !mutant.is(Mutant::TwoVotersAtOnce) {

@@ -101,7 +101,16 @@ impl World {
         self.decisions += 1;
         let random = keyed(7, &[self.decisions]);
         let (cluster, settings) = (&self.cluster, &self.settings);
-        Context { now: self.now, random, broker: BrokerId(1), cluster, settings, room: self.room, mutant: self.mutant }
+        Context {
+            now: self.now,
+            random,
+            broker: BrokerId(1),
+            cluster,
+            settings,
+            room: self.room,
+            first_producer_epoch: 0,
+            mutant: self.mutant,
+        }
     }
 
     fn command(&mut self, command: Command) {

@@ -567,7 +567,7 @@ impl LogScan {
     pub(crate) fn finish(mut self) -> Scanned {
         self.forget_indexes();
         self.log.drop_empty_segment();
-        self.remove.extend(self.archive.take_unusable());
+        self.remove.extend(self.archive.take_unusable().into_iter().filter(|_| !self.mutant.is(Mutant::HalfIndexKept)));
         self.log.set_archive(self.archive.finish());
         // An empty file at the end is a segment whose first append was lost. The next append needs its name.
         for (number, found) in self.files.iter().enumerate() {

@@ -7,6 +7,7 @@
 //! Knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
 
 use crate::ids::LogId;
+use crate::mutant::Mutant;
 use crate::time::Instant;
 
 /// Milliseconds without a compaction after one that found too little free space. It would probably fill the disk again.
@@ -66,9 +67,9 @@ impl Cleaner {
     }
 
     /// Whether a compaction has to end for lack of space.
-    pub(crate) fn is_out_of_room(&mut self, now: Instant) -> bool {
+    pub(crate) fn is_out_of_room(&mut self, now: Instant, mutant: Mutant) -> bool {
         if self.is_disk_full {
-            self.pause_until = now.plus_ms(ROOM_PAUSE_MS);
+            self.pause_until = now.plus_ms(if mutant.is(Mutant::CompactionRestsLong) { 600_000 } else { ROOM_PAUSE_MS });
         }
         self.is_disk_full
     }

@@ -58,6 +58,7 @@ use crate::ids::{BrokerId, DiskId, Index, LogId, Offset, Term};
 use crate::log::{
     CatchUpPlan, CompactCommand, Members, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
 };
+use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::time::{Instant, Now};
 use bytes::Bytes;
@@ -252,7 +253,7 @@ impl RaftGroup {
             // at once.
             skip_bcast_commit: id != LogId::CONTROLLER,
             // Raft 0.7 may join entries that do not follow each other, and joined appends would have no bound.
-            batch_append: false,
+            batch_append: config.mutant.is(Mutant::AppendsJoined),
             max_committed_size_per_ready: 256 * 1024,
             ..raft::Config::default()
         };

@@ -376,7 +376,7 @@ impl Replicas {
                     group.is_dirty = true;
                     self.dirty.push(*id);
                 }
-                group.mark(&mut self.meta);
+                group.mark(&mut self.meta, self.config.mutant);
                 self.tails.count(group.limit_tail(self.tails.share()));
             }
         }

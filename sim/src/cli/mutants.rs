@@ -3,7 +3,7 @@
 use super::words::Words;
 use ottla_core::mutant::Mutant;
 use ottla_sim::Options;
-use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS, MUTANTS_NOT_CAUGHT};
+use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS};
 
 /// The bugs to catch, and the seeds for each of them.
 pub struct Hunt {
@@ -29,10 +29,6 @@ impl Hunt {
         let mut survivors = 0;
         println!("{:>6}  {:<30} {:<22} {:>8}", "number", "deliberate bug", "caught by", "in seed");
         for (number, mutant) in Mutant::ALL.into_iter().filter(|(n, _)| self.only.is_none_or(|(o, _)| o == *n)) {
-            if self.only.is_none() && MUTANTS_NOT_CAUGHT.contains(&number) {
-                println!("{number:>6}  {:<30} a test of the core", format!("{mutant:?}"));
-                continue;
-            }
             let campaign = Campaign {
                 base: self.base,
                 seeds: self.seeds,

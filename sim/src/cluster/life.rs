@@ -143,6 +143,7 @@ impl Cluster {
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),
             raft: self.shape.raft,
             settings: self.shape.settings.clone(),
+            first_producer_epoch: 0,
             mutant: self.shape.mutant,
         }
     }

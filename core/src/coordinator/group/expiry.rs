@@ -72,7 +72,9 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Grou
         if group.offsets.pending.has(topic, partition) && !turn.context.mutant.is(Mutant::ExpiryOverridesPending) {
             return false;
         }
-        if is_of_deleted_topic(turn.context.cluster, topic, value) {
+        let is_taken_for_deleted =
+            turn.context.mutant.is(Mutant::UnknownTopicIsDeleted) && turn.context.cluster.topic(topic).is_none();
+        if is_of_deleted_topic(turn.context.cluster, topic, value) || is_taken_for_deleted {
             return true;
         }
         if is_kept(topic) && !turn.context.mutant.is(Mutant::ExpiryIgnoresMembers) {

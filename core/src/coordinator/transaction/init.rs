@@ -21,8 +21,8 @@ use super::{Answer, Producer, State, Transaction, TransactionVersion};
 use crate::protocol::ErrorCode;
 use std::collections::BTreeMap;
 
-/// Decides. `fresh` is an unused producer id.
-pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Producer>, fresh: i64, now_ms: i64) -> Step {
+/// Decides. `fresh` is an unused producer id, with the epoch in which a new transactional id begins.
+pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Producer>, fresh: Producer, now_ms: i64) -> Step {
     let Some(known) = known else { return started(fresh, timeout_ms, now_ms) };
     if known.state.is_ending() {
         return Step::refuse(ErrorCode::ConcurrentTransactions);
@@ -45,7 +45,7 @@ pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Produce
     }
     let epoch = if is_repeated { present.epoch } else { present.epoch.saturating_add(1) };
     let (producer, last_epoch) = if epoch > CLIENT_EPOCH_MAX {
-        (Producer { id: fresh, epoch: 0 }, former.map_or(-1, |former| former.epoch))
+        (Producer { epoch: 0, ..fresh }, former.map_or(-1, |former| former.epoch))
     } else {
         (Producer { epoch, ..present }, if is_repeated { known.last_epoch } else { former.map_or(-1, |former| former.epoch) })
     };
@@ -53,13 +53,12 @@ pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Produce
     Step { write: Some(next), answer: Ok(Answer::Producer(producer)) }
 }
 
-fn started(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Step {
-    let producer = Producer { id: producer_id, epoch: 0 };
+fn started(producer: Producer, timeout_ms: i32, now_ms: i64) -> Step {
     let transaction = Transaction {
         state: State::Empty,
         producer,
         last_epoch: -1,
-        previous_producer_id: producer_id,
+        previous_producer_id: producer.id,
         next_producer_id: -1,
         timeout_ms,
         partitions: BTreeMap::new(),

@@ -5,7 +5,7 @@
 //! scanned. As in Kafka, timeouts are rounded up to the next check: see
 //! `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
 
-use super::{Answer, Ask, Ending, Question, State, Transaction, end, init, listing, partitions, record};
+use super::{Answer, Ask, Ending, Producer, Question, State, Transaction, end, init, listing, partitions, record};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Decision, Timers};
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
@@ -68,11 +68,16 @@ impl Coordinator for Transactions {
         let (id, step) = match ask.question {
             Question::Init { transactional_id: id, timeout_ms, former } => {
                 let known = self.ids.get(&id);
-                let step = match ask.producer_id {
-                    Some(fresh) => init::init(known, timeout_ms, former, fresh, now_ms),
+                let mut step = match ask.producer_id {
+                    Some(id) => {
+                        init::init(known, timeout_ms, former, Producer { id, epoch: context.first_producer_epoch }, now_ms)
+                    }
                     None => Step::refuse(ErrorCode::CoordinatorLoadInProgress),
                 };
-                if step.write.as_ref().is_some_and(|next| next.state == State::PrepareAbort) {
+                if let Some(next) = step.write.as_mut().filter(|next| next.state == State::PrepareAbort) {
+                    if context.mutant.is(Mutant::EpochRaisedTwice) {
+                        next.producer.epoch = next.producer.epoch.wrapping_add(1);
+                    }
                     changes.push(CoordinatorChange::TransactionFenced { transactional_id: id.clone() });
                 }
                 (id, step)

@@ -193,7 +193,7 @@ impl RaftGroup {
             Place::Over => return self.end_compacting(round),
             Place::OnDisk(..) | Place::Away | Place::Removing(_) => return false,
         };
-        job.is_abandoned |= round.cleaner.is_out_of_room(now);
+        job.is_abandoned |= round.cleaner.is_out_of_room(now, round.config.mutant);
         let is_last = job.is_abandoned || compaction.is_over();
         if job.appends.len() >= if is_last { 1 } else { APPENDS_MAX } {
             return false;
@@ -220,7 +220,7 @@ impl RaftGroup {
             matches!(&step, CompactionStep::Read { file, .. } if file == open)
                 || matches!(&step, CompactionStep::Remove(files) if files.contains(open))
         };
-        if job.appends.values().any(is_used) {
+        if job.appends.values().any(is_used) && !round.config.mutant.is(Mutant::PassReadsEarly) {
             job.held = Some(step);
             return false;
         }

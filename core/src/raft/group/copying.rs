@@ -21,6 +21,7 @@ use crate::limits::{SNAPSHOT_COPIES_MAX, SNAPSHOT_LEASE_MS, SNAPSHOT_PART_BYTES_
 use crate::log::{
     FileRange, Install, LogScan, LogStart, Manifest, MetaRecord, ProducerTable, ScanStep, Scanned, decode_producers,
 };
+use crate::mutant::Mutant;
 use crate::raft::MessageKind;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
@@ -215,6 +216,7 @@ impl RaftGroup {
         let commit = self.raw.raft.raft_log.committed;
         // Raft knows entries that arrived since the last visit. The log does not.
         let term = self.raw.raft.raft_log.term(commit).expect("what is committed is kept, or the entry before the start");
+        let term = if config.mutant.is(Mutant::SnapshotAsksLog) { self.log().term(Index(commit)).0 } else { term };
         let metadata = message.mut_snapshot().mut_metadata();
         (metadata.index, metadata.term) = (commit, term);
         metadata.set_conf_state(self.raw.raft.store().conf_state());

@@ -110,7 +110,7 @@ impl RaftGroup {
             let ticket = self.tickets.pop_front().expect("looked at above");
             // After a truncation, the same entries may have come back and may still be on their way to the disk. So only a ticket
             // from after the truncation tells raft that they are durable.
-            if ticket.truncation == self.truncations || round.config.mutant.is(Mutant::EarlierSuffixCounted) {
+            if ticket.truncation == self.truncations {
                 number = Some(ticket.number);
             }
             self.send(ticket.messages, round);
@@ -137,7 +137,7 @@ impl RaftGroup {
                 let is_in_log = (log.first_index()..=log.last_index()).contains(&index);
                 !entry.data.is_empty() || (is_in_log && log.term(index).0 == entry.term && log.entry(index).is_some())
             };
-            if !message.entries.iter().all(is_here) {
+            if !message.entries.iter().all(is_here) && !round.config.mutant.is(Mutant::StaleEntriesSent) {
                 continue;
             }
             self.add_epochs(round.config, &mut message);

@@ -16,7 +16,9 @@ impl RaftGroup {
                 if leads {
                     let last = self.last_proposed();
                     self.lag.begin(self.members.brokers().filter(|broker| *broker != self.me), last, round.now.monotonic);
-                    self.members.learners().for_each(|learner| self.lag.forget(learner));
+                    if !round.config.mutant.is(Mutant::LaggingLearnerPromoted) {
+                        self.members.learners().for_each(|learner| self.lag.forget(learner));
+                    }
                     self.membership.covers = last;
                 }
             }

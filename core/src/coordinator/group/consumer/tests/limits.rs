@@ -26,6 +26,7 @@ fn a_group_has_a_bounded_number_of_members() {
         cluster: &cluster,
         settings: &settings,
         room: Ok(()),
+        first_producer_epoch: 0,
         mutant: Mutant::None,
     };
     let mut group = ConsumerGroup::default();
