@@ -29,7 +29,6 @@ use ottla_core::config::BrokerSettings;
 use ottla_core::controller::ListenerEndpoint;
 use ottla_core::error::Fatal;
 use ottla_core::input::Input;
-use ottla_core::mutant::Mutant;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
 use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
@@ -393,7 +392,10 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
         upkeep: node.upkeep,
         security: node.security.clone(),
         first_producer_epoch: 0,
-        mutant: Mutant::default(),
+        #[cfg(not(feature = "deliberate-bugs"))]
+        mutant: ottla_core::mutant::Mutant::default(),
+        #[cfg(feature = "deliberate-bugs")]
+        mutant: crate::deliberate_bug::chosen(),
     }
 }
 
