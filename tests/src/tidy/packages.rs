@@ -26,6 +26,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
     ("ottla-sim", &["ottla-plan", "ottla-history", "ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
     ("ottla-tests", &["ottla-plan", "ottla-history", "ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
     // These two have dependencies only in their tests.
     ("ottla-core-tests", &[]),
@@ -35,7 +36,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
 pub const RUNTIMES: &[(&str, &[&str])] =
-    &[("tokio", &["ottla"]), ("madsim", &["ottla-sim", "ottla-tests"]), ("clap", &["ottla"])];
+    &[("tokio", &["ottla"]), ("madsim", &["ottla-sim", "ottla-tests"]), ("clap", &["ottla", "ottla-jepsen"])];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.
 ///
