@@ -4,8 +4,9 @@
 //! only after `failures_max` failures, and then reports the first ones in the order of the seeds.
 
 use crate::report::{Counters, Failure, FailureKind, Report};
-use crate::run::{Options, run_heap};
+use crate::{Options, draw_around, draw_plan, run_plan, run_plan_on_madsim};
 use ottla_core::mutant::Mutant;
+use ottla_plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,6 +14,17 @@ use std::time::Instant;
 
 /// A deliberate bug has survived if no check fails in this many seeds.
 pub const MUTANT_SEEDS: u64 = 5_000;
+
+/// The deliberate bug with this number; 0 is none.
+///
+/// # Errors
+/// No bug has this number.
+pub fn mutant_of(number: u64) -> Result<Mutant, String> {
+    let found = Mutant::ALL.into_iter().chain([(0, Mutant::None)]).find(|(other, _)| u64::from(*other) == number);
+    found
+        .map(|(_, mutant)| mutant)
+        .ok_or_else(|| format!("there is no deliberate bug {number}; `cargo sim mutants --list` lists them"))
+}
 
 /// Whether only a second run of the same seed shows this deliberate bug.
 #[must_use]
@@ -40,14 +52,37 @@ pub struct Campaign {
 }
 
 impl Campaign {
-    fn run_one(&self, seed: u64) -> Report {
-        if self.is_madsim { crate::run_madsim(seed, &self.options) } else { run_heap(seed, &self.options) }
+    fn run_one(&self, plan: &Plan) -> Report {
+        let report = if self.is_madsim { run_plan_on_madsim(plan, &self.options) } else { run_plan(plan, &self.options) };
+        report.unwrap_or_else(|error| Report {
+            seed: plan.seed,
+            hash: 0,
+            simulated_us: 0,
+            counters: Counters::default(),
+            failure: Some(Failure {
+                kind: FailureKind::Harness,
+                check: "harness".into(),
+                what: format!("The simulator can run each plan that it draws, but it refuses this one: {error}"),
+                at: 0,
+                faults: "none".into(),
+            }),
+        })
     }
 
-    /// Runs a seed again, on its own thread. Returns whether the run differs from the first one, and notes that in the first
+    /// Runs a plan in the way of this campaign: once or twice, on the event heap or over madsim.
+    #[must_use]
+    pub fn judge(&self, plan: &Plan) -> Report {
+        let mut report = self.run_one(plan);
+        if self.is_checked_twice {
+            self.differs(plan, &mut report);
+        }
+        report
+    }
+
+    /// Runs a plan again, on its own thread. Returns whether the run differs from the first one, and notes that in the first
     /// report.
-    fn differs(&self, seed: u64, report: &mut Report) -> bool {
-        let again = std::thread::scope(|scope| scope.spawn(|| self.run_one(seed)).join()).expect("a run doesn't panic");
+    fn differs(&self, plan: &Plan, report: &mut Report) -> bool {
+        let again = std::thread::scope(|scope| scope.spawn(|| self.run_one(plan)).join()).expect("a run doesn't panic");
         let is_mismatch = again != *report;
         if is_mismatch && report.failure.is_none() {
             report.failure = Some(Failure {
@@ -132,6 +167,14 @@ struct Done {
 /// # Panics
 /// A worker panicked, which is a bug of the simulator.
 pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary {
+    run_around(campaign, None, on_failure)
+}
+
+/// The same, but each seed keeps the lines of `given`, and draws only the others.
+///
+/// # Panics
+/// As for [`run`].
+pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn(&Report) + Sync) -> Summary {
     let next = AtomicU64::new(0);
     let done: Mutex<BTreeMap<u64, Done>> = Mutex::new(BTreeMap::new());
     std::thread::scope(|scope| {
@@ -142,11 +185,12 @@ pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary 
                     if n >= campaign.seeds {
                         return;
                     }
-                    let seed = campaign.base + n;
+                    let seed = campaign.base.wrapping_add(n);
                     let start = Instant::now();
-                    let mut report = campaign.run_one(seed);
+                    let plan = given.map_or_else(|| draw_plan(seed), |given| draw_around(given, seed));
+                    let mut report = campaign.run_one(&plan);
                     let wall_us = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
-                    let is_mismatch = campaign.is_checked_twice && campaign.differs(seed, &mut report);
+                    let is_mismatch = campaign.is_checked_twice && campaign.differs(&plan, &mut report);
                     if report.failure.is_some() {
                         on_failure(&report);
                     }

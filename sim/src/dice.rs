@@ -1,8 +1,8 @@
 //! Derives all random numbers of a run from one seed. A number comes from a numbered stream, or is computed from a key.
 //!
-//! The fate of the n-th message of a link, or of the n-th operation of a disk, depends only on (seed, link or disk, n). So a plan
-//! with one fault less leaves the rest of the run nearly unchanged. Append new streams at the end and never renumber them: that
-//! would change the run of every pinned seed.
+//! The fate of the n-th message of a link, or of the n-th operation of a disk, depends only on (seed, link or disk, n). No key
+//! contains a time or the position of a line. So a plan with one fault less leaves the rest of the run nearly unchanged. Append
+//! new streams at the end and never renumber them: that would change the run of every plan of the corpus.
 
 use ottla_core::random::{Random, keyed};
 

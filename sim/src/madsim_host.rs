@@ -15,28 +15,39 @@ mod disk;
 mod io;
 mod world;
 
-use crate::plan::Plan;
+use crate::plan::{Plan, draw_plan};
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::run::Options;
 use madsim::runtime::Runtime;
 use std::time::Duration;
 
-/// Maximum duration of a run in simulated seconds.
+/// A run ends at most so many simulated seconds after its healing.
 const TIME_MAX_S: u64 = 120;
 
-/// Runs a seed with the real shell over madsim, on its own thread.
+/// Runs the plan of a seed with the real shell over madsim.
+///
+/// # Panics
+/// The simulator refuses the plan that it has drawn, which is a bug of the simulator.
 #[must_use]
 pub fn run_madsim(seed: u64, options: &Options) -> Report {
+    run_plan_on_madsim(&draw_plan(seed), options).unwrap_or_else(|error| panic!("the plan of seed {seed} can't run: {error}"))
+}
+
+/// Runs a plan with the real shell over madsim, on its own thread.
+///
+/// # Errors
+/// The simulator can't run the plan, or brokers don't promise to survive it.
+pub fn run_plan_on_madsim(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, ottla_plan::Error> {
+    let plan = Plan::new(plan, options.mutant)?;
+    let seed = plan.seed;
     let options = *options;
     let worker = std::thread::Builder::new().name(format!("madsim seed {seed}")).spawn(move || {
         crate::panics::catch(move || {
-            let mut plan = Plan::of(seed);
-            plan.shape.mutant = options.mutant;
             let mut config = madsim::Config::default();
-            config.net.send_latency =
-                Duration::from_micros(plan.shape.net.delay_us_min)..Duration::from_micros(plan.shape.net.delay_us_max.max(1_000));
+            config.net.send_latency = Duration::from_micros(plan.shape.net.delay_us_min)
+                ..Duration::from_micros(plan.shape.net.delay_us_max.max(1_000) + 1);
             let mut runtime = Runtime::with_seed_and_config(seed, config);
-            runtime.set_time_limit(Duration::from_secs(TIME_MAX_S));
+            runtime.set_time_limit(Duration::from_micros(plan.heal_at) + Duration::from_secs(TIME_MAX_S));
             runtime.block_on(world::go(seed, plan, options.is_traced))
         })
     });
@@ -45,7 +56,7 @@ pub fn run_madsim(seed: u64, options: &Options) -> Report {
         Ok(Err(_)) => Err("the thread of the run ended without a result".to_string()),
         Err(error) => Err(format!("no thread: {error}")),
     };
-    outcome.unwrap_or_else(|what| Report {
+    Ok(outcome.unwrap_or_else(|what| Report {
         seed,
         hash: 0,
         simulated_us: 0,
@@ -57,5 +68,5 @@ pub fn run_madsim(seed: u64, options: &Options) -> Report {
             at: 0,
             faults: "see the replay with --madsim".into(),
         }),
-    })
+    }))
 }

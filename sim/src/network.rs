@@ -8,36 +8,17 @@
 mod narrow;
 
 pub(crate) use narrow::Narrow;
+pub(crate) use ottla_plan::End;
 
 use crate::dice::{Draw, Stream, draw};
 use narrow::Queues;
 use std::collections::BTreeMap;
-use std::fmt;
 
-/// One end of a link.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum End {
-    /// A broker, by its place.
-    Broker(usize),
-    /// A client, by its place.
-    Client(usize),
-}
-
-impl End {
-    fn key(self) -> u64 {
-        match self {
-            End::Broker(n) => 2 * u64::try_from(n).expect("few brokers"),
-            End::Client(n) => 2 * u64::try_from(n).expect("few clients") + 1,
-        }
-    }
-}
-
-impl fmt::Display for End {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            End::Broker(n) => write!(f, "broker {n}"),
-            End::Client(n) => write!(f, "client {n}"),
-        }
+/// The part of a draw's key that names one end of a link.
+fn key(end: End) -> u64 {
+    match end {
+        End::Broker(n) => 2 * n64(n),
+        End::Client(n) => 2 * n64(n) + 1,
     }
 }
 
@@ -203,7 +184,7 @@ impl Network {
             return Fate::default();
         }
         if let Some((_, ppm)) = self.lossy.get(&(from, to)).filter(|(until, _)| now < *until)
-            && draw(self.seed, Stream::Net, &[lane.0.key(), lane.1.key(), u64::from(class), sent.count, 11]).ppm(*ppm)
+            && draw(self.seed, Stream::Net, &[key(lane.0), key(lane.1), u64::from(class), sent.count, 11]).ppm(*ppm)
         {
             self.lost_on_link += 1;
             return Fate::default();
@@ -247,7 +228,7 @@ impl Sent {
     /// Arrival time of the next message if it is not lost, and the rest of its draw.
     fn arrival(&mut self, seed: u64, settings: &NetSettings, now: u64, lane: Lane) -> (u64, Draw) {
         self.count += 1;
-        let mut dice = draw(seed, Stream::Net, &[lane.0.key(), lane.1.key(), u64::from(lane.2), self.count]);
+        let mut dice = draw(seed, Stream::Net, &[key(lane.0), key(lane.1), u64::from(lane.2), self.count]);
         let mut delay = if settings.is_exponential {
             settings.delay_us_min + dice.exponential(settings.delay_us_max.saturating_sub(settings.delay_us_min) / 4)
         } else {

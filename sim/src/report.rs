@@ -280,22 +280,20 @@ pub struct Report {
     pub failure: Option<Failure>,
 }
 
-/// The report for people, with the command that replays the run.
+/// The report for people.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.failure {
             None => write!(f, "seed {} passed: hash {:016x}", self.seed, self.hash),
             Some(failure) => write!(
                 f,
-                "Check {} failed. {} Seed {}, simulated time {}, trace hash {:016x}. Last faults: {}.\n\
-                 replay: cargo sim replay {} --trace",
+                "Check {} failed. {} Seed {}, simulated time {}, trace hash {:016x}. Last faults: {}.",
                 failure.check,
                 failure.what,
                 self.seed,
                 crate::trace::clock(failure.at).trim_start(),
                 self.hash,
                 failure.faults,
-                self.seed,
             ),
         }
     }

@@ -1,4 +1,4 @@
-//! Runs one seed on the event heap, from the plan to the verdict.
+//! Runs one plan on the event heap, up to the verdict.
 //!
 //! 1. Faults and clients run until the plan heals the cluster.
 //! 2. All replicas must become equal while no client writes (`run/quiet.rs`).
@@ -24,23 +24,24 @@ use crate::cluster::{Cluster, Happening};
 use crate::dice::{Stream, draw};
 use crate::hearing::{Hearing, Place};
 use crate::network::HEALED_DELAY_US_MAX;
-use crate::plan::{Fault, Plan};
+use crate::plan::{Fault, Plan, draw_plan};
 use crate::report::{FailureKind, Report};
 use crate::tally::Tallies;
 use crate::timeline::Timeline;
-use crate::trace::clock;
 use crate::wire;
 use bytes::Bytes;
 use ottla_core::ids::ConnectionId;
 use ottla_core::mutant::Mutant;
+use ottla_plan::Error;
 use std::collections::BTreeMap;
 
 /// A healed cluster must recover within so many simulated microseconds.
 pub const RECOVERY_US: u64 = 30_000_000;
-/// Maximum number of events in a run. A run with more of them is in an endless loop.
+/// A run has at most so many events for each [`EVENTS_US`] of its plan. A run with more of them is in an endless loop.
 const EVENTS_MAX: u64 = 3_000_000;
+const EVENTS_US: u64 = 15_000_000;
 
-/// How to run a seed.
+/// How to run a plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// The deliberate bug in the brokers.
@@ -74,6 +75,10 @@ struct Run {
     /// Requests of idempotent producers, for replays: client, broker and frame.
     volleys: Vec<(usize, usize, Bytes)>,
     asks_fresh_leaders: bool,
+    /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
+    forgetting: Option<(usize, u64)>,
+    /// The run ends at this time, even if its checks are not complete.
+    until_us: u64,
     hearing: Option<Hearing>,
     /// Set while no client may write.
     quiet: Option<Quiet>,
@@ -93,39 +98,54 @@ const QUIET_TOKEN: u64 = FAULT_TOKENS - 4;
 const TALLY_TOKEN: u64 = FAULT_TOKENS - 6;
 const OPERATOR_TOKEN: u64 = FAULT_TOKENS - 7;
 
-/// Runs a seed on the event heap.
+/// Runs the plan of a seed on the event heap.
+///
+/// # Panics
+/// The simulator refuses the plan that it has drawn, which is a bug of the simulator.
 #[must_use]
 pub fn run_heap(seed: u64, options: &Options) -> Report {
-    let mut run = Run::new(seed, options);
-    run.go();
-    run.report()
+    run_plan(&draw_plan(seed), options).unwrap_or_else(|error| panic!("the plan of seed {seed} can't run: {error}"))
 }
 
-/// The same, and returns the text of its timeline, which the console opens.
-#[must_use]
-pub fn run_with_timeline(seed: u64, options: &Options) -> (Report, String) {
-    let mut run = Run::new(seed, options);
+/// Runs a plan on the event heap. The options choose the deliberate bug, not the plan's `bug` line.
+///
+/// # Errors
+/// The simulator can't run the plan, or brokers don't promise to survive it.
+pub fn run_plan(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, Error> {
+    run_plan_until(plan, options, u64::MAX)
+}
+
+/// The same, but the run ends without its final checks before the first event at `until_us` or later.
+///
+/// # Errors
+/// As for [`run_plan`].
+pub fn run_plan_until(plan: &ottla_plan::Plan, options: &Options, until_us: u64) -> Result<Report, Error> {
+    let mut run = Run::new(plan, options)?;
+    run.until_us = until_us;
+    run.go();
+    Ok(run.report())
+}
+
+/// Runs a plan, and returns the text of its timeline, which the console opens.
+///
+/// # Errors
+/// As for [`run_plan`].
+pub fn run_with_timeline(plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, String), Error> {
+    let mut run = Run::new(plan, options)?;
     run.cluster.trace.timeline = Some(Box::new(Timeline::new(run.cluster.shape.brokers)));
     run.go();
     let report = run.report();
     let text = run.cluster.trace.timeline.take().expect("it was set above").into_text(&report);
-    (report, text)
+    Ok((report, text))
 }
 
 impl Run {
-    fn new(seed: u64, &Options { mutant, is_traced }: &Options) -> Run {
-        let mut plan = Plan::of(seed);
-        plan.shape.mutant = mutant;
-        if is_traced {
-            println!("seed {seed}: {:#?}\n{:#?}\n{:?}", plan.shape, plan.topics, plan.workload);
-            for fault in &plan.faults {
-                println!("planned {} {}", clock(fault.at), fault.kind);
-            }
-            println!("planned {} heal", clock(plan.heal_at));
-        }
+    fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
+        let plan = Plan::new(plan, mutant)?;
+        let seed = plan.seed;
         let host = |actor| Host { actor, waiting: Waiting::Nothing, connections: BTreeMap::new() };
         let hosts = Actor::all(seed, &plan).into_iter().map(host).collect();
-        Run {
+        Ok(Run {
             shared: Shared::new(&plan),
             cluster: Cluster::new(seed, plan.shape, is_traced),
             hosts,
@@ -135,10 +155,12 @@ impl Run {
             owners: BTreeMap::new(),
             volleys: Vec::new(),
             quiet: None,
-            tallies: Tallies::of(seed),
-            asks_fresh_leaders: draw(seed, Stream::Swarm, &[6]).below(4) == 0,
+            tallies: plan.has_tally.then(Tallies::new),
+            asks_fresh_leaders: plan.asks_fresh_leaders,
+            forgetting: plan.forgetting,
+            until_us: u64::MAX,
             hearing: None,
-        }
+        })
     }
 
     fn go(&mut self) {
@@ -156,7 +178,8 @@ impl Run {
         for id in 0..self.hosts.len() {
             self.drive(id, Outcome::Ready);
         }
-        while self.cluster.failure().is_none() {
+        let events_max = EVENTS_MAX * (1 + self.heal_at / EVENTS_US);
+        while self.cluster.failure().is_none() && self.cluster.next_at().is_none_or(|at| at < self.until_us) {
             let happening = self.cluster.step();
             if !self.cluster.watch.fresh.is_empty() {
                 self.ask_fresh_leaders();
@@ -169,8 +192,8 @@ impl Run {
                         "The event heap is empty before the end of the run.".into(),
                     );
                 }
-                if self.cluster.trace.events > EVENTS_MAX {
-                    let what = format!("A cluster at rest is quiet, but this run took {EVENTS_MAX} events.");
+                if self.cluster.trace.events > events_max {
+                    let what = format!("A cluster at rest is quiet, but this run took {events_max} events.");
                     self.cluster.fail(FailureKind::Liveness, "quiet", what);
                 }
                 continue;
@@ -359,8 +382,7 @@ impl Run {
             if !self.shared.topics.iter().any(|plan| plan.name == topic && !plan.is_mortal) {
                 continue;
             }
-            self.tokens += 1;
-            let mut dice = draw(self.cluster.seed, Stream::Checks, &[self.tokens]);
+            let mut dice = draw(self.cluster.seed, Stream::Checks, &[u64::try_from(node).expect("few"), log_id.0, 6]);
             let version = 4;
             let frame = wire::list_offsets(topic, partition, -1, -1, version, 1);
             let delay_us = dice.log_between(1, 20_000);

@@ -60,9 +60,9 @@ pub(crate) struct Tallies {
 }
 
 impl Tallies {
-    /// The clients of a run. Only one run in eight has any.
-    pub(crate) fn of(seed: u64) -> Option<Tallies> {
-        (draw(seed, Stream::Swarm, &[72]).below(8) == 0).then(|| Tallies {
+    /// The clients of a run.
+    pub(crate) fn new() -> Tallies {
+        Tallies {
             log_id: None,
             clients: (0..CLIENTS).map(|_| Client::default()).collect(),
             connections: CONNECTIONS,
@@ -71,7 +71,7 @@ impl Tallies {
             greatest: 0,
             is_final: false,
             is_done: false,
-        })
+        }
     }
 
     /// The faults are over.

@@ -6,4 +6,5 @@ mod elastic;
 mod heap_seeds;
 mod madsim_seeds;
 mod mutants;
+mod plans;
 mod timeline;

@@ -142,6 +142,12 @@ statements! {
             bytes_per_s: u64 as Count "rate",
             queue_bytes: u64 as Count "queue",
         }
+        SlowLink "slow-link" "for {for}, messages from {from} to {to} take {by} longer" {
+            from: End as End "from",
+            to: End as End "to",
+            us: u64 as Time "for",
+            extra_us: u64 as Time "by",
+        }
         CutClient "cut-client" "client {client} and broker {broker} can't reach each other for {for}" {
             client: usize as Client "client",
             node: usize as Broker "broker",
@@ -178,6 +184,8 @@ statements! {
         FillDisk "fill-disk" "the disk of broker {broker} is full for {for}" {
             node: usize as Broker "broker",
             us: u64 as Time "for",
+            /// The disk is only below the broker's reserve, and still takes writes.
+            is_nearly: bool as Flag "nearly" = "no",
         }
         FailSync "fail-fsync" "the next fsync of broker {broker} fails" {
             node: usize as Broker "broker",

@@ -5,6 +5,28 @@ use ottla_core::mutant::Mutant;
 use ottla_sim::Options;
 use ottla_sim::campaign::{self, Campaign, MUTANT_SEEDS};
 
+/// `sim mutants --help`.
+pub const HELP: &str = "\
+Show that the simulator catches deliberate bugs: for each one, run seeds until a check fails.
+
+Usage: cargo sim mutants [OPTIONS]
+
+  --max-seeds N      give up on a bug after so many seeds (default 6000)
+  --base SEED        first seed (default 0)
+  --workers N        number of threads (default: one per processor)
+  --only NUMBER      only this bug
+
+Exit code: 0 if a check caught every bug, else 1.
+
+Example:
+  cargo sim mutants --only 3";
+
+/// Takes the options of the command.
+pub fn parse(words: &mut Words) -> Result<super::Job, String> {
+    let hunt = Hunt::parse(words)?;
+    Ok(Box::new(move || Ok(hunt.run())))
+}
+
 /// The bugs to catch, and the seeds for each of them.
 pub struct Hunt {
     seeds: u64,

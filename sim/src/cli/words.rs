@@ -37,8 +37,13 @@ impl Words {
 
     /// Takes `--name NUMBER`, or returns the default.
     pub fn number(&mut self, name: &str, default: u64) -> Result<u64, String> {
-        let Some(word) = self.value(name, "a number")? else { return Ok(default) };
-        number(&word).ok_or_else(|| format!("{name} needs a number, not {word}"))
+        Ok(self.optional_number(name)?.unwrap_or(default))
+    }
+
+    /// Takes `--name NUMBER`.
+    pub fn optional_number(&mut self, name: &str) -> Result<Option<u64>, String> {
+        let Some(word) = self.value(name, "a number")? else { return Ok(None) };
+        number(&word).map(Some).ok_or_else(|| format!("{name} needs a number, not {word}"))
     }
 
     /// Takes `--workers NUMBER`. The default is the number of processors.

@@ -120,7 +120,7 @@ impl Cluster {
         let lies = self.nodes[node].disk.lies();
         for (file, honest, durable) in lies {
             let FileName::Segment { log_id, base_index, .. } = file else { continue };
-            let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, base_index.0, 9]);
+            let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.nodes[node].life, log_id.0, base_index.0, 9]);
             let bound = self.provable_end(node, log_id);
             let Some(log) = self.watch.mirror(node).log(log_id) else { continue };
             let ends = (base_index.0..=bound.0).map_while(|n| log.place(Index(n)).filter(|(other, ..)| *other == file));
@@ -153,7 +153,7 @@ impl Cluster {
     pub(crate) fn crash_forgetting(&mut self, node: usize, entries_max: u64, down_us: Option<u64>) {
         // The power cut may keep a mark that was on its way, so its entries must stay, too.
         self.crash(node, CrashKind::PowerCut, down_us);
-        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 11]);
+        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.nodes[node].life, u64::MAX, 11]);
         let mirror = self.watch.mirror(node);
         let mut forgotten = Vec::new();
         for log_id in mirror.logs() {

@@ -17,7 +17,7 @@ impl Cluster {
             return;
         }
         self.counters.folders_failed += 1;
-        for change in disk.fail_folder(&logs, self.now) {
+        for change in disk.fail_folder(&logs) {
             self.disk_changed(node, change);
         }
         if self.is_up(node) {
@@ -44,7 +44,7 @@ impl Cluster {
         }
         self.trace.fault(self.now, Some(node), format!("the folder of broker {node} works again"));
         self.mend_folder(node);
-        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 15]);
+        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.nodes[node].life, u64::MAX, 15]);
         let down_us = dice.log_between(1_000, 500_000);
         match dice.below(3) {
             0 => self.crash(node, CrashKind::PowerCut, Some(down_us)),

@@ -88,7 +88,7 @@ impl Cluster {
             }
         });
         // The kernel may evict pages after recovery has read them.
-        disk.evict(self.now);
+        disk.evict();
         self.look_at_disk(node);
         self.counters.passed_over += passed_over;
         match born {
@@ -208,7 +208,7 @@ impl Cluster {
             self.lose_lies(node);
         }
         let this = &mut self.nodes[node];
-        let loss = this.disk.crash(kind, self.now);
+        let loss = this.disk.crash(kind);
         this.life += 1;
         this.inbox.clear();
         this.tally_inbox.clear();
@@ -278,13 +278,15 @@ impl Cluster {
         self.counters.hangs += 1;
     }
 
-    /// Makes a disk full for a while: below its reserve, or without any space.
+    /// Leaves a disk without any space for a while.
     pub(crate) fn fill_disk(&mut self, node: usize, us: u64) {
+        self.nodes[node].disk.fill(self.now + us);
+        self.fill_disk_nearly(node, us);
+    }
+
+    /// Fills a disk beyond its broker's reserve for a while.
+    pub(crate) fn fill_disk_nearly(&mut self, node: usize, us: u64) {
         let until = self.now + us;
-        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 10]);
-        if dice.below(3) > 0 {
-            self.nodes[node].disk.fill(until);
-        }
         self.nodes[node].full_until = until;
         self.tell_room(node);
         self.schedule(until, Event::Room { node });

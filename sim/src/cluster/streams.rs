@@ -143,7 +143,7 @@ impl Cluster {
         if std::mem::replace(&mut link.is_broken, true) {
             return;
         }
-        let mut dice = draw(self.seed, Stream::Net, &[connection.0, self.now, 5]);
+        let mut dice = draw(self.seed, Stream::Net, &[connection.0, 5]);
         let (soon, late) = (dice.log_between(1_000, 3_000_000), dice.log_between(1_000, 3_000_000));
         self.schedule(self.now + soon, Event::CloseClient { connection });
         self.schedule(self.now + late, Event::CloseBroker { connection });
@@ -294,7 +294,7 @@ impl Cluster {
         link.is_open_at_broker = false;
         let (client, node) = (link.client, link.node);
         let at = self.net.send_stream(self.now, End::Broker(node), End::Client(client), 0);
-        let mut dice = draw(self.seed, Stream::Net, &[connection.0, self.now, 6]);
+        let mut dice = draw(self.seed, Stream::Net, &[connection.0, 6]);
         let at = at.unwrap_or(self.now + dice.log_between(10_000, 3_000_000));
         self.schedule(at, Event::CloseClient { connection });
     }
