@@ -8,6 +8,7 @@
 
 mod broker_settings;
 mod broker_table;
+mod by_name;
 mod change;
 mod effective;
 mod other_tables;
@@ -17,6 +18,7 @@ mod topic_table;
 
 pub use broker_settings::BrokerSettings;
 pub use broker_table::BROKER_SETTINGS;
+pub use by_name::broker_setting;
 pub use change::{Change, ChangeFault, ConfigKind, Edit, changed, check_sizes, values_bytes};
 pub use effective::{
     BrokerLayers, Effective, Source, Synonym, Values, broker_value, cluster_values, resource_value, topic_value,
@@ -30,12 +32,6 @@ pub use topic_table::TOPIC_SETTINGS;
 #[must_use]
 pub fn topic_setting(name: &str) -> Option<&'static Setting> {
     TOPIC_SETTINGS.iter().find(|setting| setting.name == name)
-}
-
-/// A broker setting by name.
-#[must_use]
-pub fn broker_setting(name: &str) -> Option<&'static Setting> {
-    BROKER_SETTINGS.iter().find(|setting| setting.name == name)
 }
 
 /// The broker setting whose name is most similar to a mistyped one, see [`nearest_setting`].
