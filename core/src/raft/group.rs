@@ -466,6 +466,7 @@ impl RaftGroup {
 
     /// The replica's state, for the simulator's checks.
     #[must_use]
+    #[inline]
     pub fn view(&self) -> LogView {
         let raft = &self.raw.raft;
         let log = self.log();

@@ -304,7 +304,9 @@ impl Replicas {
                         continue;
                     }
                     self.dropped.refused += u64::from(!group.step(&self.config, now.monotonic, from, message));
-                    self.touch(id);
+                    if !core::mem::replace(&mut group.is_dirty, true) {
+                        self.dirty.push(id);
+                    }
                 }
             }
         }
@@ -369,7 +371,7 @@ impl Replicas {
                 self.tails.adjust();
             }
             for (id, group) in &mut self.groups {
-                if id.0 % phases != phase {
+                if phases > 1 && id.0 % phases != phase {
                     continue;
                 }
                 if group.tick(&self.config, now.monotonic) && !group.is_dirty {
@@ -406,7 +408,7 @@ impl Replicas {
             hash_order(&mut dirty);
         }
         let mut made = Vec::new();
-        for id in dirty.drain(..) {
+        for &id in &dirty {
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.is_dirty = false;
             group.visit(&mut Round {
@@ -433,6 +435,7 @@ impl Replicas {
             }
         }
         self.intake.end_round();
+        dirty.clear();
         self.dirty = dirty;
         self.forget_removed();
         self.begin_asking(now, &made);

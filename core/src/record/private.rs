@@ -139,7 +139,8 @@ fn header(total: usize, base_offset: Offset, epoch: LeaderEpoch) -> BatchHeader 
 /// The bytes of the record before the payload. The header count follows the payload, one zero byte.
 fn record(kind: PrivateKind, payload_bytes: usize) -> Vec<u8> {
     let payload_bytes = i32::try_from(payload_bytes).expect("payloads are bounded far below 2 GiB");
-    let mut inner = vec![0, 0, 0]; // attributes, timestamp delta, offset delta
+    let mut inner = Vec::with_capacity(16);
+    inner.extend_from_slice(&[0, 0, 0]); // attributes, timestamp delta, offset delta
     varint::put_i32(&mut inner, 4);
     inner.extend_from_slice(&KEY_VERSION.to_be_bytes());
     inner.extend_from_slice(&kind.number().to_be_bytes());

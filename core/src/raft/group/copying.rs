@@ -525,6 +525,9 @@ impl RaftGroup {
 
     /// Sends the messages about snapshots.
     pub(super) fn say(&mut self, round: &mut Round<'_>) {
+        if self.said.is_empty() {
+            return;
+        }
         for (to, name, message) in self.said.drain(..) {
             round.outbox.other(to, MessageKind::Copy.number(), message.encode(name));
         }

@@ -130,9 +130,10 @@ impl RaftGroup {
 
     /// Sends snapshots, reads requested parts, and ends loans.
     pub(super) fn lend(&mut self, round: &mut Round<'_>) {
-        let wanted = core::mem::take(&mut self.raw.raft.store().catchup.borrow_mut().snapshot_wanted);
+        while let Some(peer) = self.raw.raft.store().catchup.borrow_mut().snapshot_wanted.pop_first() {
+            self.lending.wanted.insert(peer);
+        }
         if self.is_leader() {
-            self.lending.wanted.extend(wanted);
             self.offer_snapshot(round);
         } else {
             self.lending.wanted.clear();

@@ -43,7 +43,9 @@ impl RaftGroup {
             self.say(round);
             self.tell_wish();
         }
-        round.events.extend(self.events.drain(..).map(|event| (self.id, event)));
+        if !self.events.is_empty() {
+            round.events.extend(self.events.drain(..).map(|event| (self.id, event)));
+        }
     }
 
     fn handle_readies(&mut self, round: &mut Round<'_>) {
@@ -295,6 +297,9 @@ impl RaftGroup {
 
     fn start_catch_up_reads(&mut self, round: &mut Round<'_>) {
         let store = self.raw.raft.store();
+        if store.catchup.borrow().wanted.is_empty() {
+            return;
+        }
         let wanted = core::mem::take(&mut store.catchup.borrow_mut().wanted);
         if !self.is_leader() {
             return;
