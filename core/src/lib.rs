@@ -48,6 +48,7 @@ pub mod random;
 pub mod record;
 pub mod security;
 pub mod time;
+mod tracked;
 
 /// The wire protocol: a package of its own (`core/protocol`), below all modules.
 pub use ottla_protocol as protocol;

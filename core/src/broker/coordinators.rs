@@ -263,7 +263,7 @@ impl Broker {
                 continue;
             };
             let is_committed = raft.high_watermark() == raft.log().log_end();
-            if self.local.replicas.next_place(log_id).is_ok() && is_committed && partition.askers().next().is_none() {
+            if self.local.replicas.next_place(log_id).is_ok() && is_committed && !partition.has_askers() {
                 self.coordinators.candidates.remove(&log_id);
                 host(self, now, log_id, out);
             }

@@ -56,7 +56,7 @@ impl Broker {
         for log_id in led {
             self.observe_leadership(now, log_id);
         }
-        let mut news = self.local.leaders.take_delta();
+        let mut news = if self.local.leaders.has_news() { self.local.leaders.take_delta() } else { None };
         if now.monotonic >= self.repeat_at && !self.config.mutant.is(Mutant::LeadersNotRepeated) {
             self.repeat_at = now.monotonic.plus_ms(REPEAT_MS);
             news = self.local.leaders.full(self.config.broker);

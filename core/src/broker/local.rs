@@ -10,6 +10,7 @@ use crate::mutant::Mutant;
 use crate::partition::{LeaderTable, OfflineTable, Partitions};
 use crate::raft::Replicas;
 use crate::time::Now;
+use crate::tracked::Tracked;
 use std::collections::BTreeSet;
 
 /// Replicas and metadata of a broker.
@@ -31,8 +32,8 @@ pub(crate) struct Local {
     pub(crate) full_logs: BTreeSet<LogId>,
     pub(crate) replicas: Replicas,
     pub(crate) controller: Controller,
-    pub(crate) partitions: Partitions,
-    pub(crate) leaders: LeaderTable,
+    pub(crate) partitions: Tracked<Partitions>,
+    pub(crate) leaders: Tracked<LeaderTable>,
     pub(crate) offline: OfflineTable,
     /// The authorizer.
     pub(crate) gate: Gate,

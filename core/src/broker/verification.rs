@@ -283,7 +283,9 @@ impl Broker {
 
     /// Each request that may go on asks the coordinator, is appended, or waits for those before it.
     pub(super) fn look_at_unverified(&mut self, now: Now, out: &mut Outputs) {
-        while let Some(number) = self.verification.woken.pop_first() {
+        while self.verification.has_news()
+            && let Some(number) = self.verification.woken.pop_first()
+        {
             let Some(held) = self.verification.held.get(&number).filter(|held| held.until.is_none()) else { continue };
             let view = self.local.view_for(now, held.reply);
             let (unknown, is_behind) = self.verification.unknown(number, |claim, log_id| claim.is_known(&view, log_id));
@@ -358,8 +360,9 @@ impl Broker {
             .filter_map(|(log_id, place)| if let Place::Refused(error) = place { Some((log_id, error)) } else { None })
             .collect();
         for (log_id, error) in &refused {
-            for behind in self.verification.queues.get(&(*log_id, claim.producer.id)).into_iter().flatten() {
-                let held = self.verification.held.get_mut(behind).expect("a queue has held requests only");
+            let verification = &mut *self.verification;
+            for behind in verification.queues.get(&(*log_id, claim.producer.id)).into_iter().flatten() {
+                let held = verification.held.get_mut(behind).expect("a queue has held requests only");
                 if held.claim.producer == claim.producer {
                     held.places.insert(*log_id, Place::Refused(*error));
                 }

@@ -29,6 +29,7 @@ use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::random::{keyed, keyed_uuid};
 use crate::time::Instant;
+use crate::tracked::Tracked;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -75,7 +76,7 @@ pub(super) struct Lead {
     term: Term,
     seed: u64,
     settings: BrokerSettings,
-    shadow: ClusterState,
+    shadow: Tracked<ClusterState>,
     in_flight: VecDeque<InFlight>,
     next_number: u64,
     waiting: Vec<Waiting>,
@@ -117,7 +118,7 @@ impl Lead {
             term,
             seed,
             settings,
-            shadow: state.clone(),
+            shadow: Tracked::new(state.clone()),
             in_flight: VecDeque::new(),
             next_number: 0,
             waiting: Vec::new(),
@@ -330,16 +331,16 @@ impl Lead {
     }
 
     /// Changes with every proposal made, applied or lost.
-    pub(super) fn revision(&self) -> (Term, u64, usize) {
-        (self.term, self.next_number, self.in_flight.len())
+    pub(super) fn revision(&self) -> (Term, u64, usize, u64) {
+        (self.term, self.next_number, self.in_flight.len(), self.shadow.revision())
     }
 
     pub(super) fn check_invariants(&self, state: &ClusterState) {
-        let mut expect = state.clone();
+        let mut expect = std::borrow::Cow::Borrowed(state);
         for entry in &self.in_flight {
-            expect.apply(&entry.command);
+            expect.to_mut().apply(&entry.command);
         }
-        assert_eq!(expect, self.shadow, "the shadow is the applied state and what is in flight");
+        assert_eq!(*expect, *self.shadow, "the shadow is the applied state and what is in flight");
         assert!(self.in_flight.iter().map(|e| e.number).is_sorted(), "proposals keep their order");
     }
 
@@ -360,7 +361,7 @@ impl Lead {
     }
 
     fn rebuild_shadow(&mut self, state: &ClusterState) {
-        self.shadow = state.clone();
+        *self.shadow = state.clone();
         for entry in &self.in_flight {
             self.shadow.apply(&entry.command);
         }

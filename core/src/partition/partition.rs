@@ -167,6 +167,12 @@ impl Partition {
         !self.pending.is_empty()
     }
 
+    /// Whether any asker waits for a batch.
+    #[must_use]
+    pub fn has_askers(&self) -> bool {
+        !self.acks.is_empty() || !self.pending.is_empty()
+    }
+
     /// Everybody who waits for a batch, collected or appended.
     pub fn askers(&self) -> impl Iterator<Item = Asker> {
         self.acks.iter().map(|appended| appended.asker).chain(self.pending.iter().map(|pending| pending.asker))
