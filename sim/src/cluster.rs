@@ -39,6 +39,8 @@ use ottla_core::input::Input;
 use ottla_core::invariants::Checked;
 use ottla_core::output::Outputs;
 use ottla_core::record::Codecs;
+use ottla_core::time::Instant;
+use shuffle::Shuffler;
 use std::collections::BTreeMap;
 use streams::Link;
 
@@ -89,6 +91,8 @@ struct Node {
     stop_down_us: Option<u64>,
     timer_number: u64,
     timer_at: u64,
+    /// The deadline on the broker's clock for which the timer is set.
+    timer_for: Instant,
     /// The life of each peer to which this broker believes to be connected; 0 for none.
     sessions: Vec<u64>,
     /// Whether it runs the present release from its next start on, although the cluster began with the previous one.
@@ -115,6 +119,7 @@ pub(crate) struct Cluster {
     links: BTreeMap<ConnectionId, Link>,
     next_connection: u64,
     outputs: Outputs,
+    shuffler: Shuffler,
     pub(crate) watch: Watch,
     pub(crate) trace: Trace,
     pub(crate) counters: Counters,
@@ -150,6 +155,7 @@ impl Cluster {
                 stop_down_us: None,
                 timer_number: 0,
                 timer_at: u64::MAX,
+                timer_for: Instant(0),
                 checked: Checked::default(),
                 is_upgraded: false,
                 is_replaced: false,
@@ -165,6 +171,7 @@ impl Cluster {
             links: BTreeMap::new(),
             next_connection: 0,
             outputs: Outputs::default(),
+            shuffler: Shuffler::default(),
             watch: Watch::new(shape.brokers),
             trace: Trace::new(is_printing),
             counters: Counters::default(),

@@ -43,12 +43,11 @@ impl Trace {
 
     /// Adds bytes to the hash.
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
-        let mut words = bytes.chunks_exact(8);
-        for word in &mut words {
-            self.number(u64::from_le_bytes(word.try_into().expect("eight bytes")));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.number(u64::from_le_bytes(*word));
         }
         let mut last = [0_u8; 8];
-        let rest = words.remainder();
         last[..rest.len()].copy_from_slice(rest);
         self.number(u64::from_le_bytes(last) ^ (u64::try_from(bytes.len()).expect("small") << 56));
     }

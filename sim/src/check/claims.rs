@@ -30,6 +30,9 @@ impl Watch {
     /// Takes the claims of a broker after a round. Skips the logs whose claims did not change.
     pub(crate) fn said(&mut self, node: usize, views: &[LogSeen]) -> Result<(), Breach> {
         self.advanced.clear();
+        if self.nodes[node].seen == views {
+            return Ok(());
+        }
         let mut seen = std::mem::take(&mut self.nodes[node].seen);
         let mut is_proved = true;
         for (place, view) in views.iter().enumerate() {

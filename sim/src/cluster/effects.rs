@@ -164,6 +164,9 @@ impl Cluster {
             self.schedule(at, Event::Desync { from: node, to });
             return;
         }
+        if let ([Some(at), None], None) = (fate.at, fate.replay_at) {
+            return self.schedule(at, Event::Peer { from: node, to, life, frame });
+        }
         for at in fate.at.into_iter().flatten() {
             self.schedule(at, Event::Peer { from: node, to, life, frame: frame.clone() });
         }

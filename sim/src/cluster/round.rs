@@ -3,7 +3,6 @@
 
 use super::brief::brief;
 use super::event::Event;
-use super::shuffle::shuffle;
 use super::{Cluster, n64};
 use crate::check::breach::Breach;
 use crate::dice::{Stream, draw};
@@ -115,6 +114,10 @@ impl Cluster {
     pub(super) fn arm_timer(&mut self, node: usize) {
         let this = &mut self.nodes[node];
         let Some(deadline) = this.broker.as_ref().and_then(Broker::next_deadline) else { return };
+        if deadline.at == this.timer_for && (self.now + 2..u64::MAX).contains(&this.timer_at) {
+            return;
+        }
+        this.timer_for = deadline.at;
         // Never at the present instant: a broker that repeats such a deadline would stop simulated time.
         let at = this.clock.when(deadline.at, self.now).max(self.now + 1);
         if at == this.timer_at {
@@ -128,13 +131,13 @@ impl Cluster {
 
     /// Performs the outputs of a round in another order, and perhaps crashes before the last one.
     pub(super) fn perform(&mut self, node: usize) {
-        let mut list: Vec<Output> = self.outputs.drain().collect();
-        if list.is_empty() {
+        if self.outputs.is_empty() {
             return;
         }
+        let mut list: Vec<Output> = self.outputs.drain().collect();
         let (life, rounds) = (self.nodes[node].life, self.nodes[node].rounds);
         let mut dice = draw(self.seed, Stream::Schedule, &[n64(node), life, rounds, 1]);
-        shuffle(&mut list, &mut dice);
+        self.shuffler.shuffle(&mut list, &mut dice);
         let mut crash_before = None;
         if self.is_buggy {
             let mut dice = draw(self.seed, Stream::Buggify, &[n64(node), life, rounds]);
