@@ -7,7 +7,6 @@
 //! Knows neither plans nor workloads. Those call [`Cluster::step`] and the methods that inject faults. There is one thread, and
 //! no other clock or order, so the same calls give the same run.
 
-mod brief;
 mod damage;
 mod effects;
 mod event;
@@ -15,6 +14,7 @@ mod folders;
 mod groups;
 mod life;
 mod links;
+mod looking;
 mod rebuild;
 mod round;
 mod shuffle;
@@ -25,6 +25,7 @@ use crate::check::group_log::GroupLog;
 use crate::check::watch::Watch;
 use crate::clock::Clock;
 use crate::disk::{CrashKind, SimDisk};
+use crate::look::Recorder;
 use crate::network::{End, Network};
 use crate::report::{Counters, Failure, FailureKind};
 use crate::shape::Shape;
@@ -162,7 +163,7 @@ impl Cluster {
                 sessions: vec![0; shape.brokers],
             })
             .collect();
-        Cluster {
+        let mut cluster = Cluster {
             seed,
             now: 0,
             agenda: Agenda::default(),
@@ -183,7 +184,11 @@ impl Cluster {
             group_logs: Vec::new(),
             failure: None,
             shape,
+        };
+        if is_printing {
+            cluster.record(Recorder::printing());
         }
+        cluster
     }
 
     /// The first broken promise, if any.
@@ -195,7 +200,7 @@ impl Cluster {
     pub(crate) fn fail(&mut self, kind: FailureKind, check: &str, what: String) {
         if self.failure.is_none() {
             let failure = Failure { kind, check: check.to_string(), what, at: self.now, faults: self.trace.recent_faults() };
-            self.trace.line(self.now, "X", &format!("{check}: {}", failure.what));
+            self.tell(|recorder| recorder.broken(check, &failure.what));
             self.failure = Some(failure);
         }
     }
@@ -227,6 +232,7 @@ impl Cluster {
     // ---- time ----
 
     fn schedule(&mut self, at: u64, event: Event) {
+        let event = self.with_cause(event);
         self.agenda.push(at.max(self.now), event);
     }
 
@@ -234,6 +240,7 @@ impl Cluster {
     pub(crate) fn ask_tally(&mut self, node: usize, connection: ConnectionId, ask: tally::Ask) {
         if self.nodes[node].broker.is_some() {
             self.trace_input(node, 49, &connection.0.to_le_bytes());
+            self.tell(|recorder| recorder.tally_asked(node));
             self.nodes[node].tally_inbox.push((connection, ask));
             self.round_soon(node);
         }
@@ -258,7 +265,12 @@ impl Cluster {
     pub(crate) fn step(&mut self) -> Option<Happening> {
         let (at, event) = self.agenda.pop()?;
         self.now = at;
+        if self.trace.recorder.is_some() { self.happen_recorded(event) } else { self.happen(event) }
+    }
+
+    fn happen(&mut self, event: Event) -> Option<Happening> {
         match event {
+            Event::Caused { event, .. } => self.happen(*event),
             Event::Round { node, life } => {
                 if self.nodes[node].life == life && self.nodes[node].broker.is_some() {
                     self.round(node);

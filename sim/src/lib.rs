@@ -3,7 +3,8 @@
 //!
 //! Read in this order: `shape` and `plan` (the cluster and the faults of a seed), `cluster` (the event heap), `disk`, `network`
 //! and `clock` (the world of a broker), `client`, `idempotent` and `workload` (the clients), `check` (the checks), `run` (one
-//! seed from start to verdict), `story` (the same world without random faults, for stories in `tests/scenarios`).
+//! seed from start to verdict), `story` (the same world without random faults, for stories in `tests/scenarios`), `look` (a
+//! run as numbered events with their causes, for people).
 //!
 //! Source of the design: the simulators of FoundationDB and TigerBeetle, and Jepsen's checkers.
 
@@ -25,6 +26,7 @@ mod hearing;
 mod idempotent;
 mod leaders;
 mod lives;
+mod look;
 mod madsim_host;
 mod member;
 mod network;
@@ -42,6 +44,7 @@ mod views;
 mod wire;
 mod workload;
 
+pub use look::{Stop, page, until, why};
 pub use madsim_host::{run_madsim, run_plan_on_madsim};
 pub use network::NetSettings;
 pub use plan::{check_plan, draw_around, draw_plan};

@@ -10,6 +10,7 @@ mod archives;
 mod faults;
 mod operator;
 mod quiet;
+pub(crate) mod recorded;
 mod verdict;
 
 pub(crate) use self::verdict::log_difference;
@@ -179,7 +180,7 @@ impl Run {
             self.drive(id, Outcome::Ready);
         }
         let events_max = EVENTS_MAX * (1 + self.heal_at / EVENTS_US);
-        while self.cluster.failure().is_none() && self.cluster.next_at().is_none_or(|at| at < self.until_us) {
+        while !self.cluster.is_over() && self.cluster.next_at().is_none_or(|at| at < self.until_us) {
             let happening = self.cluster.step();
             if !self.cluster.watch.fresh.is_empty() {
                 self.ask_fresh_leaders();
@@ -259,17 +260,6 @@ impl Run {
                 return;
             }
         };
-        if self.cluster.trace.is_printing() {
-            let what = match &action {
-                Action::Ask { broker, frame, .. } => format!("asks b{broker} {} bytes", frame.len()),
-                Action::Volley { broker, frames, .. } => format!("asks b{broker} {} times", frames.len()),
-                Action::Listen { broker, .. } => format!("listens to b{broker}"),
-                Action::Tell { broker, frame } => format!("tells b{broker} {} bytes", frame.len()),
-                Action::Sleep { us } => format!("sleeps {us} us"),
-                Action::Done => "is done".into(),
-            };
-            self.cluster.trace.line(self.cluster.now, &format!("c{id}"), &what);
-        }
         match action {
             Action::Ask { broker, frame, note, wait_us } => {
                 let connection = self.connection(id, broker);

@@ -3,6 +3,7 @@
 //! Two runs of one seed must end with the same hash. It covers (event number, time, node, input, outputs) with all payload bytes.
 //! It is not cryptographic, and may change with this file.
 
+use crate::look::Recorder;
 use crate::timeline::Timeline;
 use ottla_net::Event;
 use std::fmt::Write as _;
@@ -18,21 +19,18 @@ pub(crate) struct Trace {
     recent_faults: Vec<String>,
     /// Only for a replay that asks for it. It is no part of the hash.
     pub(crate) timeline: Option<Box<Timeline>>,
+    /// Only for a run on the event heap that a person looks at. It is no part of the hash, either.
+    pub(crate) recorder: Option<Box<Recorder>>,
 }
 
 impl Trace {
     pub(crate) fn new(is_printing: bool) -> Trace {
-        Trace { hash: 0x243f_6a88_85a3_08d3, events: 0, is_printing, recent_faults: Vec::new(), timeline: None }
+        Trace { hash: 0x243f_6a88_85a3_08d3, events: 0, is_printing, recent_faults: Vec::new(), timeline: None, recorder: None }
     }
 
     /// The hash so far.
     pub(crate) fn hash(&self) -> u64 {
         self.hash
-    }
-
-    /// Whether it prints lines. If not, callers need not format any.
-    pub(crate) fn is_printing(&self) -> bool {
-        self.is_printing
     }
 
     /// Adds a number to the hash.
@@ -69,7 +67,10 @@ impl Trace {
 
     /// Notes a fault for the transcript, the timeline and the report of a failure. `node` is its target, if it has just one.
     pub(crate) fn fault(&mut self, at: u64, node: Option<usize>, what: String) {
-        self.line(at, "!", &what);
+        match &mut self.recorder {
+            Some(recorder) => recorder.fault(node, &what),
+            None => self.line(at, "!", &what),
+        }
         if let Some(timeline) = &mut self.timeline {
             timeline.tell(at, node, Event::Fault { fault: what.clone() });
         }

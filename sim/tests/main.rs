@@ -4,6 +4,7 @@ mod acls;
 mod determinism;
 mod elastic;
 mod heap_seeds;
+mod looking;
 mod madsim_seeds;
 mod mutants;
 mod plans;

@@ -1,4 +1,5 @@
 // The timeline: a lane for each broker, plots with the same cursor, and a table of the same events. It also opens a simulator's file.
+// The simulator's page (sim/page) uses the named exports.
 import { url, usePoll } from '../api.js';
 import { html, me, bytes, clock, colour, count, duration, plural, setQuery, timeMs, useEffect, useLayoutEffect, useMemo, useRef, useState, useTheme,
   Badge, Empty, Field, Page, Plot, Problem, Section, Table } from '../ui.js';
@@ -30,7 +31,7 @@ const number = (value) => (Number.isFinite(value) && Math.abs(value) < 8e15 ? va
 const isElection = (e) => /^leaders?_changed$/.test(e.kind);
 
 // A file can hold anything, so each field gets its type here.
-function clean(raw) {
+export function clean(raw) {
   const f = raw?.fields ?? {}, broker = number(raw?.broker), time = number(raw?.time);
   if (time == null) return [];
   const kind = text(raw.kind), controller = number(f.controller);
@@ -54,7 +55,7 @@ async function readFile(file) {
 }
 
 // The stretches in which a broker was away, or partitions had no leader. An open one has no end.
-function spansOf(events) {
+export function spansOf(events) {
   const spans = [], away = new Map(), vacant = new Map();
   const open = (map, lane, span) => { if (!map.has(lane)) spans.push(map.set(lane, { lane, to: Infinity, ...span }).get(lane)); };
   const close = (map, lane, time) => { if (map.has(lane)) map.get(lane).to = time; map.delete(lane); };
@@ -83,7 +84,7 @@ const before = (e) => e.time - e.gap - BEFORE_MS;
 
 // ---- the canvas ----
 
-function hatching(context) {
+export function hatching(context) {
   const tile = Object.assign(document.createElement('canvas'), { width: 6, height: 6 }), pen = tile.getContext('2d');
   pen.fillStyle = colour('bad-soft');
   pen.fillRect(0, 0, 6, 6);
@@ -93,7 +94,7 @@ function hatching(context) {
 }
 
 // Each sort of event has a shape of its own, so colour is never the only sign.
-const SHAPES = {
+export const SHAPES = {
   election: ['accent', 'm0-6 5 6-5 6-5-6z'], fault: ['text', 'm-5-3 2-2 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3z'],
   error: ['bad', 'm-5-5h10v10h-10z'], warn: ['warn', 'm0-5 5.5 10h-11z'], info: ['edge', 'm-3.5 0a3.5 3.5 0 1 0 7 0a3.5 3.5 0 1 0-7 0'],
 };
@@ -174,7 +175,7 @@ function draw(canvas, { lanes, events, spans, view: [from, to], now, selected, s
   if (selected) c.stroke(new Path2D(`M${x(selected.time) - 9} ${y(selected.lane) + 17}a9 9 0 1 0 18 0a9 9 0 1 0-18 0`));
 }
 
-function Lanes({ cursor, onCursor, onSelect, onView, zoom, keys, ...scene }) {
+export function Lanes({ cursor, onCursor, onSelect, onView, zoom, keys, ...scene }) {
   const canvas = useRef(), line = useRef(), drag = useRef(), [width, setWidth] = useState(), [near, setNear] = useState(), theme = useTheme();
   const { lanes, events, spans, selected, view: [from, to] } = scene;
   useLayoutEffect(() => {

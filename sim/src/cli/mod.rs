@@ -9,6 +9,7 @@ mod plan;
 mod replay;
 mod run;
 mod source;
+mod why;
 mod words;
 
 use self::words::Words;
@@ -25,6 +26,7 @@ const COMMANDS: &[Command] = &[
     ("run", "run many seeds and report every broken promise", run::HELP, run::parse),
     ("plan", "print the plan of a seed: its settings, faults and client operations", plan::HELP, plan::parse),
     ("replay", "run one seed or plan again, to look at a failure", replay::HELP, replay::parse),
+    ("why", "print the path of one record through a run", why::HELP, why::parse),
     ("mutants", "show that the simulator catches deliberate bugs", mutants::HELP, mutants::parse),
 ];
 
@@ -102,6 +104,11 @@ mod tests {
             "replay a.plan --plan b.plan",
             "replay 1 --timeline",
             "replay 1 --madsim --timeline a",
+            "replay 1 --until 0",
+            "replay 1 --until 5 --html a",
+            "why 1",
+            "why 1 t0@5",
+            "why 1 t0-0@-1",
             "mutants --only 9999",
         ] {
             assert!(!is_accepted(wrong), "{wrong}");

@@ -9,6 +9,7 @@ use super::event::Event;
 use super::{Cluster, n64};
 use crate::dice::{Draw, Stream, draw};
 use crate::disk::{CrashKind, Damage};
+use crate::look::Lane;
 use bytes::Bytes;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{BrokerId, Index, LogId};
@@ -33,7 +34,7 @@ impl Cluster {
 
     fn flip(&mut self, node: usize, (file, begin, end): Place, dice: &mut Draw) {
         let position = begin + 17 + dice.below(end - begin - 17);
-        self.trace.line(self.now, "!", &format!("a bit of byte {position} of {file:?} flips"));
+        self.tell(|recorder| recorder.damaged(node, file, &format!("a bit of byte {position} flips")));
         self.nodes[node].disk.damage(file, Damage::Flip { position, mask: 1 << dice.below(8) });
     }
 
@@ -94,7 +95,10 @@ impl Cluster {
         if written(other, at, at + (end - begin)).as_ref().is_some_and(is_unnoticed) {
             return;
         }
-        self.trace.line(self.now, "!", &format!("bytes {begin}..{end} of {file:?} went to {at} of {other:?}"));
+        self.tell(|recorder| {
+            recorder.damaged(node, file, &format!("bytes {begin} to {end} are zeros"));
+            recorder.damaged(node, other, &format!("a misdirected write lies at byte {at}"));
+        });
         let zeros = Bytes::from(vec![0; bytes.len()]);
         self.nodes[node].disk.damage(file, Damage::Foreign { position: begin, bytes: zeros });
         self.nodes[node].disk.damage(other, Damage::Foreign { position: at, bytes });
@@ -105,12 +109,14 @@ impl Cluster {
     pub(crate) fn misread(&mut self, node: usize, us: u64, ppm: u64) {
         let until = self.now + us;
         self.nodes[node].disk.misread(until, ppm);
+        self.band(Lane::Disk(node), "misreading", us);
     }
 
     /// For a while, a disk only claims to sync its segments. Then the broker loses power.
     pub(crate) fn lie(&mut self, node: usize, us: u64, down_us: u64) {
         let until = self.now + us;
         self.nodes[node].disk.lie(until);
+        self.band(Lane::Disk(node), "skipping fsyncs", us);
         self.schedule(until, Event::PowerCut { node, down_us });
     }
 

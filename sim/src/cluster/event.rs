@@ -27,6 +27,8 @@ pub(super) enum Event {
     Room { node: usize },
     StopCheck { node: usize, life: u64, asked_at: u64 },
     Wake { token: u64 },
+    // Only in a recorded run: an event with the number of its cause in the journal.
+    Caused { cause: usize, event: Box<Event> },
 }
 
 /// Bits of a key for the slot, and for the number of an event. The time has the remaining 64.

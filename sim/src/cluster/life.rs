@@ -4,6 +4,7 @@ use super::event::Event;
 use super::{Cluster, STOP_US_MAX, broker_id, n64};
 use crate::dice::{Stream, draw};
 use crate::disk::{CrashKind, SimDisk};
+use crate::look::{Lane, Recorder, STOPPING};
 use crate::panics::catch;
 use crate::report::FailureKind;
 use ottla_core::controller::{LEVEL_MAX, ListenerEndpoint, Profile};
@@ -56,11 +57,9 @@ impl Cluster {
         this.clock.boot(self.now, this.life);
         let life = this.life;
         let inventory = this.disk.start();
-        let names = inventory.files.len();
         let config = self.config(node, life);
         let this = &mut self.nodes[node];
         self.trace.event(self.now, n64(node), 50);
-        self.trace.line(self.now, &format!("b{node}"), &format!("starts, life {life}, {names} files"));
         let now = this.clock.now(self.now);
         let disk = &mut this.disk;
         let mut outputs = Outputs::default();
@@ -105,6 +104,7 @@ impl Cluster {
                 if let Some(timeline) = &mut self.trace.timeline {
                     timeline.started(self.now, node, &mut broker);
                 }
+                self.tell(|recorder| recorder.started(node, &broker));
                 self.nodes[node].broker = Some(broker);
                 self.outputs = outputs;
                 self.perform(node);
@@ -204,6 +204,7 @@ impl Cluster {
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.ended(self.now, node, kind);
         }
+        self.tell(|recorder| recorder.ended(node, kind));
         if kind == CrashKind::PowerCut {
             self.lose_lies(node);
         }
@@ -234,6 +235,7 @@ impl Cluster {
     /// Pauses a broker, while all others go on.
     pub(crate) fn pause(&mut self, node: usize, us: u64) {
         self.nodes[node].paused_until = self.nodes[node].paused_until.max(self.now + us);
+        self.band(Lane::Broker(node), "paused", us);
         self.counters.pauses += 1;
     }
 
@@ -245,6 +247,7 @@ impl Cluster {
         }
         this.stop_down_us = Some(down_us);
         let life = this.life;
+        self.band(Lane::Broker(node), STOPPING, u64::MAX);
         self.input(node, Input::Stop, 46, &[]);
         self.schedule(self.now + STOP_US_MAX, Event::StopCheck { node, life, asked_at: self.now });
     }
@@ -275,6 +278,7 @@ impl Cluster {
     pub(crate) fn hang_disk(&mut self, node: usize, us: u64) {
         let until = self.now + us;
         self.nodes[node].disk.hang(until);
+        self.band(Lane::Disk(node), "hanging", us);
         self.counters.hangs += 1;
     }
 
@@ -288,6 +292,7 @@ impl Cluster {
     pub(crate) fn fill_disk_nearly(&mut self, node: usize, us: u64) {
         let until = self.now + us;
         self.nodes[node].full_until = until;
+        self.band(Lane::Disk(node), "full", us);
         self.tell_room(node);
         self.schedule(until, Event::Room { node });
     }
@@ -304,12 +309,14 @@ impl Cluster {
     pub(crate) fn slow_disk(&mut self, node: usize, us: u64, extra_us: u64) {
         let until = self.now + us;
         self.nodes[node].disk.slow_down(until, extra_us);
+        self.band(Lane::Disk(node), "slow", us);
     }
 
     /// Ends all faults and starts all brokers that are down.
     pub(crate) fn heal(&mut self) {
         self.is_buggy = false;
         self.net.calm();
+        self.tell(Recorder::healed);
         for node in 0..self.shape.brokers {
             if self.nodes[node].disk.has_failed_folder() {
                 self.mend_folder(node);

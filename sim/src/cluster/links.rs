@@ -3,6 +3,7 @@
 use super::event::Event;
 use super::{Cluster, broker_id, n64};
 use crate::dice::{Draw, Stream, draw};
+use crate::look::Lane;
 use crate::network::{End, Narrow};
 use ottla_core::input::Input;
 
@@ -59,6 +60,7 @@ impl Cluster {
     /// Cuts one direction between two ends for a while.
     pub(crate) fn cut(&mut self, from: End, to: End, us: u64) {
         self.net.cut(from, to, self.now.saturating_add(us));
+        self.band(Lane::Link(from, to), "cut", us);
         self.counters.cuts += 1;
         if let (End::Broker(a), End::Broker(b)) = (from, to) {
             self.sessions_soon(a, b, 1_000_000);
@@ -74,16 +76,19 @@ impl Cluster {
     /// Makes the link from one broker to another lossy for a while.
     pub(crate) fn lose(&mut self, from: usize, to: usize, us: u64, ppm: u64) {
         self.net.lose(from, to, ppm, self.now + us);
+        self.band(Lane::Link(End::Broker(from), End::Broker(to)), "lossy", us);
     }
 
     /// Gives one direction between two ends little bandwidth for a while.
     pub(crate) fn narrow(&mut self, from: End, to: End, us: u64, narrow: Narrow) {
         self.net.queues.narrow(from, to, narrow, self.now + us);
+        self.band(Lane::Link(from, to), "narrow", us);
     }
 
     /// Makes one direction between two ends slow for a while.
     pub(crate) fn slow_link(&mut self, from: End, to: End, us: u64, extra_us: u64) {
         self.net.queues.slow_down(from, to, extra_us, self.now + us);
+        self.band(Lane::Link(from, to), "slow", us);
     }
 
     /// Repairs all cut links, and nothing else.

@@ -1,7 +1,6 @@
 //! Runs one round of a broker: passes it all inputs of one instant, runs the checks, and performs its outputs in shuffled order.
 //! A crash may end the round between two outputs.
 
-use super::brief::brief;
 use super::event::Event;
 use super::{Cluster, n64};
 use crate::check::breach::Breach;
@@ -29,6 +28,9 @@ impl Cluster {
 
     /// Takes an input that is already in the trace.
     pub(super) fn take_in(&mut self, node: usize, input: Input) {
+        if let Some(recorder) = &mut self.trace.recorder {
+            recorder.input(node, &input, self.nodes[node].broker.as_ref());
+        }
         self.nodes[node].inbox.push(input);
         self.round_soon(node);
     }
@@ -62,10 +64,8 @@ impl Cluster {
         let outputs = &mut self.outputs;
         let views = &mut self.views;
         let seen = self.watch.seen(node);
-        if self.trace.is_printing() {
-            for input in &inputs {
-                self.trace.line(self.now, &format!("b{node}"), &format!("<- {}", brief(input)));
-            }
+        if let Some(recorder) = &mut self.trace.recorder {
+            recorder.round_begins(node);
         }
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.sees(self.now, node, &inputs);
@@ -87,6 +87,9 @@ impl Cluster {
         }
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.round(self.now, node, broker);
+        }
+        if let Some(recorder) = &mut self.trace.recorder {
+            recorder.round_ended(node, broker);
         }
         this.inbox = inputs;
         let views = std::mem::take(&mut self.views);

@@ -52,6 +52,7 @@ impl Cluster {
                 is_broken: false,
             },
         );
+        self.tell(|recorder| recorder.connected(connection, client, node));
         if is_up {
             self.input(node, Input::Opened { connection }, 44, &connection.0.to_le_bytes());
         } else {
@@ -78,6 +79,7 @@ impl Cluster {
             self.counters.flipped_batches += 1;
         }
         link.notes.push_back(note);
+        self.tell(|recorder| recorder.request_leaves(connection, frame));
         if let Some(at) = self.net.send_stream(self.now, End::Client(client), End::Broker(node), bytes.len()) {
             self.schedule(at, Event::ToBroker { connection, bytes: bytes.freeze() });
         } else {
@@ -90,6 +92,7 @@ impl Cluster {
         let Some(link) = self.links.get_mut(&connection) else { return };
         link.is_open_at_client = false;
         let (client, node) = (link.client, link.node);
+        self.tell(|recorder| recorder.closed(connection, "closes"));
         let at = self.net.send_stream(self.now, End::Client(client), End::Broker(node), 0);
         self.schedule(at.unwrap_or(self.now + 5_000_000), Event::CloseBroker { connection });
     }
@@ -127,6 +130,7 @@ impl Cluster {
         let mut bytes = BytesMut::with_capacity(frame.len() + 4);
         bytes.put_u32(u32::try_from(frame.len()).expect("small"));
         bytes.put_slice(frame);
+        self.tell(|recorder| recorder.request_leaves(connection, frame));
         self.schedule(self.now + delay_us, Event::ToBroker { connection, bytes: bytes.freeze() });
         self.schedule(self.now + delay_us + 3_000_000, Event::CloseBroker { connection });
         self.counters.probes += 1;
@@ -143,6 +147,7 @@ impl Cluster {
         if std::mem::replace(&mut link.is_broken, true) {
             return;
         }
+        self.tell(|recorder| recorder.stream_broken(connection));
         let mut dice = draw(self.seed, Stream::Net, &[connection.0, 5]);
         let (soon, late) = (dice.log_between(1_000, 3_000_000), dice.log_between(1_000, 3_000_000));
         self.schedule(self.now + soon, Event::CloseClient { connection });
