@@ -26,7 +26,7 @@ pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
         let log = facts.by_key.get(&key).map(|log| &facts.logs[*log]);
         let name = || format!("group {group} in {}", log.map_or_else(|| format!("key {key}"), |log| log.name()));
         // Kafka deletes the offsets of a topic with the topic.
-        if log.is_some_and(|log| log.deleted.is_some()) {
+        if group.is_empty() || log.is_some_and(|log| log.deleted.is_some()) {
             continue;
         }
         progress.polled.sort_unstable();

@@ -67,7 +67,9 @@ fn check_polls(facts: &Facts<'_>, call: &Call<'_>, client: &mut Client, verdict:
 }
 
 fn check_sends(facts: &Facts<'_>, call: &Call<'_>, client: &mut Client, verdict: &mut Verdict) {
-    for record in facts.sends(call).iter().filter(|_| call.outcome != Type::Fail) {
+    // Under a new epoch, a record without an acknowledgement may be known only by its first copy.
+    let is_ordered = call.outcome == Type::Ok || (call.outcome == Type::Info && !call.op.details().has_new_epoch);
+    for record in facts.sends(call).iter().filter(|_| is_ordered) {
         let Some(offset) = facts.place(*record) else { continue };
         let log = facts.records[*record].log;
         let Some((last, index)) = client.sent.insert(log, (offset, call.index)) else { continue };
