@@ -29,11 +29,13 @@ fn named_by(variable: &str) -> Option<Result<PathBuf>> {
     Some(path.canonicalize().doing(format_args!("find {variable}={}", path.display())))
 }
 
-fn root() -> &'static Path {
+/// The folder of the workspace.
+pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package is in the workspace")
 }
 
-fn target() -> PathBuf {
+/// Cargo's target folder.
+pub fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 

@@ -31,7 +31,7 @@ use ottla_plan::Plan;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 use tool::Doing;
 
 /// The error is a sentence for the person who runs the test.
@@ -73,6 +73,18 @@ enum Command {
     Check {
         /// The history.
         file: PathBuf,
+    },
+    /// Print a clean history from a model of Kafka, to try the checker.
+    #[command(
+        after_help = "Example:\n  cargo jepsen generate --operations 1000000 > target/million.edn && cargo jepsen check target/million.edn"
+    )]
+    Generate {
+        /// The number of operations. Each has two lines: its invocation and its completion.
+        #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(..=10_000_000))]
+        operations: u64,
+        /// Draw the history from this number.
+        #[arg(long, default_value_t = 0)]
+        seed: u64,
     },
     /// Serve one broker's disk; `run` starts this.
     #[command(hide = true)]
@@ -135,6 +147,7 @@ fn main() -> ExitCode {
         Command::Run(run) => run.run(),
         Command::Plan { drawing, round } => print_plan(&drawing, round),
         Command::Check { file } => check(&file),
+        Command::Generate { operations, seed } => Ok(print(&ottla_history::generate(seed, operations).to_string())),
         Command::ServeDisk { image } => disk::device::serve(&image).map(|()| ExitCode::SUCCESS),
     };
     outcome.unwrap_or_else(|reason| {
@@ -146,15 +159,22 @@ fn main() -> ExitCode {
 fn print_plan(drawing: &Drawing, round: u32) -> Result<ExitCode> {
     let plan = drawing.plans(drawing.seed()).nth(round as usize - 1);
     let plan = plan.ok_or_else(|| format!("a run of {} minutes has no round {round}. Give more --minutes", drawing.minutes))?;
+    Ok(print(&plan.to_string()))
+}
+
+fn print(text: &str) -> ExitCode {
     // The reader of a pipe may leave early.
-    let _ = std::io::stdout().write_all(plan.to_string().as_bytes());
-    Ok(ExitCode::SUCCESS)
+    let _ = std::io::stdout().write_all(text.as_bytes());
+    ExitCode::SUCCESS
 }
 
 fn check(file: &Path) -> Result<ExitCode> {
+    let began = Instant::now();
     let text = std::fs::read_to_string(file).doing(format_args!("read {}", file.display()))?;
     let history = History::parse(&text).map_err(|error| format!("{}: {error}", file.display()))?;
+    drop(text);
+    let read = began.elapsed();
     let verdict = ottla_history::check(&history);
-    println!("{verdict}");
+    println!("{verdict}\nread in {:.2} s, judged in {:.2} s", read.as_secs_f64(), (began.elapsed() - read).as_secs_f64());
     Ok(if verdict.is_valid() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

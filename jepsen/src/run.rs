@@ -64,7 +64,7 @@ impl Run {
     /// The first process.
     fn prepare(&self) -> Result<ExitCode> {
         let binary = self.bug.map_or_else(binary::real, binary::with_bug)?;
-        workload::prepare(&self.drawing.workloads())?;
+        workload::prepare()?;
         let folder = std::env::temp_dir().join(format!("ottla-jepsen-{}-{:x}", std::process::id(), crate::fresh_seed()));
         let folder = std::path::absolute(folder).doing("find the folder for temporary files")?;
         match sandbox::start_again(&[(BINARY, binary.as_os_str()), (FOLDER, folder.as_os_str())]) {
