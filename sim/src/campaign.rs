@@ -9,7 +9,7 @@ use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
 /// A deliberate bug has survived if no check fails in this many seeds.
@@ -175,7 +175,7 @@ pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary 
 /// # Panics
 /// As for [`run`].
 pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn(&Report) + Sync) -> Summary {
-    let next = AtomicU64::new(0);
+    let (next, failed) = (AtomicU64::new(0), AtomicUsize::new(0));
     let done: Mutex<BTreeMap<u64, Done>> = Mutex::new(BTreeMap::new());
     std::thread::scope(|scope| {
         for _ in 0..campaign.workers.max(1) {
@@ -194,10 +194,11 @@ pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn
                     if report.failure.is_some() {
                         on_failure(&report);
                     }
-                    let mut done = done.lock().expect("no worker panics while it holds the lock");
-                    done.insert(n, Done { report, is_mismatch, wall_us });
-                    let failed = done.values().filter(|d| d.report.failure.is_some()).count();
-                    if failed >= campaign.failures_max {
+                    let is_failed = usize::from(report.failure.is_some());
+                    done.lock()
+                        .expect("no worker panics while it holds the lock")
+                        .insert(n, Done { report, is_mismatch, wall_us });
+                    if failed.fetch_add(is_failed, Ordering::Relaxed) + is_failed >= campaign.failures_max {
                         // Workers finish their present seeds. All earlier seeds are taken, so the first failure is known.
                         next.fetch_max(campaign.seeds, Ordering::Relaxed);
                     }
