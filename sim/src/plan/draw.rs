@@ -4,6 +4,9 @@
 //! elections without pre-vote and check-quorum, timeouts as short as the delay of a frame, crashes at the moment of a promise,
 //! and restarts that are faster than the network. Only duels find bugs in promises that a broker makes too early.
 //!
+//! Most events of a run are ticks and heartbeats. So three seeds of four are brief: their faults end sooner, and their timeouts
+//! consist of fewer and longer ticks.
+//!
 //! The faults come first. All later draws keep the plan within what brokers survive (`survivable.rs`).
 
 use super::{SECOND, faults, topics};
@@ -17,12 +20,14 @@ pub(super) struct Theme {
     pub(super) is_duel: bool,
     /// Old answers reach a broker that leads again.
     pub(super) is_stale: bool,
+    /// The run is short and has few ticks.
+    is_brief: bool,
 }
 
 impl Theme {
     fn of(seed: u64) -> Theme {
         let mut dice = draw(seed, Stream::Swarm, &[7]);
-        Theme { is_duel: dice.below(4) == 0, is_stale: dice.below(12) == 0 }
+        Theme { is_duel: dice.below(4) == 0, is_stale: dice.below(12) == 0, is_brief: dice.below(4) != 0 }
     }
 }
 
@@ -36,7 +41,12 @@ pub fn draw_plan(seed: u64) -> Plan {
         Theme { is_duel: true, .. } => &[3, 3, 3, 5],
         Theme { .. } => &[1, 3, 3, 3, 3, 3, 3, 5],
     };
-    let mut plan = Plan { seed, heal_at: dice.between(6_000, 14_000) * 1_000, ..Plan::default() };
+    let (shortest_ms, longest_ms) = match theme {
+        Theme { is_brief: false, .. } => (6_000, 14_000),
+        Theme { is_duel: true, .. } => (4_000, 7_000),
+        Theme { .. } => (6_000, 10_000),
+    };
+    let mut plan = Plan { seed, heal_at: dice.between(shortest_ms, longest_ms) * 1_000, ..Plan::default() };
     plan.settings.insert(Setting::Brokers, *dice.pick(brokers));
     // The plan then names brokers as the simulator's messages do.
     plan.set(Setting::FirstBrokerId, 0);
@@ -96,19 +106,24 @@ fn keep(plan: &mut Plan, given: &Plan) {
 fn raft(plan: &mut Plan, theme: Theme) {
     let mut dice = draw(plan.seed, Stream::Swarm, &[1]);
     if theme.is_duel {
-        plan.set(Setting::RaftTickMs, dice.between(20, 60));
+        plan.set(Setting::RaftTickMs, if theme.is_brief { dice.between(40, 80) } else { dice.between(20, 60) });
         plan.set(Setting::RaftElectionTicks, dice.between(2, 4));
         plan.set(Setting::RaftPreVote, 0);
         plan.set(Setting::RaftCheckQuorum, 0);
     } else {
-        let election_ticks = dice.between(3, 20);
-        plan.set(Setting::RaftTickMs, dice.log_between(30, 200));
+        let election_ticks = if theme.is_brief { *dice.pick(&[3, 3, 4, 6, 6]) } else { dice.between(3, 20) };
+        let (tick_ms, heartbeat_ticks) = if theme.is_brief {
+            (dice.between(80, 200), election_ticks / 3)
+        } else {
+            (dice.log_between(30, 200), dice.between(1, election_ticks / 3))
+        };
+        plan.set(Setting::RaftTickMs, tick_ms);
         plan.set(Setting::RaftElectionTicks, election_ticks);
-        plan.set(Setting::RaftHeartbeatTicks, dice.between(1, election_ticks / 3));
+        plan.set(Setting::RaftHeartbeatTicks, heartbeat_ticks);
         plan.set(Setting::RaftPreVote, u64::from(dice.below(4) != 0));
         plan.set(Setting::RaftCheckQuorum, u64::from(dice.below(4) != 0));
     }
-    plan.set(Setting::RaftTickPhases, *dice.pick(&[1, 1, 1, 2, 5]));
+    plan.set(Setting::RaftTickPhases, if theme.is_brief { 1 } else { *dice.pick(&[1, 1, 2, 5]) });
     plan.set(Setting::RaftInflightMax, dice.log_between(1, 64));
     plan.set(Setting::RaftMessageBytesMax, dice.log_between(64, 64 * 1024));
     let needs_reads = |kind: &FaultKind| {

@@ -51,7 +51,7 @@ fn rates(plan: &mut Plan, theme: Theme) {
     plan.set(Setting::RestartMin, restart_us.0);
     plan.set(Setting::RestartMax, restart_us.1);
     plan.set(Setting::ClocksDrift, dice.below(2));
-    if plan.brokers() > 1 && dice.below(2) == 0 {
+    if plan.brokers() > 1 && dice.below(4) == 0 {
         plan.set(Setting::Forgets, 1);
         plan.set(Setting::ForgetPlace, dice.below(plan.get(Setting::Brokers)));
         plan.set(Setting::ForgetDown, dice.log_between(1_000, SECOND));
