@@ -41,6 +41,17 @@ impl Leaders {
         self.known.get(&key).and_then(|seen| usize::try_from(seen.leader).ok())
     }
 
+    /// A partition of a planned topic, in the newest life that the client knows.
+    pub(crate) fn find(&self, shared: &Shared, topic: &str, partition: i32) -> Option<Key> {
+        self.known.keys().rev().copied().find(|key| key.partition == partition && shared.plan(*key).name == topic)
+    }
+
+    /// All partitions of a planned topic, once the client knows them all.
+    pub(crate) fn find_all(&self, shared: &Shared, topic: &str) -> Option<Vec<Key>> {
+        let partitions = shared.topics[shared.topic(topic)?].partitions;
+        (0..partitions).map(|partition| self.find(shared, topic, partition)).collect()
+    }
+
     /// All known partitions.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Key, &PartitionSeen)> {
         self.known.iter().map(|(key, seen)| (*key, seen))

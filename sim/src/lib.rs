@@ -2,7 +2,7 @@
 //! in all of them.
 //!
 //! Read in this order: `shape` and `plan` (the cluster and the faults of a seed), `cluster` (the event heap), `disk`, `network`
-//! and `clock` (the world of a broker), `client`, `idempotent` and `workload` (the clients), `check` (the checks), `run` (one
+//! and `clock` (the world of a broker), `cast`, `agenda` and `actor` (the clients), `check` (the checks), `run` (one
 //! seed from start to verdict), `story` (the same world without random faults, for stories in `tests/scenarios`), `look` (a
 //! run as numbered events with their causes, for people).
 //!
@@ -12,8 +12,10 @@
 
 mod action;
 mod actor;
+mod agenda;
 mod batch;
 pub mod campaign;
+mod cast;
 mod check;
 mod client;
 mod clock;
@@ -21,7 +23,6 @@ mod cluster;
 mod committed;
 mod dice;
 pub mod disk;
-mod groups;
 mod hearing;
 mod idempotent;
 mod leaders;

@@ -15,9 +15,12 @@ mod verdict;
 
 pub(crate) use self::verdict::log_difference;
 
+use self::operator::Operator;
 use self::quiet::Quiet;
 use crate::action::{Action, Outcome};
 use crate::actor::Actor;
+use crate::agenda::Agenda;
+use crate::cast::INSPECTOR;
 use crate::check::breach::Breach;
 use crate::check::promises::Note;
 use crate::client::Shared;
@@ -59,8 +62,9 @@ enum Waiting {
     Done,
 }
 
+/// The place of one client number.
 struct Host {
-    actor: Actor,
+    actor: Option<Actor>,
     waiting: Waiting,
     connections: BTreeMap<usize, ConnectionId>,
 }
@@ -84,6 +88,7 @@ struct Run {
     /// Set while no client may write.
     quiet: Option<Quiet>,
     tallies: Option<Tallies>,
+    operator: Operator,
 }
 
 /// Maximum number of requests to keep for replays.
@@ -144,8 +149,11 @@ impl Run {
     fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let plan = Plan::new(plan, mutant)?;
         let seed = plan.seed;
-        let host = |actor| Host { actor, waiting: Waiting::Nothing, connections: BTreeMap::new() };
-        let hosts = Actor::all(seed, &plan).into_iter().map(host).collect();
+        let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: BTreeMap::new() };
+        let mut hosts: Vec<Host> = (0..plan.shape.clients).map(vacant).collect();
+        for (id, actor) in Actor::all(seed, &plan) {
+            hosts[id].actor = Some(actor);
+        }
         Ok(Run {
             shared: Shared::new(&plan),
             cluster: Cluster::new(seed, plan.shape, is_traced),
@@ -156,7 +164,8 @@ impl Run {
             owners: BTreeMap::new(),
             volleys: Vec::new(),
             quiet: None,
-            tallies: plan.has_tally.then(Tallies::new),
+            tallies: Tallies::of(plan.cast.tallies(seed), Agenda::new(seed, INSPECTOR + 1, Vec::new())),
+            operator: Operator::new(plan.cast.operator(seed)),
             asks_fresh_leaders: plan.asks_fresh_leaders,
             forgetting: plan.forgetting,
             until_us: u64::MAX,
@@ -172,7 +181,7 @@ impl Run {
             self.cluster.wake_at(fault.at, u64::try_from(n).expect("few"));
         }
         self.cluster.wake_at(self.heal_at, HEAL_TOKEN);
-        self.cluster.wake_at(500_000, OPERATOR_TOKEN);
+        self.cluster.wake_at(0, OPERATOR_TOKEN);
         if self.tallies.is_some() {
             self.cluster.wake_at(0, TALLY_TOKEN);
         }
@@ -251,9 +260,10 @@ impl Run {
 
     fn drive(&mut self, id: usize, outcome: Outcome) {
         let Some(outcome) = self.hold(id, outcome) else { return };
-        self.hosts[id].waiting = Waiting::Nothing;
+        let Host { actor: Some(actor), waiting, .. } = &mut self.hosts[id] else { return };
+        *waiting = Waiting::Nothing;
         (self.shared.now, self.shared.elections) = (self.cluster.now, self.cluster.watch.counters.elections);
-        let action = match self.hosts[id].actor.next(&mut self.shared, outcome) {
+        let action = match actor.next(&mut self.shared, outcome) {
             Ok(action) => action,
             Err(Breach { check, what }) => {
                 self.cluster.fail(FailureKind::Safety, check, what);
@@ -297,7 +307,7 @@ impl Run {
             }
             Action::Done => {
                 self.hosts[id].waiting = Waiting::Done;
-                if id == 0 {
+                if id == INSPECTOR {
                     self.cluster.wake_at(self.cluster.now, EQUAL_TOKEN);
                 }
             }

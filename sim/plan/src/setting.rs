@@ -155,8 +155,6 @@ settings! {
         "Failed fsyncs out of a million after which the machine loses power.";
     DiskEvictionPpm "disk.eviction_ppm" Number 300_000, 0, MILLION, CALM,
         "Ranges with a failed fsync, out of a million, that a restart evicts from the page cache.";
-    Tally "check.tally" Flag 0, 0, 1, CALM,
-        "Three more clients count with the tally, a small coordinator for tests.";
     AsksFreshLeaders "check.fresh_leaders" Flag 0, 0, 1, CALM,
         "Each new leader is asked at once for its latest offset.";
     Forgets "end.forget" Flag 0, 0, 1, FAULT,

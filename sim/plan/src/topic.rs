@@ -15,17 +15,13 @@ pub struct Topic {
     pub replicas: u64,
     /// Kafka's settings of the topic, other than the defaults.
     pub configs: Vec<(String, String)>,
-    /// Whether clients may delete and recreate it.
-    pub is_mortal: bool,
-    /// Whether clients may delete its oldest records.
-    pub is_shortened: bool,
 }
 
 impl Topic {
     /// A topic with default settings.
     #[must_use]
     pub fn new(name: &str, partitions: u64, replicas: u64) -> Topic {
-        Topic { name: name.into(), partitions, replicas, configs: Vec::new(), is_mortal: false, is_shortened: false }
+        Topic { name: name.into(), partitions, replicas, configs: Vec::new() }
     }
 
     /// Its values, without the settings of Kafka.
@@ -33,8 +29,6 @@ impl Topic {
         vec![
             Argument { key: "partitions", default: None, field: Field::Count(&mut self.partitions) },
             Argument { key: "replicas", default: None, field: Field::Count(&mut self.replicas) },
-            Argument { key: "mortal", default: Some("no"), field: Field::Flag(&mut self.is_mortal) },
-            Argument { key: "shortened", default: Some("no"), field: Field::Flag(&mut self.is_shortened) },
         ]
     }
 

@@ -57,7 +57,6 @@ struct PartitionHistory {
 /// The history of all clients of a run.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    next_value: u64,
     sent: BTreeMap<u64, Sent>,
     partitions: BTreeMap<Key, PartitionHistory>,
     frail: BTreeSet<Key>,
@@ -71,11 +70,14 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// A new value.
-    pub(crate) fn new_value(&mut self, key: Key) -> u64 {
-        self.next_value += 1;
-        self.sent.insert(self.next_value, Sent { key, sends: 0, floor: -1, acked: None, read_at: BTreeSet::new() });
-        self.next_value
+    /// A new value: the first one from `least` on that no client has yet.
+    pub(crate) fn new_value(&mut self, key: Key, least: u64) -> u64 {
+        let mut value = least;
+        while self.sent.contains_key(&value) {
+            value += 1;
+        }
+        self.sent.insert(value, Sent { key, sends: 0, floor: -1, acked: None, read_at: BTreeSet::new() });
+        value
     }
 
     /// This partition may lose its records with a disk.
@@ -358,7 +360,7 @@ mod tests {
         let mut history = History::default();
         let values = (0..values)
             .map(|_| {
-                let value = history.new_value(KEY);
+                let value = history.new_value(KEY, 1);
                 history.sending(value);
                 value
             })
@@ -420,11 +422,11 @@ mod tests {
 
         let (mut h, v) = history(1);
         h.acked(v[0], 5).expect("true");
-        let later = h.new_value(KEY);
+        let later = h.new_value(KEY, 1);
         h.sending(later);
         assert_eq!(check_of(h.acked(later, 4)), "realtime-order");
         h.read(0, KEY, 5, &[at(5, v[0])]).expect("as acknowledged");
-        let unacked = h.new_value(KEY);
+        let unacked = h.new_value(KEY, 1);
         h.sending(unacked);
         assert_eq!(check_of(h.read(0, KEY, 3, &[at(3, unacked)])), "realtime-order");
 

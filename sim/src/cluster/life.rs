@@ -153,6 +153,11 @@ impl Cluster {
         self.shape.is_outdated && !self.nodes[node].is_upgraded
     }
 
+    /// Whether a new broker has taken this one's id.
+    pub(crate) fn is_replaced(&self, node: usize) -> bool {
+        self.nodes[node].is_replaced
+    }
+
     /// Restarts a broker with the present release.
     pub(crate) fn upgrade(&mut self, node: usize) {
         self.nodes[node].is_upgraded = true;

@@ -255,8 +255,8 @@ pub(crate) async fn go(seed: u64, plan: Plan, is_traced: bool) -> Report {
         .collect();
     let client_nodes: Vec<NodeHandle> =
         (0..clients).map(|n| handle.create_node().name(format!("c{n}")).ip(ip(100 + n)).build()).collect();
-    for (n, (node, actor)) in client_nodes.iter().zip(actors).enumerate() {
-        drop(node.spawn(client(world.clone(), actor, n)));
+    for (n, actor) in actors {
+        drop(client_nodes[n].spawn(client(world.clone(), actor, n)));
     }
     let cluster = Cluster { world: world.clone(), handle, nodes, clients: client_nodes };
     supervise(&cluster, faults, heal_at).await;

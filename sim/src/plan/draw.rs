@@ -9,7 +9,7 @@
 //!
 //! The faults come first. All later draws keep the plan within what brokers survive (`survivable.rs`).
 
-use super::{SECOND, faults, topics};
+use super::{SECOND, faults, operations, topics};
 use crate::dice::{Stream, draw};
 use ottla_plan::{FaultKind, Plan, Setting};
 
@@ -50,7 +50,7 @@ pub fn draw_plan(seed: u64) -> Plan {
     plan.settings.insert(Setting::Brokers, *dice.pick(brokers));
     // The plan then names brokers as the simulator's messages do.
     plan.set(Setting::FirstBrokerId, 0);
-    faults::add(&mut plan, theme, super::plain_clients(seed));
+    faults::add(&mut plan, theme, operations::first_clients(seed));
     complete(plan, &Plan::default(), theme)
 }
 
@@ -70,19 +70,22 @@ fn complete(mut plan: Plan, given: &Plan, theme: Theme) -> Plan {
     if draw(plan.seed, Stream::Swarm, &[10]).below(3) == 0 {
         plan.configs.insert("min.insync.replicas".into(), "2".into());
     }
-    if given.topics.is_empty() {
-        topics::add(&mut plan, theme.is_stale.then_some(5));
+    let changes = if given.topics.is_empty() {
+        topics::add(&mut plan, theme.is_stale.then_some(5))
     } else {
         plan.topics.clone_from(&given.topics);
-    }
+        topics::Changes::default()
+    };
     plan.configs.extend(given.configs.clone());
     elastic(&mut plan);
     let mut dice = draw(plan.seed, Stream::Swarm, &[6]);
     plan.set(Setting::AsksFreshLeaders, u64::from(dice.below(4) == 0));
-    plan.set(Setting::Tally, u64::from(dice.below(8) == 0));
     keep(&mut plan, given);
-    super::add_clients(&mut plan);
-    plan.configs.extend(given.configs.clone());
+    if given.operations.is_empty() {
+        operations::add(&mut plan, &changes);
+    } else {
+        (plan.clients, plan.operations) = (given.clients.clone(), given.operations.clone());
+    }
     plan.sort();
     plan
 }

@@ -1,13 +1,31 @@
 //! Draws the topics of a seed, and the settings of brokers that these topics need.
 
 use crate::dice::{Draw, Stream, draw};
-use crate::workload::{COMPACTED, ONCE, TRANSACTIONAL};
 use ottla_plan::{Plan, Setting, Topic};
 
+/// Name of the topic that idempotent producers write to.
+pub(super) const ONCE: &str = "once";
+/// Name of the compacted topic.
+pub(super) const COMPACTED: &str = "compacted";
+/// Name of the topic that transactional producers write to.
+pub(super) const TRANSACTIONAL: &str = "transactional";
+
+/// The names of the topics that operations are to change.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    /// A client creates them during the faults.
+    pub(super) late: Vec<String>,
+    /// A client deletes and recreates them.
+    pub(super) mortal: Vec<String>,
+    /// A client deletes their oldest records.
+    pub(super) shortened: Vec<String>,
+}
+
 /// Adds topics to a plan that has its faults. Each topic has `replicas`, if given.
-pub(super) fn add(plan: &mut Plan, replicas: Option<u64>) {
-    let mut topics = plain(plan);
-    shorten(plan, &mut topics);
+pub(super) fn add(plan: &mut Plan, replicas: Option<u64>) -> Changes {
+    let mut changes = Changes::default();
+    let mut topics = plain(plan, &mut changes);
+    shorten(plan, &mut topics, &mut changes);
     topics.insert(0, once(plan));
     let mut dice = draw(plan.seed, Stream::Swarm, &[9]);
     for topic in &mut topics {
@@ -26,6 +44,7 @@ pub(super) fn add(plan: &mut Plan, replicas: Option<u64>) {
         topic.replicas = topic.replicas.min(plan.get(Setting::Brokers));
     }
     plan.topics = topics;
+    changes
 }
 
 fn config(topic: &mut Topic, name: &str, value: impl ToString) {
@@ -41,7 +60,7 @@ fn small_segments(plan: &mut Plan, bytes: u64) {
     plan.set(Setting::SegmentBytesCap, plan.get(Setting::SegmentBytesCap).min(bytes));
 }
 
-fn plain(plan: &Plan) -> Vec<Topic> {
+fn plain(plan: &Plan, changes: &mut Changes) -> Vec<Topic> {
     let mut dice = draw(plan.seed, Stream::Swarm, &[2]);
     let (brokers, mortal_share) = (plan.get(Setting::Brokers), dice.below(3));
     (0..dice.between(1, 3))
@@ -54,7 +73,8 @@ fn plain(plan: &Plan) -> Vec<Topic> {
                 // The smallest value that the broker accepts, as in Kafka.
                 config(&mut topic, "segment.bytes", 1_048_576);
             }
-            topic.is_mortal = dice.below(4) < mortal_share;
+            changes.mortal.extend((dice.below(4) < mortal_share).then(|| topic.name.clone()));
+            changes.late.extend(dice.chance(1, 4).then(|| topic.name.clone()));
             topic
         })
         .collect()
@@ -62,15 +82,15 @@ fn plain(plan: &Plan) -> Vec<Topic> {
 
 /// Makes some topics lose their oldest records: by DeleteRecords, by retention, or both. DeleteRecords names topics, so topics
 /// that clients recreate are left out.
-fn shorten(plan: &mut Plan, topics: &mut [Topic]) {
+fn shorten(plan: &mut Plan, topics: &mut [Topic], changes: &mut Changes) {
     let mut dice = draw(plan.seed, Stream::Swarm, &[4]);
     let (share, interval_ms, segment_bytes) = (dice.below(4), dice.log_between(200, 4_000), dice.log_between(512, 16 * 1024));
-    for topic in topics.iter_mut().filter(|topic| !topic.is_mortal) {
+    for topic in topics.iter_mut().filter(|topic| !changes.mortal.contains(&topic.name)) {
         if dice.below(4) >= share {
             continue;
         }
         let how = dice.below(3);
-        topic.is_shortened = how != 0;
+        changes.shortened.extend((how != 0).then(|| topic.name.clone()));
         if how != 1 {
             config(topic, "retention.bytes", dice.log_between(512, 16 * 1024));
         }

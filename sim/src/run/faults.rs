@@ -128,8 +128,8 @@ impl Run {
     }
 
     fn rewind_all(&mut self) {
-        for host in &mut self.hosts {
-            host.actor.rewind();
+        for actor in self.hosts.iter_mut().filter_map(|host| host.actor.as_mut()) {
+            actor.rewind();
         }
     }
 

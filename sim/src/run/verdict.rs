@@ -46,7 +46,7 @@ impl Run {
         let tallies = self.tallies.as_ref().filter(|tallies| !tallies.is_done);
         let busy = self.hosts.iter().filter(|host| host.waiting != Waiting::Done);
         // One program that is stuck makes others wait, so the report names them all.
-        let troubles: Vec<String> = busy.map(|host| host.actor.trouble()).collect();
+        let troubles: Vec<String> = busy.filter_map(|host| Some(host.actor.as_ref()?.trouble(&self.shared))).collect();
         if !troubles.is_empty() {
             let trouble = troubles.join("; and ");
             self.cluster.fail(
