@@ -65,7 +65,7 @@ impl Blow {
                 let effect = Effect::Narrow { bytes_per_s: *bytes_per_s, queue_bytes: *queue_bytes };
                 (Blow::Links(vec![(end(*from), end(*to))], effect), *us)
             }
-            //SLOW FaultKind::SlowLink { from, to, us, extra_us } => (Blow::Links(vec![(end(*from), end(*to))], Effect::Delay(Duration::from_micros(*extra_us))), *us),
+            FaultKind::SlowLink { from, to, us, extra_us } => (Blow::Links(vec![(end(*from), end(*to))], Effect::Delay(Duration::from_micros(*extra_us))), *us),
             FaultKind::CutClient { node, us, .. } => (cut(both(CLIENTS, id(*node))), *us),
             FaultKind::CutClientOneWay { node, to_broker: true, us, .. } => (cut(vec![(CLIENTS, id(*node))]), *us),
             FaultKind::CutClientOneWay { node, to_broker: false, us, .. } => (cut(vec![(id(*node), CLIENTS)]), *us),

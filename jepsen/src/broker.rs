@@ -1,7 +1,7 @@
 //! One broker: its process, its volume and its clock. Does not know plans or other brokers.
 //!
 //! A fault that ends the process takes it first, and starts the broker again later. So a broker that is down has exactly one owner, and
-//! further faults miss it. A process that ends by itself is a finding, unless its disk has failed.
+//! further faults miss it. A process that ends by itself is a finding, unless its disk explains that.
 
 use crate::Result;
 use crate::clock::Clock;
@@ -233,15 +233,16 @@ impl<'a> Broker<'a> {
         Some(Down { broker: self, unplugged: None })
     }
 
-    /// A broker whose disk has failed must stop with status 1. A panic ends it with SIGABRT.
+    /// A broker must stop with status 1 when its disk has failed. It may refuse to start on a full disk. A panic ends it with SIGABRT.
     fn judge_exit(&self, status: ExitStatus, has_failed_disk: bool) {
-        if has_failed_disk && status.code() == Some(1) {
+        let log = String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned();
+        let lines: Vec<&str> = log.lines().collect();
+        let is_refusal = |line: &&str| line.contains("No space left on device") && !line.starts_with(&format!("Broker {} stops", self.id));
+        if status.code() == Some(1) && has_failed_disk {
             self.halts.fetch_add(1, Ordering::SeqCst);
-        } else {
-            let log = String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned();
-            let last: Vec<&str> = log.lines().rev().take(3).collect();
-            let last: Vec<&str> = last.into_iter().rev().collect();
-            self.find(format!("broker {} ended by itself ({status}); its last lines:\n    {}", self.id, last.join("\n    ")));
+        } else if !(status.code() == Some(1) && lines.last().is_some_and(is_refusal)) {
+            let last = lines[lines.len().saturating_sub(4)..].join("\n    ");
+            self.find(format!("broker {} ended by itself ({status}); its last lines:\n    {last}", self.id));
         }
     }
 
@@ -252,9 +253,9 @@ impl<'a> Broker<'a> {
         }
     }
 
-    /// Whether the broker has no process, or one that has ended by itself.
-    pub fn has_ended(&self) -> bool {
-        locked(&self.life).process.as_mut().is_none_or(|process| !matches!(process.try_wait(), Ok(None)))
+    /// Whether [`Broker::take_findings`] has any.
+    pub fn has_findings(&self) -> bool {
+        !locked(&self.findings).is_empty()
     }
 
     /// The exits that no fault explains.

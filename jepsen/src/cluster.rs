@@ -1,7 +1,7 @@
 //! A cluster of real brokers, and the questions that an operator asks it with the tools of `ottla`.
 
 use crate::Result;
-use crate::broker::{Broker, CLIENT_PORT, Ending, PEER_PORT};
+use crate::broker::{Broker, CLIENT_PORT, Down, Ending, PEER_PORT};
 use crate::lab::Lab;
 use crate::network::address;
 use crate::tool::{Doing, output, retry};
@@ -95,13 +95,15 @@ impl<'a> Cluster<'a> {
     }
 
     /// Waits until each broker says that all brokers are online, all partitions have leaders and all replicas are in sync.
-    pub fn wait_whole(&self, patience: Duration) -> Result<()> {
+    pub fn wait_whole(&self) -> Result<()> {
         let (began, count) = (Instant::now(), self.brokers.len().to_string());
         for broker in &self.brokers {
             let mut wait =
                 self.tool(&["cluster", "wait", "--brokers", &count], &bootstrap_of([broker].into_iter()), Duration::from_secs(3));
             while let Err(reason) = output(&mut wait) {
-                if began.elapsed() > patience || self.brokers.iter().any(Broker::has_ended) {
+                // A broker may have met a full disk just before the healing.
+                self.brokers.iter().filter_map(Broker::reap).try_for_each(Down::start)?;
+                if began.elapsed() > PATIENCE || self.brokers.iter().any(Broker::has_findings) {
                     return Err(format!("the cluster is not whole after {} s: {reason}", began.elapsed().as_secs()));
                 }
                 std::thread::sleep(Duration::from_millis(200));

@@ -90,7 +90,7 @@ const DECK: &[Card] = &[
         vec![(0, FaultKind::Swizzle { node: h.a, us: h.us }), (h.us / 4, swizzle(h.b))]
     }),
     (Family::Link, 3, |h| now(FaultKind::LossyLink { from: h.a, to: h.b, us: h.us, ppm: h.dice.between(10, 50) * 10_000 })),
-    //SLOW (Family::Link, 3, |h| now(FaultKind::SlowLink { from: End::Broker(h.a), to: h.other_end(), us: h.us, extra_us: h.dice.between(20, 800) * MS })),
+    (Family::Link, 3, |h| now(FaultKind::SlowLink { from: End::Broker(h.a), to: h.other_end(), us: h.us, extra_us: h.dice.between(20, 800) * MS })),
     (Family::Link, 3, |h| {
         let (bytes_per_s, queue_bytes) = (h.dice.between(2, 50) * 1_000, h.dice.between(10, 60) * 1_000);
         now(FaultKind::NarrowLink { from: End::Broker(h.a), to: h.other_end(), us: h.us, bytes_per_s, queue_bytes })
@@ -166,7 +166,7 @@ impl Draw {
             let faults = DECK[card].2(&mut Hand::new(plan, Dice::new(dice.next())));
             let heal_at = plan.heal_at;
             plan.faults.extend(faults.into_iter().map(|(after, kind)| Fault { at: (at + after).min(heal_at), kind }));
-            at += dice.between(15, 50) * 100 * MS;
+            at += dice.between(15, 40) * 100 * MS;
         }
     }
 

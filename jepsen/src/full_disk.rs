@@ -16,7 +16,7 @@ const RECORD_BYTES: usize = 10_000;
 /// Records of one request.
 const BATCH: usize = 50;
 /// Room above the reserve at the start.
-const ROOM_BYTES: u64 = 12 << 20;
+const ROOM_BYTES: u64 = 14 << 20;
 /// The time after which a request that must fail counts as refused.
 const REFUSAL: Duration = Duration::from_secs(2);
 
@@ -40,12 +40,12 @@ impl Story<'_> {
     fn tell(&self) -> Result<()> {
         let broker = &self.cluster.brokers[0];
         let volume = broker.volume.as_ref().ok_or("the broker has no volume")?;
-        self.cluster.heal().and_then(|()| self.cluster.wait_whole(PATIENCE))?;
+        self.cluster.heal().and_then(|()| self.cluster.wait_whole())?;
         volume.fill(RESERVE_BYTES + ROOM_BYTES)?;
         for topic in ["first", "second"] {
             self.run(&["topic", "create", topic, "--partitions", "1"], PATIENCE)?;
         }
-        let first = 16 * BATCH;
+        let first = 24 * BATCH;
         self.produce("first", first, PATIENCE)?;
         let second = self.produce_until_refused("second")?;
         let free = volume.free_bytes()?;
@@ -57,9 +57,9 @@ impl Story<'_> {
         let _ = self.run(&["topic", "create", "third", "--partitions", "50"], REFUSAL);
         let serves = |patience| self.run(&["consume", "third", "--partition", "49", "--timeout-ms", "200"], patience);
         expect(serves(REFUSAL).is_err(), "with no byte free, the broker serves a new partition")?;
-        expect(!broker.has_ended(), "the broker ends when no byte is free")?;
+        expect(broker.reap().is_none(), "the broker ends when no byte is free")?;
         self.expect_records("second", second)?;
-        volume.give_back(free)?;
+        volume.give_back(RESERVE_BYTES - (2 << 20))?;
         retry(PATIENCE, || {
             self.run(&["topic", "create", "third", "--partitions", "50", "--if-not-exists"], PATIENCE)
                 .and_then(|_| serves(PATIENCE))
@@ -89,11 +89,12 @@ impl Story<'_> {
     /// Returns the number of records that the topic has gained.
     fn produce_until_refused(&self, topic: &str) -> Result<usize> {
         let before = self.count(topic)?;
-        // The broker measures its volume now and then, so it may take some batches more than there is room for.
         for _ in 0..(ROOM_BYTES + RESERVE_BYTES) as usize / (BATCH * RECORD_BYTES) {
             if self.produce(topic, BATCH, REFUSAL).is_err_and(|reason| reason.contains("KAFKA_STORAGE_ERROR")) {
                 return Ok(self.count(topic)? - before);
             }
+            // The broker measures its volume once a second. A faster producer would use up the whole reserve meanwhile.
+            std::thread::sleep(Duration::from_millis(100));
         }
         Err("the broker never answers KAFKA_STORAGE_ERROR".to_string())
     }

@@ -4,7 +4,7 @@
 
 use crate::Result;
 use crate::broker::Broker;
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::Cluster;
 use crate::figures::Figures;
 use crate::nemesis;
 use crate::tool::Doing;
@@ -47,7 +47,7 @@ impl Round {
 
     fn play(&mut self, cluster: &Cluster<'_>, plan: &Plan, folder: &Path, figures: &mut Figures) -> Result<()> {
         cluster.heal()?;
-        if !self.expect(cluster.wait_whole(PATIENCE).and_then(|()| cluster.delete_topics())) {
+        if !self.expect(cluster.wait_whole().and_then(|()| cluster.delete_topics())) {
             return Ok(());
         }
         let workloads = Workloads::start(plan, &cluster.bootstrap(), folder)?;
@@ -56,7 +56,7 @@ impl Round {
 
         cluster.heal()?;
         let healed = Instant::now();
-        let is_whole = self.expect(cluster.wait_whole(PATIENCE));
+        let is_whole = self.expect(cluster.wait_whole());
         figures.add_recovery(healed.elapsed());
         let mut history = struck.history;
         let finished = workloads.finish().map(|clients| history.merge(clients));
@@ -69,7 +69,7 @@ impl Round {
         }
         if is_whole {
             // The last writes must reach all replicas before these are compared.
-            self.expect(cluster.wait_whole(PATIENCE));
+            self.expect(cluster.wait_whole());
         }
         Ok(())
     }
