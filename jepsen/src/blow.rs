@@ -3,6 +3,7 @@
 //! A plan names a broker by its place. The real broker at place 0 has the id 1, whatever `first_broker_id` says.
 
 use crate::broker::Ending;
+use crate::cluster::RESERVE_BYTES;
 use crate::disk::Health;
 use crate::lab::Lab;
 use crate::network::{CLIENTS, Effect, End};
@@ -25,7 +26,8 @@ pub enum Blow {
     Links(Vec<(End, End)>, Effect),
     Disk(End, Health),
     FailDisk(End),
-    FillDisk(End),
+    /// So many bytes stay free.
+    FillDisk(End, u64),
 }
 
 /// The name under which a fault is counted.
@@ -53,7 +55,7 @@ impl Blow {
             FaultKind::CrashAll { kind, down_us } => (Blow::CrashAll(ending(kind)), *down_us),
             FaultKind::Stop { node, down_us } => (Blow::Crash(id(*node), Ending::Stop), *down_us),
             FaultKind::Wipe { .. } if !has_second_copies(plan) => {
-                return Err("records survive a lost disk only with 3 replicas and min.insync.replicas=2");
+                return Err("records survive a lost disk only with 3 replicas and `config min.insync.replicas 2`");
             }
             FaultKind::Wipe { node, down_us } => (Blow::Crash(id(*node), Ending::Wipe), *down_us),
             FaultKind::Pause { node, us } => (Blow::Pause(id(*node)), *us),
@@ -65,14 +67,18 @@ impl Blow {
                 let effect = Effect::Narrow { bytes_per_s: *bytes_per_s, queue_bytes: *queue_bytes };
                 (Blow::Links(vec![(end(*from), end(*to))], effect), *us)
             }
-            FaultKind::SlowLink { from, to, us, extra_us } => (Blow::Links(vec![(end(*from), end(*to))], Effect::Delay(Duration::from_micros(*extra_us))), *us),
+            FaultKind::SlowLink { from, to, us, extra_us } => {
+                (Blow::Links(vec![(end(*from), end(*to))], Effect::Delay(Duration::from_micros(*extra_us))), *us)
+            }
             FaultKind::CutClient { node, us, .. } => (cut(both(CLIENTS, id(*node))), *us),
             FaultKind::CutClientOneWay { node, to_broker: true, us, .. } => (cut(vec![(CLIENTS, id(*node))]), *us),
             FaultKind::CutClientOneWay { node, to_broker: false, us, .. } => (cut(vec![(id(*node), CLIENTS)]), *us),
             FaultKind::Reset { node, .. } => (Blow::Links(both(CLIENTS, id(*node)), Effect::Reset), RESET_US),
             FaultKind::SlowDisk { node, us, extra_us } => (Blow::Disk(id(*node), Health::Slow(*extra_us)), *us),
             FaultKind::HangDisk { node, us } => (Blow::Disk(id(*node), Health::Hung), *us),
-            FaultKind::FillDisk { node, us } => (Blow::FillDisk(id(*node)), *us),
+            FaultKind::FillDisk { node, us, is_nearly } => {
+                (Blow::FillDisk(id(*node), if *is_nearly { RESERVE_BYTES / 2 } else { 0 }), *us)
+            }
             FaultKind::FailSync { node } => (Blow::FailDisk(id(*node)), FAILURE_US),
             FaultKind::FlipBatch { .. } | FaultKind::Replay { .. } => return Err("real TCP drops damaged and repeated packets"),
             FaultKind::LieSync { .. }
@@ -101,7 +107,7 @@ impl Blow {
     pub fn obstacle<'a>(&self, lab: &'a Lab) -> Option<&'a String> {
         match self {
             Blow::Crash(_, Ending::PowerCut) | Blow::CrashAll(Ending::PowerCut) => lab.disks.as_ref().err(),
-            Blow::Disk(..) | Blow::FailDisk(_) | Blow::FillDisk(_) => lab.disks.as_ref().err(),
+            Blow::Disk(..) | Blow::FailDisk(_) | Blow::FillDisk(..) => lab.disks.as_ref().err(),
             Blow::Jump(..) => lab.faketime.as_ref().err(),
             Blow::Crash(..) | Blow::CrashAll(_) | Blow::Pause(_) | Blow::Links(..) => None,
         }
@@ -120,7 +126,10 @@ fn has_second_copies(plan: &Plan) -> bool {
     };
     let is_safe =
         |topic: &ottla_plan::Topic| topic.replicas >= 3 && topic.configs.iter().all(|(name, value)| is_enough((name, value)));
-    plan.brokers() >= 3 && plan.configs.iter().all(is_enough) && plan.topics.iter().all(is_safe)
+    plan.brokers() >= 3
+        && plan.configs.contains_key("min.insync.replicas")
+        && plan.configs.iter().all(is_enough)
+        && plan.topics.iter().all(is_safe)
 }
 
 fn id(place: usize) -> End {
@@ -146,9 +155,10 @@ mod tests {
     #[test]
     fn a_disk_is_lost_only_if_records_have_a_second_copy() {
         let loses = |line: &str| blow(&format!("{line}\nat 1s lose-disk broker=1 for=1s")).is_ok();
-        assert!(loses("topic t partitions=1 replicas=3"));
-        assert!(!loses("topic t partitions=1 replicas=1"));
-        assert!(!loses("topic t partitions=1 replicas=3 min.insync.replicas=1"));
-        assert!(!loses("config min.insync.replicas 1"));
+        let two = "config min.insync.replicas 2\ntopic t partitions=1";
+        assert!(loses(&format!("{two} replicas=3")));
+        assert!(!loses(&format!("{two} replicas=1")));
+        assert!(!loses(&format!("{two} replicas=3 min.insync.replicas=1")));
+        assert!(!loses("topic t partitions=1 replicas=3"));
     }
 }

@@ -237,7 +237,8 @@ impl<'a> Broker<'a> {
     fn judge_exit(&self, status: ExitStatus, has_failed_disk: bool) {
         let log = String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned();
         let lines: Vec<&str> = log.lines().collect();
-        let is_refusal = |line: &&str| line.contains("No space left on device") && !line.starts_with(&format!("Broker {} stops", self.id));
+        let is_refusal =
+            |line: &&str| line.contains("No space left on device") && !line.starts_with(&format!("Broker {} stops", self.id));
         if status.code() == Some(1) && has_failed_disk {
             self.halts.fetch_add(1, Ordering::SeqCst);
         } else if !(status.code() == Some(1) && lines.last().is_some_and(is_refusal)) {

@@ -56,7 +56,7 @@ impl<'a> Cluster<'a> {
         let (voters, reserve, replicas) = (voters.join(","), RESERVE_BYTES.to_string(), count.min(2).to_string());
         let mut settings = BTreeMap::from(SETTINGS);
         settings.extend([("controller.quorum.voters", voters.as_str()), ("ottla.disk.reserve.bytes", &reserve)]);
-        settings.extend([("min.insync.replicas", replicas.as_str()), ("transaction.state.log.min.isr", &replicas)]);
+        settings.insert("transaction.state.log.min.isr", &replicas);
         settings.extend(config.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         let settings: String = settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
         let brokers = (1..=count).map(|id| Broker::new(lab, id, &folder, &settings)).collect::<Result<_>>()?;

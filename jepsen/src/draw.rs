@@ -90,7 +90,9 @@ const DECK: &[Card] = &[
         vec![(0, FaultKind::Swizzle { node: h.a, us: h.us }), (h.us / 4, swizzle(h.b))]
     }),
     (Family::Link, 3, |h| now(FaultKind::LossyLink { from: h.a, to: h.b, us: h.us, ppm: h.dice.between(10, 50) * 10_000 })),
-    (Family::Link, 3, |h| now(FaultKind::SlowLink { from: End::Broker(h.a), to: h.other_end(), us: h.us, extra_us: h.dice.between(20, 800) * MS })),
+    (Family::Link, 3, |h| {
+        now(FaultKind::SlowLink { from: End::Broker(h.a), to: h.other_end(), us: h.us, extra_us: h.dice.between(20, 800) * MS })
+    }),
     (Family::Link, 3, |h| {
         let (bytes_per_s, queue_bytes) = (h.dice.between(2, 50) * 1_000, h.dice.between(10, 60) * 1_000);
         now(FaultKind::NarrowLink { from: End::Broker(h.a), to: h.other_end(), us: h.us, bytes_per_s, queue_bytes })
@@ -108,7 +110,7 @@ const DECK: &[Card] = &[
     }),
     (Family::Disk, 3, |h| now(FaultKind::SlowDisk { node: h.a, us: h.us, extra_us: h.dice.between(20, 400) * MS })),
     (Family::Disk, 3, |h| now(FaultKind::HangDisk { node: h.a, us: h.us })),
-    (Family::Full, 3, |h| now(FaultKind::FillDisk { node: h.a, us: h.us.max(3 * SECOND) })),
+    (Family::Full, 3, |h| now(FaultKind::FillDisk { node: h.a, us: h.us.max(3 * SECOND), is_nearly: h.dice.chance(20) })),
     (Family::Fsync, 3, |h| now(FaultKind::FailSync { node: h.a })),
     (Family::Power, 3, |h| now(FaultKind::Crash { node: h.a, kind: CrashKind::PowerCut, down_us: h.us / 2 })),
     (Family::Power, 3, |h| now(FaultKind::CrashLeader { kind: CrashKind::PowerCut, down_us: h.us / 2, pick: h.dice.below(256) })),

@@ -107,15 +107,15 @@ impl<'a> Nemesis<'a> {
                 Ok(Outcome::of(self.volume(id)?.end(health)? > before))
             }
             Blow::FailDisk(id) => self.fail_disk(id, us),
-            Blow::FillDisk(id) => {
-                // The broker meets its reserve first, and then the end of the volume.
+            Blow::FillDisk(id, left_bytes) => {
+                // The broker meets its reserve first, and then maybe the end of the volume.
                 let volume = self.volume(id)?;
                 volume.fill(RESERVE_BYTES / 2)?;
                 self.wait(us / 2);
-                let free = volume.fill(0)?;
+                let free = volume.fill(left_bytes)?;
                 self.wait(us / 2);
                 volume.make_room();
-                Ok(Outcome::of(free < RESERVE_BYTES / 2))
+                Ok(Outcome::of(free < RESERVE_BYTES))
             }
         }
     }
