@@ -94,7 +94,7 @@ class Session(logging.Handler):
                 self.producer.produce(topic, value.ljust(int(size)), value, int(partition), on_delivery(number))
             if self.producer.flush(PATIENCE):
                 errors.append("no acknowledgement within %d s" % PATIENCE)
-        except KafkaException as e:
+        except (KafkaException, SystemError) as e:  # a fatal error during a line of the log becomes a SystemError
             errors.append(e)
         return offsets + ["new-epoch"] * self.has_new_epoch + (["#", errors[0]] if errors else [])
 
@@ -168,7 +168,7 @@ def main():
         try:
             answer = ["ok"] + (getattr(session, "do_" + verb.replace("-", "_"))(*words) or [])
         except Exception as e:  # `jepsen` decides what an error means
-            answer = ["error", repr(e)]
+            answer = ["error", repr(e.__cause__ or e)]
         print(number, " ".join(map(str, answer)).replace("\n", " "), flush=True)
     os._exit(0)
 

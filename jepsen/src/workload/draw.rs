@@ -47,7 +47,10 @@ impl Drawing<'_> {
 
     fn groups(&mut self) {
         let topic = self.topic("groups");
-        self.producer(&topic, 80 * MS);
+        // Members with the cooperative assignor all have the library of the first. So its number is even or odd by chance.
+        for _ in 0..self.dice.between(1, 2) {
+            self.producer(&topic, 120 * MS);
+        }
         let sharing = *self.dice.pick(&[Sharing::Eager, Sharing::Cooperative, Sharing::Assigned]);
         for _ in 0..3 {
             let (group, topics, is_static) = (self.name("readers"), vec![topic.clone()], self.dice.chance(20));

@@ -1,7 +1,7 @@
 //! Starts the workers of both client libraries, and talks to them. `jepsen/clients/worker.py` describes the protocol.
 //!
 //! A session of librdkafka is a process of its own, so SIGKILL and SIGSTOP hit exactly one client. All sessions of Java share one
-//! JVM, because its start costs seconds.
+//! JVM, which serves all rounds, because it needs many seconds to load and compile its classes.
 
 use crate::Result;
 use crate::binary::{root, target};
@@ -12,12 +12,19 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Workers give up after 10 s. This bound is for the few calls of librdkafka that take no timeout, and for a busy machine.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(25);
+
+/// The JVM of the last round. It ends when this process closes its input.
+static JVM: Mutex<Option<Arc<Worker>>> = Mutex::new(None);
+/// The log of the present round.
+static LOG: Mutex<Option<File>> = Mutex::new(None);
+static SESSIONS: AtomicU64 = AtomicU64::new(0);
 
 /// A client library.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,19 +56,21 @@ fn commands_file() -> PathBuf {
 pub struct Libraries {
     jvm: Option<Arc<Worker>>,
     python: Option<Vec<String>>,
-    log: PathBuf,
 }
 
 impl Libraries {
-    /// Starts the JVM. All workers write their logs to `clients.log`.
+    /// Starts the JVM, unless it runs. All workers write their logs to `clients.log`.
     pub fn new(folder: &Path) -> Result<Libraries> {
         let commands = std::fs::read_to_string(commands_file()).doing("read the commands of the clients")?;
         let command = |name: &str| -> Option<Vec<String>> {
             commands.lines().find_map(|line| line.strip_prefix(name)).map(|words| words.split('\t').map(String::from).collect())
         };
-        let log = folder.join("clients.log");
-        let jvm = command("java\t").map(|words| Worker::start(&words, &log)).transpose()?;
-        Ok(Libraries { jvm, python: command("librdkafka\t"), log })
+        *locked(&LOG) = Some(File::create(folder.join("clients.log")).doing("create the log of the clients")?);
+        let mut jvm = locked(&JVM);
+        if jvm.as_ref().is_none_or(|jvm| jvm.tell(SESSIONS.fetch_add(1, Ordering::Relaxed), "drop").is_err()) {
+            *jvm = command("java\t").map(|words| Worker::start(&words)).transpose()?;
+        }
+        Ok(Libraries { jvm: jvm.clone(), python: command("librdkafka\t") })
     }
 
     /// The library for a client with this number.
@@ -73,19 +82,20 @@ impl Libraries {
         }
     }
 
-    /// A session without clients. Its number must be new.
+    /// A session without clients, for this process of the history.
     pub fn open(&self, library: Library, number: u64) -> Result<Session> {
         let worker = match library {
             Library::Java => Arc::clone(self.jvm.as_ref().ok_or("Java is missing")?),
-            Library::Librdkafka => Worker::start(self.python.as_ref().ok_or("librdkafka is missing")?, &self.log)?,
+            Library::Librdkafka => Worker::start(self.python.as_ref().ok_or("librdkafka is missing")?)?,
         };
         let (sender, answers) = channel();
-        locked(&worker.sessions).insert(number, sender);
-        Ok(Session { number, library, worker, answers, is_lost: false })
+        let id = SESSIONS.fetch_add(1, Ordering::Relaxed);
+        locked(&worker.sessions).insert(id, sender);
+        Ok(Session { number, id, library, worker, answers, is_lost: false })
     }
 }
 
-/// A process. It ends with its last session.
+/// A process. It ends with its last user.
 struct Worker {
     child: Child,
     commands: Mutex<ChildStdin>,
@@ -93,12 +103,12 @@ struct Worker {
 }
 
 impl Worker {
-    fn start(words: &[String], log: &Path) -> Result<Arc<Worker>> {
-        let log = File::options().create(true).append(true).open(log).doing("open the log of the clients")?;
+    fn start(words: &[String]) -> Result<Arc<Worker>> {
         let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log);
+        command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().doing(format_args!("start {}", words[0]))?;
         let (commands, answers) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
+        let log = BufReader::new(child.stderr.take().expect("it is a pipe"));
         let worker = Worker { child, commands: Mutex::new(commands), sessions: Arc::default() };
         let sessions = Arc::clone(&worker.sessions);
         let forward = move || {
@@ -112,6 +122,13 @@ impl Worker {
             }
             locked(&sessions).clear();
         };
+        let copy_log = move || {
+            for line in log.split(b'\n').map_while(std::io::Result::ok) {
+                // The worker must go on even if the log can't.
+                let _ = locked(&LOG).as_mut().map(|file| file.write_all(&[&line[..], b"\n"].concat()));
+            }
+        };
+        std::thread::Builder::new().spawn(copy_log).doing("start a thread")?;
         std::thread::Builder::new().spawn(forward).doing("start a thread")?;
         Ok(Arc::new(worker))
     }
@@ -133,6 +150,8 @@ impl Drop for Worker {
 pub struct Session {
     /// The number of the process in the history.
     pub number: u64,
+    /// The number by which the worker knows it.
+    id: u64,
     library: Library,
     worker: Arc<Worker>,
     answers: Receiver<String>,
@@ -144,7 +163,7 @@ impl Session {
     /// Performs a command, and returns the words of its result.
     pub fn call(&mut self, command: &str) -> Result<String> {
         if !self.is_lost {
-            self.worker.tell(self.number, command)?;
+            self.worker.tell(self.id, command)?;
             if let Ok(answer) = self.answers.recv_timeout(ANSWER_WAIT_MAX) {
                 return answer
                     .strip_prefix("ok")
@@ -172,10 +191,10 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        locked(&self.worker.sessions).remove(&self.number);
+        locked(&self.worker.sessions).remove(&self.id);
         if self.library == Library::Java {
             // A JVM that has ended has dropped all its sessions.
-            let _ = self.worker.tell(self.number, "drop");
+            let _ = self.worker.tell(self.id, "drop");
         }
     }
 }

@@ -15,11 +15,12 @@ fn ms(us: u64) -> u64 {
 
 fn common(library: Library, bootstrap: &str) -> String {
     let own = match library {
-        Library::Java => "metadata.max.age.ms=3000 socket.connection.setup.timeout.max.ms=2000 enable.metrics.push=false",
-        Library::Librdkafka => "topic.metadata.refresh.interval.ms=3000 enable.metrics.push=false",
+        Library::Java => "metadata.max.age.ms=3000 socket.connection.setup.timeout.max.ms=2000 metric.reporters=",
+        Library::Librdkafka => "topic.metadata.refresh.interval.ms=3000",
     };
     format!(
-        "bootstrap.servers={bootstrap} reconnect.backoff.max.ms=500 retry.backoff.max.ms=500 socket.connection.setup.timeout.ms=2000 {own}"
+        "bootstrap.servers={bootstrap} reconnect.backoff.max.ms=500 retry.backoff.max.ms=500 socket.connection.setup.timeout.ms=2000 \
+         enable.metrics.push=false {own}"
     )
 }
 
