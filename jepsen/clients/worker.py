@@ -22,7 +22,7 @@ import logging
 import os
 import sys
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 PATIENCE = 10
@@ -111,7 +111,9 @@ class Session(logging.Handler):
         self.producer.send_offsets_to_transaction(places(words), self.consumer.consumer_group_metadata(), PATIENCE)
 
     def do_assign(self, *words):
-        self.consumer.assign([TopicPartition(p.topic, p.partition, OFFSET_BEGINNING if p.offset < 0 else p.offset) for p in places(words)])
+        # Not OFFSET_BEGINNING: if the answer to its ListOffsets comes after the next `assign`, librdkafka asks again half a second
+        # later and rewinds. If offset 0 is deleted, `auto.offset.reset` finds the start.
+        self.consumer.assign([TopicPartition(p.topic, p.partition, max(p.offset, 0)) for p in places(words)])
 
     def do_subscribe(self, *topics):
         def note(_, partitions):
