@@ -2,7 +2,7 @@
 // The simulator's page (sim/page) uses the named exports.
 import { url, usePoll } from '../api.js';
 import { html, me, bytes, clock, colour, count, duration, plural, setQuery, timeMs, useEffect, useLayoutEffect, useMemo, useRef, useState, useTheme,
-  Badge, Empty, Field, Page, Plot, Problem, Section, Table } from '../ui.js';
+  Badge, Dialog, Empty, Field, Opener, Page, Plot, Problem, Section, Table } from '../ui.js';
 
 const FILE_BYTES_MAX = 32 << 20, EVENTS_MAX = 20000, LANES_MAX = 32, ROWS_MAX = 200, BEFORE_MS = 2000, MARGIN_MS = 9e5;
 // Pixels. The lanes begin and end where the plots do.
@@ -238,6 +238,13 @@ function Plots({ view, fixed, last, ...cursor }) {
   return PLOTS.map(([title, format], i) => html`<${Plot} title=${title} format=${format} height=${80} times=${data?.times ?? []} lines=${lines[i]} range=${view} ...${cursor} />`);
 }
 
+function Plan({ view, onClose }) {
+  const [since, until] = view.map((ms) => Math.max(1, Math.round(ms))), [range] = useState({ since, until }), { data, error } = usePoll(url(['plan'], range), 0);
+  return html`<${Dialog} wide title="Try this in the simulator" onClose=${onClose}><${Problem} error=${error} always />${data && html`
+    <p>This plan has the ${plural(data.faults, 'fault')} of the time that you see, and no records.</p><pre class="content" tabindex="0">${data.plan}</pre>
+    <p><a href=${url(['plan'], { ...range, format: 'text' })} download>Download it</a>, and run it in a clone of Ottla:</p><pre>${data.command}</pre>`}<//>`;
+}
+
 function limited([from, to]) {
   const middle = Math.max(0, Math.min(8e15, (from + to) / 2)), half = Math.max(10, Math.min(1e12, (to - from) / 2));
   return Number.isFinite(middle + half) ? [Math.round(middle - half), Math.round(middle + half)] : null;
@@ -296,6 +303,7 @@ export default function Timeline({ query }) {
 
   return html`<${Page} title="Timeline" badge=${file && html`<${Badge}>${file.seed ? 'Simulated, seed ' + file.seed.slice(0, 20) : 'From a file'}<//>`} actions=${html`
       ${file && html`<button type="button" onClick=${() => use()}>Close the file</button>`}
+      ${!file && me.ready && html`<${Opener} dialog=${(close) => html`<${Plan} view=${view} onClose=${close} />`}>Try this in the simulator<//>`}
       <button type="button" onClick=${() => picker.current.click()}>Open a file</button><input type="file" hidden ref=${picker} onChange=${open} />`}>
     <${Problem} error=${fileError ?? (!file && error)} always=${!!fileError} />
     ${!file && !me.ready ? html`<${Empty} title="Open the timeline of a simulated cluster." command="cargo sim replay 4490 --timeline 4490.jsonl">

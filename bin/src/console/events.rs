@@ -55,6 +55,18 @@ pub fn get(call: &mut Call) -> Result<Reply, Refusal> {
     Ok(Reply::Json(json!({ "items": items, "is_cut": is_cut, "brokers": brokers, "silent": silent, "now": now_ms() })))
 }
 
+/// All events of these kinds in the time that the request names, and the ids of all brokers.
+pub(super) fn of_kinds(call: &mut Call, kinds: &[&str]) -> Result<(Vec<Value>, Vec<i32>), Refusal> {
+    let (kinds, limit) = (kinds.iter().map(ToString::to_string).collect(), usize::try_from(LIMIT.1).unwrap_or(0));
+    let mut filter = Filter { kinds, limit, topic: None, after: BTreeMap::new(), ..Filter::of(call)? };
+    call.require(Operation::Describe)?;
+    let found = look(call, &mut filter, &mut Recent::default())?;
+    if found.is_cut {
+        return Err(Refusal::invalid("The brokers reported too many events in this time. Choose a shorter one."));
+    }
+    Ok((found.items, found.brokers))
+}
+
 /// This broker's part, the newest event first.
 pub fn own(call: &mut Call) -> Result<Reply, Refusal> {
     let (filter, journal) = (Filter::of(call)?, &call.here().history.journal);

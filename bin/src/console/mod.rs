@@ -15,6 +15,8 @@ mod listing;
 mod nodes;
 mod outlook;
 mod partitions;
+mod plan;
+mod plan_faults;
 mod records;
 mod reset;
 mod roles;
