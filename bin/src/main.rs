@@ -49,6 +49,7 @@ mod sockets;
 mod systemd;
 mod threads;
 mod tls;
+mod trouble;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;

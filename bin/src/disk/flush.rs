@@ -45,6 +45,7 @@ pub(super) struct Kernel;
 
 impl Syncs for Kernel {
     fn data(&self, _: FileName, file: &File) -> io::Result<()> {
+        crate::trouble::before_fsync()?;
         file.sync_data()
     }
     fn folder(&self, folder: &Path) -> io::Result<()> {

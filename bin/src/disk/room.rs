@@ -120,7 +120,7 @@ impl Watch {
         self.usable.store(usable, Ordering::Relaxed);
         let wanted =
             if self.is_full.load(Ordering::Relaxed) { self.reserve.saturating_add(self.reserve / 4) } else { self.reserve };
-        let is_full = self.is_short || usable < wanted;
+        let is_full = self.is_short || usable < wanted || crate::trouble::is_disk_full();
         if is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
             self.inbox.send(Input::Tick);
         }
