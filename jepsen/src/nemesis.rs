@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 const WATCH: Duration = Duration::from_millis(100);
 /// A supervisor such as systemd starts such a broker again after this time.
 const RESTART_US: u64 = 500_000;
+/// A broker has seen a jump of its clock after this time.
+const CLOCK_US: u64 = 2_100_000;
 
 /// The faults of one round, as they happened.
 #[derive(Default)]
@@ -92,6 +94,8 @@ impl<'a> Nemesis<'a> {
             Blow::Jump(id, ms) => {
                 let clock = self.broker(id).clock.as_ref().ok_or("the broker has the machine's clock")?;
                 clock.jump(ms)?;
+                // An earlier question would leave the old time in the HTTP server's cache, where it outlasts a jump back.
+                self.wait(CLOCK_US);
                 let port = format!("{}:{HTTP_PORT}", address(id)).parse().expect("an address and a port");
                 let is_shown = || if clock.is_shown_at(port) { Ok(()) } else { Err(String::new()) };
                 Ok(Outcome::of(retry(self.rest().min(Duration::from_secs(10)), is_shown).is_ok()))
