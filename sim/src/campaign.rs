@@ -12,9 +12,6 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
-/// A deliberate bug has survived if no check fails in this many seeds.
-pub const MUTANT_SEEDS: u64 = 5_000;
-
 /// The deliberate bug with this number; 0 is none.
 ///
 /// # Errors

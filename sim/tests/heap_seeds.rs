@@ -25,8 +25,7 @@ fn brokers_keep_their_promises_in_every_seed() {
     };
     let summary = campaign::run(&campaign, |_| ());
     println!("{}", summary.line());
-    let told: Vec<String> = summary.failures.iter().map(ToString::to_string).collect();
-    assert!(told.is_empty(), "{}", told.join("\n\n"));
+    ottla_sim::shrink::expect_no_failure(&campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
     // A campaign without faults proves nothing. The rarest events need the 300 seeds of `.ci/run test`.
     let faults = summary.counters.list().into_iter().filter(|(name, _)| ["crashes", "pauses", "cuts"].contains(name));

@@ -25,6 +25,15 @@ pub struct Argument<'a> {
     pub field: Field<'a>,
 }
 
+impl Argument<'_> {
+    /// Gives the value its default, if it has one.
+    pub fn reset(&mut self) {
+        if let Some(default) = self.default {
+            self.field.read(default, 0).expect("a table has valid defaults");
+        }
+    }
+}
+
 /// The words of one kind of line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StatementRow {

@@ -4,10 +4,12 @@
 //! Each command has a file with its help and its options, and a row in [`COMMANDS`].
 
 mod commit;
+mod corpus;
 mod mutants;
 mod plan;
 mod replay;
 mod run;
+mod shrink;
 mod source;
 mod why;
 mod words;
@@ -27,7 +29,9 @@ const COMMANDS: &[Command] = &[
     ("plan", "print the plan of a seed: its settings, faults and client operations", plan::HELP, plan::parse),
     ("replay", "run one seed or plan again, to look at a failure", replay::HELP, replay::parse),
     ("why", "print the path of one record through a run", why::HELP, why::parse),
-    ("mutants", "show that the simulator catches deliberate bugs", mutants::HELP, mutants::parse),
+    ("shrink", "find the smallest plan that breaks the same promise", shrink::HELP, shrink::parse),
+    ("corpus", "check that the plans in sim/plans still kill their bugs", corpus::HELP, corpus::parse),
+    ("mutants", "measure how fast the simulator kills deliberate bugs", mutants::HELP, mutants::parse),
 ];
 
 /// Runs the command in the arguments.

@@ -6,9 +6,11 @@ use super::words::{Words, number};
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;
 use ottla_sim::campaign::mutant_of;
+use ottla_sim::files::shown;
 use ottla_sim::{check_plan, draw_around, draw_plan};
 use std::fmt;
 use std::io::Read as _;
+use std::path::Path;
 
 /// The file of a plan has at most so many bytes.
 const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -74,20 +76,11 @@ impl Source {
 /// The arguments again, for a command that the user can copy.
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.seed, self.file.as_deref().map(quoted)) {
+        match (self.seed, self.file.as_deref().map(|file| shown(Path::new(file)))) {
             (Some(seed), Some(file)) => write!(f, "{seed} --plan {file}")?,
             (None, Some(file)) => f.write_str(&file)?,
             (seed, None) => write!(f, "{}", seed.unwrap_or(0))?,
         }
         self.bug.map_or(Ok(()), |bug| write!(f, " --mutant {bug}"))
-    }
-}
-
-/// The name of a file as one word of a shell.
-pub fn quoted(file: &str) -> String {
-    if file.chars().all(|c| c.is_alphanumeric() || "/._-+".contains(c)) {
-        file.into()
-    } else {
-        format!("'{}'", file.replace('\'', "'\\''"))
     }
 }

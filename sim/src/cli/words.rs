@@ -1,7 +1,5 @@
 //! Parses the arguments of a command. Each call consumes one option. An argument that is left at the end is an error.
 
-use ottla_core::mutant::Mutant;
-
 /// The arguments that no call has taken yet.
 pub struct Words {
     rest: Vec<String>,
@@ -48,20 +46,8 @@ impl Words {
 
     /// Takes `--workers NUMBER`. The default is the number of processors.
     pub fn workers(&mut self) -> Result<usize, String> {
-        let processors = std::thread::available_parallelism().map_or(1, |n| u64::try_from(n.get()).unwrap_or(1));
-        let workers = self.number("--workers", processors)?;
+        let Some(workers) = self.optional_number("--workers")? else { return Ok(ottla_sim::workers::processors()) };
         usize::try_from(workers).ok().filter(|n| *n > 0).ok_or_else(|| format!("--workers {workers} is no number of threads"))
-    }
-
-    /// Takes `--name NUMBER` with the number of a deliberate bug.
-    pub fn mutant(&mut self, name: &str) -> Result<Option<(u32, Mutant)>, String> {
-        match self.number(name, 0)? {
-            0 => Ok(None),
-            n => {
-                let found = Mutant::ALL.iter().find(|(number, _)| u64::from(*number) == n);
-                found.copied().map(Some).ok_or_else(|| format!("there is no deliberate bug {n}; `cargo sim mutants` lists them"))
-            }
-        }
     }
 
     /// Fails if an argument is left.

@@ -37,6 +37,7 @@ const FIXES: &[Check] = &[
         cargo: &["test", "-q", "-p", "ottla-tests", "--test", "tidy", "--test", "stories"],
         update: true,
     },
+    Check { name: "plan language", cargo: &["test", "-q", "-p", "ottla-plan", "--test", "book"], update: true },
     Check { name: "reference", cargo: &["test", "-q", "-p", "ottla", "--test", "process", "reference"], update: true },
 ];
 
