@@ -102,7 +102,9 @@ impl Agenda {
             self.value = value + 1;
             value
         };
-        (0..count).map(next).collect()
+        let values: Vec<u64> = (0..count).map(next).collect();
+        shared.history.witness.batch(self.client, key, &values);
+        values
     }
 
     /// Sleeps until the next operation, the end of the faults or `until`, whichever comes first.

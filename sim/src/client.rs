@@ -108,6 +108,7 @@ impl Shared {
                 ),
             );
         }
+        self.history.witness.polled(who, key, position, records, None);
         self.transactions.in_log(records.iter().copied())?;
         let next = self.history.read(who, key, position, records)?;
         Ok(if self.plan(key).is_compacted() { next.max(answer.end) } else { next })

@@ -190,6 +190,7 @@ impl Committed {
                     }
                     return Ok(());
                 }
+                shared.history.witness.polled(self.who, key, offset, &answer.records, Some(&answer.values));
                 shared.transactions.read(key, &answer)?;
                 let next = shared.history.read(self.who, key, offset, &answer.records)?;
                 let next = if shared.plan(key).is_compacted() { next.max(answer.end) } else { next };

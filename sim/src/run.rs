@@ -23,6 +23,7 @@ use crate::agenda::Agenda;
 use crate::cast::INSPECTOR;
 use crate::check::breach::Breach;
 use crate::check::promises::Note;
+use crate::check::witness::Witness;
 use crate::client::Shared;
 use crate::cluster::{Cluster, Happening};
 use crate::dice::{Stream, draw};
@@ -145,6 +146,16 @@ pub fn run_with_timeline(plan: &ottla_plan::Plan, options: &Options) -> Result<(
     Ok((report, text))
 }
 
+/// Runs a plan, and returns the history of its clients in the form of Jepsen's Kafka workload.
+///
+/// # Errors
+/// As for [`run_plan`].
+pub fn run_with_history(plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, ottla_history::History), Error> {
+    let mut run = Run::new(plan, options)?;
+    run.go();
+    Ok((run.report(), Witness::history(&run.shared)))
+}
+
 impl Run {
     fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let plan = Plan::new(plan, mutant)?;
@@ -263,6 +274,7 @@ impl Run {
         let Host { actor: Some(actor), waiting, .. } = &mut self.hosts[id] else { return };
         *waiting = Waiting::Nothing;
         (self.shared.now, self.shared.elections) = (self.cluster.now, self.cluster.watch.counters.elections);
+        self.shared.history.witness.now = self.cluster.now;
         let action = match actor.next(&mut self.shared, outcome) {
             Ok(action) => action,
             Err(Breach { check, what }) => {

@@ -496,6 +496,7 @@ impl Transactional {
             Ok(next) => {
                 if is_commit {
                     shared.transactions.end(current.number, End::Committed);
+                    shared.history.witness.committed(current.number);
                     shared.counters.transactions_committed += 1;
                     if shared.is_final && current.offset == Some(true) {
                         self.reads = Some(Some(current.number));

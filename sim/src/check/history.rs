@@ -10,11 +10,15 @@
 //! (`start-went-back`). A recreated topic is another topic. A partition is frail if its only replica is on a disk that may be
 //! lost; there, no offset is fixed.
 //!
+//! These rules run with every answer, so a run stops at the event that breaks one. At the end, `witness` gives the same events to the
+//! checker that also judges real clients.
+//!
 //! Source: jepsen.tests.kafka for the anomalies and when they are allowed.
 
 use super::breach::{Breach, breach};
 use super::compacted::Compacted;
 use super::once::Once;
+use super::witness::Witness;
 use crate::batch::{MARKER, RecordRead};
 use crate::lives::Lives;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,6 +71,8 @@ pub(crate) struct History {
     pub(crate) reads: u64,
     /// The values of idempotent producers.
     pub(crate) once: Once,
+    /// The same events, for the checker of `ottla-history`.
+    pub(crate) witness: Witness,
 }
 
 impl History {
@@ -110,8 +116,23 @@ impl History {
         self.partitions.get(&key).is_some_and(|partition| partition.start_told > 0)
     }
 
+    /// The highest log start in an answer.
+    pub(crate) fn start_told(&self, key: Key) -> i64 {
+        self.partitions.get(&key).map_or(0, |partition| partition.start_told)
+    }
+
+    /// The values that a producer without idempotence sent again, and that are at several offsets.
+    pub(crate) fn repeated(&self, is_transactional: impl Fn(u64) -> bool) -> BTreeSet<u64> {
+        let has_places = |sent: &Sent| {
+            sent.read_at.len() > 1 || sent.read_at.first().is_some_and(|at| sent.acked.is_some_and(|acked| acked != *at))
+        };
+        let repeated = self.sent.iter().filter(|(_, sent)| sent.sends > 1 && has_places(sent)).map(|(value, _)| *value);
+        repeated.filter(|value| !is_transactional(*value) && !self.once.has(*value)).collect()
+    }
+
     /// A client sends a value, maybe once more.
     pub(crate) fn sending(&mut self, value: u64) {
+        self.witness.sending(value);
         if let Some(sent) = self.sent.get_mut(&value) {
             if sent.sends == 0 {
                 sent.floor = self.partitions.get(&sent.key).and_then(|partition| partition.acked_max).unwrap_or(-1);
@@ -123,6 +144,7 @@ impl History {
     /// A broker acknowledged a value with acks=all.
     pub(crate) fn acked(&mut self, value: u64, offset: i64) -> Result<(), Breach> {
         self.acked += 1;
+        self.witness.acked(value, offset);
         let Some(sent) = self.sent.get_mut(&value).filter(|sent| !self.frail.contains(&sent.key)) else { return Ok(()) };
         sent.acked = Some(offset);
         let (key, floor) = (sent.key, sent.floor);

@@ -35,4 +35,5 @@ pub(crate) mod told;
 pub(crate) mod transactions;
 pub(crate) mod watch;
 pub(crate) mod wiped;
+pub(crate) mod witness;
 pub(crate) mod zombies;

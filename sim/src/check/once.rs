@@ -21,6 +21,11 @@ impl Once {
         self.producers.entry(producer).or_default().extend(values);
     }
 
+    /// Whether an idempotent producer sent this value.
+    pub(crate) fn has(&self, value: u64) -> bool {
+        self.producers.values().any(|values| values.contains(&value))
+    }
+
     /// Every broker must refuse these values.
     pub(crate) fn fence(&mut self, values: &[u64]) {
         self.fenced.extend(values);

@@ -16,6 +16,7 @@ Usage: cargo sim replay SEED|PLAN [OPTIONS]
   --html FILE        write the run as one page for a browser: lanes, leaders, faults, and the causes of each event
   --until N          stop after event N, and print the state of every broker
   --timeline FILE    write the faults and the brokers' events to a file, which the console's timeline opens
+  --edn FILE         write the clients' history in the form of Jepsen's Kafka workload, and print the checker's verdict
   --plan FILE        keep the lines of this plan, and draw only the others from the seed
   --mutant NUMBER    build this deliberate bug into the brokers, 0 for none (default: the plan's `bug` line)
   --madsim           run the real network shell over madsim
@@ -26,6 +27,7 @@ Example:
   cargo sim replay 4490 --trace
   cargo sim replay 4490 --html 4490.html
   cargo sim replay 4490 --until 1000
+  cargo sim replay 4490 --edn 4490.edn
   cargo sim replay 4490 --timeline 4490.jsonl";
 
 struct Replay {
@@ -33,6 +35,7 @@ struct Replay {
     is_madsim: bool,
     timeline: Option<String>,
     html: Option<String>,
+    edn: Option<String>,
     until: Option<u64>,
     source: Source,
 }
@@ -44,12 +47,14 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         is_madsim: words.flag("--madsim"),
         timeline: words.value("--timeline", "a file")?,
         html: words.value("--html", "a file")?,
+        edn: words.value("--edn", "a file")?,
         until: words.optional_number("--until")?,
         source: Source::parse(words, "replay")?,
     };
-    let choices = [replay.is_madsim, replay.timeline.is_some(), replay.html.is_some(), replay.until.is_some()];
+    let choices =
+        [replay.is_madsim, replay.timeline.is_some(), replay.html.is_some(), replay.edn.is_some(), replay.until.is_some()];
     if choices.into_iter().filter(|is_chosen| *is_chosen).count() > 1 {
-        return Err("--html, --until, --timeline and --madsim exclude each other".to_owned());
+        return Err("--html, --until, --timeline, --edn and --madsim exclude each other".to_owned());
     }
     if replay.until == Some(0) {
         return Err("--until needs the number of an event, and the first one is 1".to_owned());
@@ -76,6 +81,16 @@ impl Replay {
                 let (report, text) = run_with_timeline(&plan, &options).map_err(|error| error.to_string())?;
                 std::fs::write(file, text).map_err(|error| format!("the timeline can't be written to {file}: {error}"))?;
                 println!("timeline: choose \"Open a file\" on the console's screen Timeline, and pick {file}");
+                report
+            }
+            (None, None) if let Some(file) = &self.edn => {
+                let (report, history) = ottla_sim::run_with_history(&plan, &options).map_err(|error| error.to_string())?;
+                std::fs::write(file, history.to_string())
+                    .map_err(|error| format!("the history can't be written to {file}: {error}"))?;
+                if report.failure.is_some() {
+                    println!("A failed run may end before its final reads. Its last records are then `unseen`.");
+                }
+                println!("{}", ottla_history::check(&history));
                 report
             }
             (None, None) if self.is_madsim => run_plan_on_madsim(&plan, &options).map_err(|error| error.to_string())?,

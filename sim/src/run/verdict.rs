@@ -3,6 +3,7 @@
 use super::archives::archive_difference;
 use super::{RECOVERY_US, Run, Waiting};
 use crate::check::breach::Breach;
+use crate::check::witness::Witness;
 use crate::disk::SimDisk;
 use crate::report::{FailureKind, Report};
 use ottla_core::disk::FileName;
@@ -36,7 +37,8 @@ impl Run {
     pub(super) fn finish(&mut self) {
         let logs = self.cluster.compare_groups();
         let verdict = self.shared.groups.finish(logs, &self.shared.lives);
-        if let Err(Breach { check, what }) = self.shared.history.finish(&self.shared.lives).and(verdict) {
+        let verdict = self.shared.history.finish(&self.shared.lives).and(verdict);
+        if let Err(Breach { check, what }) = verdict.and_then(|()| Witness::check(&self.shared)) {
             self.cluster.fail(FailureKind::Safety, check, what);
         }
     }
