@@ -4,7 +4,8 @@
 //! Plan, workload, disk and checks are those of the event heap. The differences: frames travel in TCP streams that break and
 //! reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs inside the
 //! node's loop, so the checks see disks and replies but no terms: I2, I3 (truncations), I8, I9 and, when a reply reaches its
-//! client, I7.
+//! client, I7. These checks could not follow changing voters, so this host leaves out the operations of `admin` clients, and those
+//! of the tally, which has no port.
 //!
 //! Each run has a new thread, because std's hash keys are per thread. Source: madsim 0.2.34, `simulation.md` section 1.
 

@@ -68,6 +68,8 @@ struct Host {
     actor: Option<Actor>,
     waiting: Waiting,
     connections: BTreeMap<usize, ConnectionId>,
+    /// For each broker, the connections that broke since its last reply.
+    broken: BTreeMap<usize, u32>,
 }
 
 struct Run {
@@ -160,7 +162,7 @@ impl Run {
     fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let plan = Plan::new(plan, mutant)?;
         let seed = plan.seed;
-        let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: BTreeMap::new() };
+        let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: BTreeMap::new(), broken: BTreeMap::new() };
         let mut hosts: Vec<Host> = (0..plan.shape.clients).map(vacant).collect();
         for (id, actor) in Actor::all(seed, &plan) {
             hosts[id].actor = Some(actor);
@@ -228,9 +230,10 @@ impl Run {
                 }
                 Happening::Closed { client, .. } if client == self.hosts.len() => {}
                 Happening::Reply { client, connection, frame } => {
-                    if let Waiting::Reply { connection: awaited, .. } = self.hosts[client].waiting
+                    if let Waiting::Reply { connection: awaited, broker, .. } = self.hosts[client].waiting
                         && awaited == connection
                     {
+                        self.hosts[client].broken.remove(&broker);
                         self.drive(client, Outcome::Reply(frame));
                     }
                 }
@@ -305,7 +308,7 @@ impl Run {
                     let token = self.timer(id, wait_us);
                     self.hosts[id].waiting = Waiting::Reply { broker, connection, token };
                 }
-                None => self.drive_later(id),
+                None => self.drive_later(id, broker),
             },
             Action::Tell { broker, frame } => {
                 let connection = self.connection(id, broker);
@@ -353,16 +356,19 @@ impl Run {
 
     fn closed(&mut self, id: usize, connection: ConnectionId) {
         self.hosts[id].connections.retain(|_, c| *c != connection);
-        if let Waiting::Reply { connection: awaited, .. } = self.hosts[id].waiting
+        if let Waiting::Reply { connection: awaited, broker, .. } = self.hosts[id].waiting
             && awaited == connection
         {
-            self.drive_later(id);
+            self.drive_later(id, broker);
         }
     }
 
-    /// The client reconnects after a pause. Otherwise it would ask a dead broker again and again.
-    fn drive_later(&mut self, id: usize) {
-        let token = self.timer(id, 5_000);
+    /// The client reconnects after a pause that doubles from 5 to 160 ms, as with `reconnect.backoff.ms`.
+    fn drive_later(&mut self, id: usize, broker: usize) {
+        let broken = self.hosts[id].broken.entry(broker).or_default();
+        let us = 5_000 << *broken;
+        *broken = (*broken + 1).min(5);
+        let token = self.timer(id, us);
         self.hosts[id].waiting = Waiting::Reply { broker: usize::MAX, connection: ConnectionId(0), token };
     }
 

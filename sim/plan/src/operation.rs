@@ -223,8 +223,7 @@ statements! {
         Drain "drain" "moves all replicas and the role of a controller off broker {broker}" {
             node: usize as Broker "broker",
         }
-        /// The controller refuses it while the broker has replicas.
-        ReplaceBroker "replace-broker" "unregisters broker {broker}, and adds a new one with its id and an empty disk" {
+        ReplaceBroker "replace-broker" "drains and unregisters broker {broker}, and adds an empty one with its id" {
             node: usize as Broker "broker",
         }
         Upgrade "upgrade" "restarts broker {broker} with the present release, if it has the previous one" {

@@ -8,7 +8,7 @@ use crate::network::{End, Fate};
 impl Cluster {
     /// Records the run from now on.
     pub(crate) fn record(&mut self, mut recorder: Recorder) {
-        recorder.names.clients = self.shape.clients;
+        recorder.names.clients = crate::cast::INSPECTOR;
         self.trace.recorder = Some(Box::new(recorder));
     }
 

@@ -42,7 +42,7 @@ pub(crate) fn offsets(first: i64, end: i64) -> String {
 pub(crate) struct Names {
     logs: BTreeMap<LogId, String>,
     topics: BTreeMap<TopicId, String>,
-    /// The clients of the plan. The checks have the next number.
+    /// The clients of a plan have smaller numbers than this. The others belong to the checks.
     pub(crate) clients: usize,
 }
 

@@ -51,7 +51,22 @@ pub fn draw_plan(seed: u64) -> Plan {
     // The plan then names brokers as the simulator's messages do.
     plan.set(Setting::FirstBrokerId, 0);
     faults::add(&mut plan, theme, operations::first_clients(seed));
-    complete(plan, &Plan::default(), theme)
+    let mut plan = complete(plan, &Plan::default(), theme);
+    if dice.below(4) != 0 {
+        warm_up(&mut plan);
+    }
+    plan
+}
+
+/// Delays the first faults until the cluster has probably formed and has its topics. Otherwise many seeds would have no records
+/// before the healing.
+fn warm_up(plan: &mut Plan) {
+    let election_us = 1_000 * plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
+    let warm_at = (SECOND / 2 + 2 * election_us).min(plan.heal_at / 3);
+    for fault in plan.faults.iter_mut().filter(|fault| fault.at < warm_at) {
+        fault.at += warm_at;
+    }
+    plan.sort();
 }
 
 /// A plan with the faults and the number of brokers of `given`, and with all other lines that it states. The seed draws the rest,

@@ -82,7 +82,7 @@ impl Author<'_> {
         }
         for _ in 0..3 {
             let client = self.client(ClientKind::Tally {});
-            for at in self.times(&mut dice, 400_000) {
+            for at in self.times(&mut dice, 300_000) {
                 let how = match dice.below(10) {
                     0..7 => Counting::Add,
                     7 => Counting::Await,

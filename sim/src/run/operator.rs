@@ -103,7 +103,10 @@ impl Run {
             Some(OperationKind::RemoveController { node }) => vec![turn.remove_controller(broker_id(*node))],
             Some(OperationKind::Drain { node }) => turn.drain(broker_id(*node)),
             Some(OperationKind::ReplaceBroker { node }) if !self.cluster.is_replaced(*node) => {
-                vec![Some(frame(&unregister_broker::Request { broker_id: broker_id(*node).0 }, 0, 1))]
+                // The controller refuses the last step until the others are complete.
+                let mut steps = turn.drain(broker_id(*node));
+                steps.push(Some(frame(&unregister_broker::Request { broker_id: broker_id(*node).0 }, 0, 1)));
+                steps
             }
             Some(OperationKind::Finalize {}) => vec![Some(finalize())],
             Some(_) | None => Vec::new(),

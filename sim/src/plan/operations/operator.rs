@@ -14,7 +14,7 @@ impl Author<'_> {
         let client = self.client(ClientKind::Admin {});
         let mut to_upgrade: Vec<usize> = (0..brokers).rev().filter(|_| self.plan.is(Setting::Outdated)).collect();
         let mut controllers: Vec<usize> = (0..brokers.min(self.plan.count(Setting::Founders))).collect();
-        let mut leaving = Some((dice.index(brokers), dice.below(self.plan.heal_at * 3 / 2)));
+        let mut leaving = Some((dice.index(brokers), dice.below(self.plan.heal_at)));
         let gap_us_max = dice.log_between(300_000, 3 * SECOND / 2);
         for at in self.times(&mut dice, gap_us_max) {
             let mut kinds = Vec::new();
@@ -28,7 +28,7 @@ impl Author<'_> {
                 kinds.push(OperationKind::Finalize {});
             } else if let Some((node, _)) = leaving.take_if(|(_, from)| at >= *from) {
                 controllers.retain(|other| *other != node);
-                kinds.extend([OperationKind::Drain { node }, OperationKind::ReplaceBroker { node }]);
+                kinds.push(if dice.chance(1, 6) { OperationKind::Drain { node } } else { OperationKind::ReplaceBroker { node } });
             } else {
                 kinds = self.change(&mut dice, &mut controllers);
             }

@@ -91,7 +91,7 @@ impl Author<'_> {
         let (timeout_us, idempotent) = (millis(&mut dice, 300, 3_000), dice.index(3));
         let has_epochs_by_name = self.plan.is(Setting::RaftPreVote) && dice.chance(1, 2);
         let created_at = self.change_topics(changes);
-        let once = self.numbered_topic(ONCE);
+        let once = self.numbered_topic(ONCE, &mut dice);
         for number in 0..first_clients(self.plan.seed) {
             if let Some(topic) = once.as_ref().filter(|_| (1..=idempotent).contains(&number)) {
                 self.idempotent(&mut dice, &habits, timeout_us, topic);
@@ -141,10 +141,14 @@ impl Author<'_> {
         created_at
     }
 
-    /// The topic with this name, if producers with sequences can use it.
-    fn numbered_topic(&self, name: &str) -> Option<Topic> {
+    /// The drawn topic with this name. A plan with topics of its own has none: then any that bears producers with sequences.
+    fn numbered_topic(&self, name: &str, dice: &mut Draw) -> Option<Topic> {
         let loses_disk = self.plan.faults.iter().any(|fault| fault.kind.is_loss());
-        self.plan.topics.iter().find(|topic| topic.name == name && (topic.replicas > 1 || !loses_disk)).cloned()
+        let is_compacted = |topic: &Topic| topic.configs.iter().any(|(name, _)| name == "cleanup.policy");
+        let fits = |topic: &&Topic| (topic.replicas > 1 || !loses_disk) && (name != ONCE || !is_compacted(topic));
+        let is_drawn = self.plan.topics.iter().any(|topic| topic.name == ONCE);
+        let topics: Vec<&Topic> = self.plan.topics.iter().filter(fits).filter(|topic| topic.name == name || !is_drawn).collect();
+        topics.get(dice.index(topics.len())).copied().cloned()
     }
 
     fn idempotent(&mut self, dice: &mut Draw, habits: &Habits, timeout_us: u64, topic: &Topic) {
@@ -170,8 +174,8 @@ impl Author<'_> {
 
     /// Transactional producers and a consumer of their records, if the plan has their topic. Some producers share their id.
     pub(super) fn transactions(&mut self) {
-        let Some(topic) = self.numbered_topic(TRANSACTIONAL) else { return };
         let mut dice = self.dice(3);
+        let Some(topic) = self.numbered_topic(TRANSACTIONAL, &mut dice) else { return };
         let (ids, timeout_us, gap_us_max) = (dice.between(1, 2), millis(&mut dice, 500, 3_000), millis(&mut dice, 400, 1_600));
         for number in 0..ids + dice.below(2) {
             let has_old_protocol = !crate::cast::has_late_requests(self.plan) && dice.chance(1, 2);
