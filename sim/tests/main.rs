@@ -7,6 +7,7 @@ mod elastic;
 mod heap_seeds;
 mod looking;
 mod madsim_seeds;
+mod operations;
 mod plans;
 mod shrink;
 mod timeline;

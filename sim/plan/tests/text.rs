@@ -1,6 +1,6 @@
 //! Plans as text: old versions stay readable, writing and reading change nothing, and a mistake names its line.
 
-use ottla_plan::{ClientKind, CrashKind, Fault, FaultKind, OperationKind, Plan, Setting, Statement, time};
+use ottla_plan::{Argument, ClientKind, CrashKind, Fault, FaultKind, OperationKind, Plan, Setting, Statement, time};
 
 /// Every kind of line of version 1. Add lines to it, but never change one.
 const VERSION_1: &str = include_str!("version-1.plan");
@@ -114,6 +114,26 @@ fn a_mistake_of_a_client_or_an_operation_names_its_line() {
         let error = Plan::parse(&format!("{head}\n{line}")).unwrap_err().to_string();
         assert!(error.starts_with(&format!("line 5: {message}")), "{error}");
     }
+}
+
+#[test]
+fn the_book_has_every_client_and_operation_with_its_options_and_defaults() {
+    fn find<S: Statement>(page: &str) {
+        for mut kind in S::blanks() {
+            let name = kind.row().name;
+            let rows: String = page.lines().filter(|row| row.starts_with('|') && row.contains(&format!("`{name}`"))).collect();
+            let rows = rows.replace("PLACE", "`topic=NAME` `partition=0`");
+            assert!(!rows.is_empty(), "{name}");
+            for Argument { key, default, .. } in kind.arguments() {
+                let option = if default == Some("no") { format!("`{key}`") } else { format!("`{key}={}", default.unwrap_or("")) };
+                assert!(rows.contains(&option), "{name}: {option}");
+            }
+        }
+    }
+    let page = include_str!("../../../bin/book/src/plan-clients.md");
+    find::<ClientKind>(page);
+    find::<OperationKind>(page);
+    Plan::parse(page.split("```").nth(1).unwrap().strip_prefix("plan").unwrap()).unwrap();
 }
 
 #[test]
