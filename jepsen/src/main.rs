@@ -176,5 +176,7 @@ fn check(file: &Path) -> Result<ExitCode> {
     let read = began.elapsed();
     let verdict = ottla_history::check(&history);
     println!("{verdict}\nread in {:.2} s, judged in {:.2} s", read.as_secs_f64(), (began.elapsed() - read).as_secs_f64());
+    // The process ends now. Freeing millions of operations one by one would take half a second.
+    std::mem::forget(history);
     Ok(if verdict.is_valid() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

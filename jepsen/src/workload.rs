@@ -79,8 +79,10 @@ impl Workloads {
         for thread in self.threads.drain(..) {
             thread.join().map_err(|_| "the thread of a client has panicked")?;
         }
-        for ((name, reason), count) in locked(&self.scene.skipped).iter() {
-            println!("  skipped {count} × {name}: {reason}");
+        let skipped: Vec<_> = std::mem::take(&mut *locked(&self.scene.skipped)).into_iter().collect();
+        for same in skipped.chunk_by(|((one, _), _), ((other, _), _)| one == other) {
+            let counts: Vec<String> = same.iter().map(|((_, name), count)| format!("{count} {name}")).collect();
+            println!("  skipped {}: {}", counts.join(", "), same[0].0.0);
         }
         let ended = ending::end(&self.scene);
         let history = self.scene.take_history();

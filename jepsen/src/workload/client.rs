@@ -18,7 +18,7 @@ use std::time::Duration;
 const REST: Duration = Duration::from_millis(300);
 
 const NO_TOPIC: &str = "the topic was between two lives";
-const LATE: &str = "the faults delayed the client beyond the end of the round";
+const LATE: &str = "the client was still behind its plan at the end of the round";
 const BY_HAND: &str = "a client library never sends such a request";
 const NO_TOOL: &str = "only the simulator changes the brokers of a running cluster";
 
@@ -123,7 +123,7 @@ impl<'a> Client<'a> {
             match if scene.is_stopping() { Err(Setback::Skipped(LATE)) } else { self.perform(operation) } {
                 Ok(()) => {}
                 Err(Setback::Skipped(reason)) => {
-                    *locked(&scene.skipped).entry((operation.kind.row().name, reason)).or_default() += 1
+                    *locked(&scene.skipped).entry((reason, operation.kind.row().name)).or_default() += 1
                 }
                 Err(Setback::Error(error)) => {
                     self.crash(&error);

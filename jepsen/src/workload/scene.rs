@@ -24,7 +24,7 @@ pub struct Scene {
     pub topics: Mutex<BTreeMap<String, Lives>>,
     /// The highest offset that a client has seen in each key.
     pub highest: Mutex<BTreeMap<Key, Offset>>,
-    /// The number of operations that no client performed, by their name and the reason.
+    /// The number of operations that no client performed, by the reason and their name.
     pub skipped: Mutex<BTreeMap<(&'static str, &'static str), u64>>,
     history: Mutex<History>,
     zero: OnceLock<Instant>,

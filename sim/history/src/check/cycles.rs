@@ -39,9 +39,9 @@ pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
             let components = graph.components(kinds);
             let mut counted = BTreeSet::new();
             for (edge, is_named) in graph.edges.iter().zip(&mut is_named) {
-                if edge.kind == first && !*is_named && components[edge.from] == components[edge.to] {
+                if edge.kind == first && !*is_named && components[edge.from()] == components[edge.to()] {
                     *is_named = true;
-                    if counted.insert(components[edge.from]) {
+                    if counted.insert(components[edge.from()]) {
                         verdict.add(anomaly, allowed, &|| explain(facts, &calls, &graph.cycle(*edge, kinds, &components)));
                     }
                 }
@@ -54,8 +54,8 @@ pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
 fn dependencies(facts: &Facts<'_>) -> (usize, Vec<Edge>) {
     let mut edges = Vec::new();
     let mut link = |from: usize, to: usize, kind: Kinds| {
-        if from != to && edges.last().is_none_or(|last: &Edge| (last.from, last.to, last.kind) != (from, to, kind)) {
-            edges.push(Edge { from, to, kind });
+        if from != to && edges.last() != Some(&Edge::new(from, to, kind)) {
+            edges.push(Edge::new(from, to, kind));
         }
     };
     for log in &facts.logs {
@@ -102,14 +102,14 @@ fn cyclic_part(nodes: usize, edges: &[Edge]) -> (Graph, Vec<usize>) {
             former.len() - 1
         })
     };
-    let cyclic = edges.iter().filter(|edge| components[edge.from] == components[edge.to]);
-    let cyclic: Vec<Edge> = cyclic.map(|edge| Edge { from: number(edge.from), to: number(edge.to), kind: edge.kind }).collect();
+    let cyclic = edges.iter().filter(|edge| components[edge.from()] == components[edge.to()]);
+    let cyclic: Vec<Edge> = cyclic.map(|edge| Edge::new(number(edge.from()), number(edge.to()), edge.kind)).collect();
     (Graph::new(former.len(), &cyclic), former)
 }
 
 fn explain(facts: &Facts<'_>, calls: &[usize], cycle: &[Edge]) -> String {
-    let mut text = format!("Operation {}", facts.calls[calls[cycle[0].from]].index);
-    let steps: Vec<_> = cycle.iter().filter_map(|edge| Some((edge.kind, facts.calls.get(calls[edge.to])?.index))).collect();
+    let mut text = format!("Operation {}", facts.calls[calls[cycle[0].from()]].index);
+    let steps: Vec<_> = cycle.iter().filter_map(|edge| Some((edge.kind, facts.calls.get(calls[edge.to()])?.index))).collect();
     for (n, (kind, index)) in steps.iter().take(EDGES_TOLD_MAX).enumerate() {
         let relation = match *kind {
             WRITE => "wrote a record directly before one of",

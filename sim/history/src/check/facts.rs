@@ -46,6 +46,8 @@ pub(super) struct Record {
     pub(super) is_read: bool,
     /// The offset in its acknowledgement, or else in its first poll.
     pub(super) offset: Option<Offset>,
+    /// The record that last came after it in a poll. It saves most searches by value.
+    next: usize,
 }
 
 /// A record in a poll.
@@ -228,7 +230,13 @@ impl<'a> Facts<'a> {
     }
 
     fn add_read(&mut self, log: usize, offset: Offset, value: Value, outcome: Type) {
-        let record = self.record(log, value);
+        let previous = self.reads.last().map(|read| read.record);
+        let is_it = |next: &usize| (self.records[*next].log, self.records[*next].value) == (log, value);
+        let record =
+            previous.map(|previous| self.records[previous].next).filter(is_it).unwrap_or_else(|| self.record(log, value));
+        if let Some(previous) = previous {
+            self.records[previous].next = record;
+        }
         let known = &mut self.records[record];
         if known.reader.is_none() || known.offset != Some(offset) {
             self.logs[log].places.push((offset, record));
@@ -261,7 +269,7 @@ impl<'a> Facts<'a> {
 
     fn record(&mut self, log: usize, value: Value) -> usize {
         *self.logs[log].by_value.entry(value).or_insert_with(|| {
-            self.records.push(Record { log, value, writer: None, reader: None, is_read: false, offset: None });
+            self.records.push(Record { log, value, writer: None, reader: None, is_read: false, offset: None, next: 0 });
             self.records.len() - 1
         })
     }

@@ -100,7 +100,7 @@ fn action(scanner: &mut Scanner<'_>, name: &str, process: Process) -> Result<Act
 }
 
 fn steps(scanner: &mut Scanner<'_>) -> Result<Vec<Step>, Error> {
-    let mut steps = Vec::with_capacity(1);
+    let mut steps = Vec::new();
     if scanner.take_nil() {
         return Ok(steps);
     }
@@ -108,6 +108,8 @@ fn steps(scanner: &mut Scanner<'_>) -> Result<Vec<Step>, Error> {
     while !scanner.take(close) {
         scanner.expect(b'[')?;
         let mut before = *scanner;
+        // Most vectors are short, and spare room in millions of them costs more time than growing them one by one.
+        steps.reserve_exact(usize::from(steps.len() < 4));
         steps.push(match scanner.word() {
             ":send" => send(scanner)?,
             ":poll" => Step::Poll(polled(scanner)?),
@@ -144,6 +146,7 @@ fn polled(scanner: &mut Scanner<'_>) -> Result<Polled, Error> {
             records.push((scanner.signed("an offset")?, scanner.unsigned("a value")?));
             scanner.expect(b']')?;
         }
+        polled.reserve_exact(usize::from(polled.len() < 4));
         polled.push((key, records));
     }
     Ok(polled)

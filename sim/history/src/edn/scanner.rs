@@ -71,13 +71,34 @@ impl<'a> Scanner<'a> {
     }
 
     pub(super) fn unsigned(&mut self, meaning: &str) -> Result<u64, Error> {
+        if let Some(number) = self.take_digits() {
+            return Ok(number);
+        }
         let mut before = *self;
         self.word().parse().map_err(|_| before.unexpected(&format!("{meaning} (a whole number, 0 or more)")))
     }
 
     pub(super) fn signed(&mut self, meaning: &str) -> Result<i64, Error> {
+        if let Some(number) = self.take_digits() {
+            return Ok(number.cast_signed());
+        }
         let mut before = *self;
         self.word().parse().map_err(|_| before.unexpected(&format!("{meaning} (a whole number)")))
+    }
+
+    /// Takes a word of up to 18 digits, which fit any number. Most of a history is such words, so this reads them in one pass.
+    fn take_digits(&mut self) -> Option<u64> {
+        self.peek();
+        let mut number = 0_u64;
+        for (length, byte) in self.text.as_bytes()[self.at..].iter().take(19).enumerate() {
+            if !byte.is_ascii_digit() {
+                let is_word = length > 0 && ends_word(*byte);
+                self.at += if is_word { length } else { 0 };
+                return is_word.then_some(number);
+            }
+            number = number.wrapping_mul(10).wrapping_add(u64::from(byte & 0xf));
+        }
+        None
     }
 
     /// The content of a string, or the EDN of any other element.
@@ -156,5 +177,14 @@ impl<'a> Scanner<'a> {
 }
 
 fn ends_word(byte: u8) -> bool {
-    matches!(byte, b' ' | b',' | b'\n' | b'\r' | b'\t' | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';')
+    const TABLE: [bool; 256] = {
+        let (mut table, mut byte) = ([false; 256], 0_u8);
+        while byte < 128 {
+            table[byte as usize] =
+                matches!(byte, b' ' | b',' | b'\n' | b'\r' | b'\t' | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';');
+            byte += 1;
+        }
+        table
+    };
+    TABLE[usize::from(byte)]
 }
