@@ -78,10 +78,8 @@ pub(crate) struct History {
 impl History {
     /// A new value: the first one from `least` on that no client has yet.
     pub(crate) fn new_value(&mut self, key: Key, least: u64) -> u64 {
-        let mut value = least;
-        while self.sent.contains_key(&value) {
-            value += 1;
-        }
+        let taken = (least..).zip(self.sent.range(least..)).take_while(|(value, (sent, _))| value == *sent).last();
+        let value = taken.map_or(least, |(value, _)| value + 1);
         self.sent.insert(value, Sent { key, sends: 0, floor: -1, acked: None, read_at: BTreeSet::new() });
         value
     }
