@@ -38,6 +38,7 @@ fn delete(cluster: &mut Cluster, leader: usize, end: Offset) {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_follower_behind_the_log_start_catches_up_from_a_snapshot() {
     for seed in 0..10 {
         let (mut cluster, behind, _) = with_one_behind(seed);
