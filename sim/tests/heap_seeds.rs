@@ -4,11 +4,11 @@
 use ottla_sim::Options;
 use ottla_sim::campaign::{self, Campaign};
 
-fn from_environment(name: &str, otherwise: u64) -> u64 {
+pub(crate) fn from_environment(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(otherwise)
 }
 
-fn all_workers() -> usize {
+pub(crate) fn all_workers() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
@@ -16,7 +16,7 @@ fn all_workers() -> usize {
 fn brokers_keep_their_promises_in_every_seed() {
     let campaign = Campaign {
         base: from_environment("SIM_BASE", 0),
-        seeds: from_environment("SIM_SEEDS", 100),
+        seeds: from_environment("SIM_SEEDS", 3_000),
         workers: all_workers(),
         is_checked_twice: false,
         options: Options::default(),
@@ -27,10 +27,10 @@ fn brokers_keep_their_promises_in_every_seed() {
     println!("{}", summary.line());
     ottla_sim::shrink::expect_no_failure(&campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
-    // A campaign without faults proves nothing. The rarest events need the 300 seeds of `.ci/run test`.
+    // A campaign without faults proves nothing. The rarest events need thousands of seeds.
     let faults = summary.counters.list().into_iter().filter(|(name, _)| ["crashes", "pauses", "cuts"].contains(name));
     assert!(campaign.seeds < 100 || faults.map(|(_, count)| count).sum::<u64>() >= 2_000, "{}", summary.line());
-    if campaign.seeds >= 300 {
+    if campaign.seeds >= 3_000 {
         for (name, count) in summary.counters.list() {
             assert!(count > 0, "{name} never happened: {}", summary.line());
         }
