@@ -87,6 +87,7 @@ impl Blow {
             | FaultKind::Unreadable { .. }
             | FaultKind::Misdirect { .. }
             | FaultKind::Misread { .. } => return Err("only the simulator damages durable records"),
+            FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
             FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => return Err("these brokers have one data folder"),
             FaultKind::CutOneWay { .. }
             | FaultKind::CutLink { .. }

@@ -56,6 +56,7 @@ impl Campaign {
             hash: 0,
             simulated_us: 0,
             counters: Counters::default(),
+            moments: Default::default(),
             failure: Some(Failure {
                 kind: FailureKind::Harness,
                 check: "harness".into(),
@@ -108,6 +109,8 @@ pub struct Summary {
     pub mismatches: u64,
     /// Counters of all seeds together.
     pub counters: Counters,
+    /// The moments that aimed faults have hit.
+    pub coverage: crate::aim::Coverage,
     /// Simulated microseconds.
     pub simulated_us: u64,
     /// Wall microseconds spent by all workers together.
@@ -209,6 +212,7 @@ pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn
         summary.simulated_us += one.report.simulated_us;
         summary.worker_us += one.wall_us;
         summary.counters.add(&one.report.counters);
+        summary.coverage.add(&one.report.moments);
         summary.mismatches += u64::from(one.is_mismatch);
         summary.hash = (summary.hash.rotate_left(17) ^ one.report.hash).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         if one.report.failure.is_some() && summary.failures.len() < campaign.failures_max {

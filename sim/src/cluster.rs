@@ -7,6 +7,7 @@
 //! Knows neither plans nor workloads. Those call [`Cluster::step`] and the methods that inject faults. There is one thread, and
 //! no other clock or order, so the same calls give the same run.
 
+mod aim;
 mod damage;
 mod effects;
 mod event;
@@ -18,7 +19,10 @@ mod looking;
 mod rebuild;
 mod round;
 mod shuffle;
+mod steps;
 mod streams;
+
+pub(crate) use aim::Aim;
 
 use crate::check::breach::Breach;
 use crate::check::group_log::GroupLog;
@@ -86,6 +90,7 @@ struct Node {
     tally_inbox: Vec<(ConnectionId, tally::Ask)>,
     is_round_due: bool,
     paused_until: u64,
+    aimed: aim::Aimed,
     /// Its disk is nearly full until this time.
     full_until: u64,
     /// Microseconds until the process restarts, if it is stopping.
@@ -129,6 +134,7 @@ pub(crate) struct Cluster {
     /// For each client, the draw for a bit flip in its next batch with acks=all.
     flip_next: Vec<Option<u64>>,
     is_buggy: bool,
+    pub(crate) aims: aim::Aims,
     views: Vec<LogSeen>,
     /// Answers of the tally that its clients have not taken yet.
     pub(crate) tally_replies: Vec<(ConnectionId, Bytes)>,
@@ -152,6 +158,7 @@ impl Cluster {
                 tally_inbox: Vec::new(),
                 is_round_due: false,
                 paused_until: 0,
+                aimed: aim::Aimed::default(),
                 full_until: 0,
                 stop_down_us: None,
                 timer_number: 0,
@@ -179,6 +186,7 @@ impl Cluster {
             drop_reply: vec![false; shape.clients + 1],
             flip_next: vec![None; shape.clients],
             is_buggy: true,
+            aims: aim::Aims::default(),
             views: Vec::new(),
             tally_replies: Vec::new(),
             group_logs: Vec::new(),
@@ -304,7 +312,8 @@ impl Cluster {
                 None
             }
             Event::Peer { from, to, life, frame } => {
-                let is_cut = self.net.is_cut(End::Broker(from), End::Broker(to), self.now);
+                let is_cut = self.net.is_cut(End::Broker(from), End::Broker(to), self.now)
+                    && self.now > self.nodes[from].aimed.spared_until;
                 if !is_cut && (self.nodes[to].life == life || life == ANY_LIFE) && self.nodes[to].broker.is_some() {
                     self.trace_input(to, 2 + n64(from), &frame);
                     self.take_in(to, Input::Peer { from: broker_id(from), frame });

@@ -13,6 +13,7 @@
 mod action;
 mod actor;
 mod agenda;
+pub mod aim;
 mod batch;
 pub mod campaign;
 mod cast;

@@ -62,6 +62,7 @@ pub fn run_plan_on_madsim(plan: &ottla_plan::Plan, options: &Options) -> Result<
         hash: 0,
         simulated_us: 0,
         counters: Counters::default(),
+        moments: Default::default(),
         failure: Some(Failure {
             kind: FailureKind::Safety,
             check: "panic".into(),

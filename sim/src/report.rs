@@ -77,6 +77,8 @@ counters! {
     crashes,
     /// Crashes between two outputs of one round.
     crashes_in_round,
+    /// Aimed faults that came to their moment.
+    aimed,
     /// Processes that stopped on their own after a disk failure.
     halts,
     /// Pauses of a process.
@@ -276,6 +278,8 @@ pub struct Report {
     pub simulated_us: u64,
     /// How often each interesting event happened.
     pub counters: Counters,
+    /// The moments between two steps of a broker that occurred, and the aimed faults that hit them.
+    pub moments: crate::aim::Moments,
     /// The first broken promise, if any.
     pub failure: Option<Failure>,
 }

@@ -4,7 +4,7 @@
 
 use crate::check_clients::{check_client, check_operation};
 use crate::statement::{Argument, Statement};
-use crate::{Error, Field, Plan, Setting, Topic, time};
+use crate::{Error, FaultKind, Field, Plan, Setting, Step, Topic, time};
 
 /// A topic has at most so many partitions.
 const PARTITIONS_MAX: u64 = 10_000;
@@ -59,6 +59,9 @@ impl Plan {
         }
         for (n, fault) in self.faults.iter().enumerate() {
             self.check_line(fault.at, fault.kind.clone().arguments()).map_err(|why| (Part::Fault(n), why))?;
+            if matches!(&fault.kind, FaultKind::Aim { before, .. } if !before.iter().any(Step::is_output)) {
+                return Err((Part::Fault(n), "`before` must name an output of the broker. A start or an fsync is none.".into()));
+            }
         }
         for (n, operation) in self.operations.iter().enumerate() {
             check_operation(operation, &self.clients)

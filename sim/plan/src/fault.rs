@@ -4,6 +4,7 @@
 
 use crate::field::Field;
 use crate::statement::Statement;
+use crate::step::Steps;
 use std::fmt;
 
 /// A fault and its time.
@@ -22,6 +23,18 @@ choices! {
         Kill "kill",
         /// The machine loses power. Only synced bytes are sure to survive.
         PowerCut "power-cut",
+    }
+}
+
+choices! {
+    /// The fault that hits a broker between two of its steps.
+    pub enum Blow {
+        /// The process stands still. It performs its later outputs after the pause.
+        Pause "pause",
+        /// The broker loses all its links. Messages that it has sent before still arrive.
+        Cut "cut",
+        /// The process ends, and never performs its later outputs.
+        Crash "crash",
     }
 }
 
@@ -79,6 +92,14 @@ statements! {
         PauseLeader "pause-leader" "pause of a leader for {for}" {
             us: u64 as Time "for",
             pick: u64 as Dice "dice" = "0",
+        }
+        /// The fault waits until any broker comes to such a moment, and hits only once. `how` is the kind of a crash.
+        Aim "aim" "{do} of the next broker that is between {after} and {before}, for {for}" {
+            after: Steps as Steps "after" = "any",
+            before: Steps as Steps "before" = "any",
+            blow: Blow as Choice "do",
+            kind: CrashKind as Choice "how" = "kill",
+            us: u64 as Time "for",
         }
         StepWall "step-clock" "the wall clock of broker {broker} jumps by {by}" {
             node: usize as Broker "broker",

@@ -4,6 +4,7 @@
 //! In memory a broker is its place in the cluster, from 0. In text it is its id: the place plus the id of the first broker.
 
 use crate::fault::End;
+use crate::step::Steps;
 use crate::time;
 
 /// A plan has at most so many clients.
@@ -35,6 +36,8 @@ pub enum Field<'a> {
     Topic(&'a mut String),
     /// The names of several topics: `a,b`.
     Topics(&'a mut Vec<String>),
+    /// Kinds of steps of a broker: `write,vote`, or `any`.
+    Steps(&'a mut Steps),
     /// A partition of the line's topic.
     Partition(&'a mut i32),
     /// A duration in microseconds.
@@ -69,6 +72,7 @@ impl Field<'_> {
             Field::End(End::Client(client)) => format!("c{client}"),
             Field::Topic(word) | Field::Word(word) => (*word).clone(),
             Field::Topics(names) => names.join(","),
+            Field::Steps(steps) => steps.to_string(),
             Field::Partition(partition) => partition.to_string(),
             Field::Time(us) => time::write(**us),
             Field::Step(ms) => format!("{}{}", if **ms < 0 { "-" } else { "" }, time::write(ms.unsigned_abs() * 1_000)),
@@ -95,6 +99,7 @@ impl Field<'_> {
             }
             Field::Topic(word) | Field::Word(word) => **word = text.into(),
             Field::Topics(names) => **names = list().map(String::from).collect(),
+            Field::Steps(steps) => **steps = Steps::parse(text)?,
             Field::Partition(partition) => **partition = i32::try_from(number(text, 0, 1 << 20)?).expect("it is in the range"),
             Field::Time(us) => **us = time::read(text)?,
             Field::Step(ms) => {
@@ -125,6 +130,7 @@ impl Field<'_> {
             Field::End(_) => "END".into(),
             Field::Topic(_) | Field::Word(_) => "NAME".into(),
             Field::Topics(_) => "NAME,NAME".into(),
+            Field::Steps(_) => "STEP,STEP".into(),
             Field::Time(_) | Field::Step(_) => "TIME".into(),
             Field::Client(_) | Field::Partition(_) | Field::Number(_) | Field::Count(_) | Field::Ppm(_) => "N".into(),
             Field::Dice(_) => "HEX".into(),

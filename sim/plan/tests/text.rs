@@ -90,6 +90,8 @@ fn a_mistake_names_its_line() {
         ("at 1s pause node=1 for=1s", "`pause` has no `node`. It takes broker, for."),
         ("at 1s pause broker=0 for=1s", "broker: `0` is no broker."),
         ("at 1s pause broker=4 for=1s", "The plan has no broker 4."),
+        ("at 1s aim after=wrote do=cut for=1s", "after: `wrote` is no step of a broker."),
+        ("at 1s aim before=sync do=cut for=1s", "`before` must name an output of the broker."),
         ("at 1s split brokers=1,1 for=1s", "`brokers` has broker 1 twice."),
         ("at 1s client=0 produce topic=t", "The plan has no client 0."),
     ] {

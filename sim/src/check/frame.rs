@@ -6,8 +6,8 @@ use ottla_core::ids::{Index, LogId, Term};
 
 pub(crate) const FRAME_HEADER: usize = 8;
 pub(crate) const RAFT_HEADER: usize = 64;
-const OTHER_HEADER: usize = 8;
-const TAG_RAFT: u8 = 1;
+pub(crate) const OTHER_HEADER: usize = 8;
+pub(crate) const TAG_RAFT: u8 = 1;
 
 pub(crate) const APPEND: u8 = 3;
 pub(crate) const APPEND_RESPONSE: u8 = 4;

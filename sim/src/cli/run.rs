@@ -4,6 +4,7 @@ use super::source::Source;
 use super::words::Words;
 use super::{Job, commit};
 use ottla_sim::Options;
+use ottla_sim::aim::Coverage;
 use ottla_sim::campaign::{self, Campaign};
 
 /// `sim run --help`.
@@ -18,6 +19,7 @@ Usage: cargo sim run [OPTIONS]
   --workers N            number of threads (default: one per processor)
   --keep-going           do not stop after 10 failures
   --check-determinism    run each seed twice and compare the runs
+  --aim                  print for each pair of neighbouring steps of a broker how often a fault fell between them
   --print-hash           print a hash of all runs
   --mutant NUMBER        build a deliberate bug into the brokers (`cargo sim mutants --list` lists them)
   --madsim               run the real network shell over madsim
@@ -40,10 +42,11 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         is_madsim: words.flag("--madsim"),
     };
     let prints_hash = words.flag("--print-hash");
-    Ok(Box::new(move || run(campaign, &source, prints_hash)))
+    let aim = if words.flag("--aim") { Coverage::tables } else { Coverage::summary };
+    Ok(Box::new(move || run(campaign, &source, prints_hash, aim)))
 }
 
-fn run(mut campaign: Campaign, source: &Source, prints_hash: bool) -> Result<u8, String> {
+fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Coverage) -> String) -> Result<u8, String> {
     let source_of = |seed| Source { seed: Some(seed), ..source.clone() };
     campaign.options.mutant = source_of(campaign.base).load()?.1;
     let summary = campaign::run_around(&campaign, source.read()?.as_ref(), |_| ());
@@ -57,6 +60,9 @@ fn run(mut campaign: Campaign, source: &Source, prints_hash: bool) -> Result<u8,
     }
     if prints_hash {
         println!("hash={:016x}", summary.hash);
+    }
+    if summary.coverage.occurred() > 0 {
+        println!("{}", aim(&summary.coverage));
     }
     println!("{}", summary.line());
     Ok(summary.exit_code())

@@ -202,6 +202,9 @@ impl Cluster {
                     DiskStage::Read(_) => 72,
                     DiskStage::Failed(_) | DiskStage::Abandoned => 73,
                 };
+                if done.stage == DiskStage::Durable {
+                    self.nodes[node].aimed.last = Some(ottla_plan::Step::Sync);
+                }
                 let read = if let DiskStage::Read(data) = &done.stage { data.clone() } else { Bytes::new() };
                 if let DiskStage::Failed(what) = &done.stage {
                     self.trace.fault(self.now, Some(node), format!("disk of broker {node} failed: {what}"));

@@ -51,6 +51,8 @@ impl Cluster {
         this.tally_inbox.clear();
         this.is_round_due = false;
         this.paused_until = 0;
+        this.aimed.last = Some(ottla_plan::Step::Start);
+        this.aimed.held.clear();
         this.stop_down_us = None;
         this.timer_at = u64::MAX;
         this.checked = Checked::default();

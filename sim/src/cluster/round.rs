@@ -14,6 +14,7 @@ use ottla_core::disk::{DiskAction, FileName};
 use ottla_core::ids::RequestNumber;
 use ottla_core::input::Input;
 use ottla_core::output::Output;
+use ottla_plan::Blow;
 
 impl Cluster {
     pub(super) fn input(&mut self, node: usize, input: Input, kind: u64, payload: &[u8]) {
@@ -47,6 +48,9 @@ impl Cluster {
     }
 
     pub(super) fn round(&mut self, node: usize) {
+        if !self.resume(node) {
+            return;
+        }
         if self.now < self.nodes[node].paused_until {
             let (at, life) = (self.nodes[node].paused_until, self.nodes[node].life);
             self.schedule(at, Event::Round { node, life });
@@ -153,9 +157,23 @@ impl Cluster {
                 crash_before = Some(list.iter().filter(|output| !matches!(output, Output::Disk(_))).count());
             }
         }
-        for (done, output) in list.into_iter().enumerate() {
+        self.perform_in_order(node, list, crash_before);
+    }
+
+    /// Performs outputs until a crash or an aimed pause comes between two of them.
+    pub(super) fn perform_in_order(&mut self, node: usize, list: Vec<Output>, crash_before: Option<usize>) {
+        let mut outputs = list.into_iter().enumerate();
+        while let Some((done, output)) = outputs.next() {
             if crash_before == Some(done) {
                 break;
+            }
+            match self.hit_before(node, &output) {
+                None | Some(Blow::Cut) => {}
+                Some(Blow::Crash) => return,
+                Some(Blow::Pause) => {
+                    self.nodes[node].aimed.held = std::iter::once(output).chain(outputs.map(|(_, later)| later)).collect();
+                    return;
+                }
             }
             if let Some(timeline) = &mut self.trace.timeline {
                 timeline.hands_out(node, &output);

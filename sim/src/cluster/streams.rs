@@ -29,6 +29,8 @@ pub(super) struct Link {
     pub(super) is_open_at_broker: bool,
     /// Whether bytes were lost. Then the connection delivers nothing more, and each end notices that by itself.
     pub(super) is_broken: bool,
+    /// Whether an aimed cut broke it. The answers that the broker had sent before still arrive.
+    is_severed: bool,
 }
 
 impl Cluster {
@@ -50,6 +52,7 @@ impl Cluster {
                 is_open_at_client: true,
                 is_open_at_broker: is_up,
                 is_broken: false,
+                is_severed: false,
             },
         );
         self.tell(|recorder| recorder.connected(connection, client, node));
@@ -154,16 +157,31 @@ impl Cluster {
         self.schedule(self.now + late, Event::CloseBroker { connection });
     }
 
+    /// Breaks all connections of a broker behind the answers that are on their way, which arrive until `arrived_at`.
+    pub(super) fn sever_streams(&mut self, node: usize, arrived_at: u64) {
+        let mut severed = Vec::new();
+        for (connection, link) in self.links.iter_mut().filter(|(_, link)| link.node == node && !link.is_broken) {
+            (link.is_broken, link.is_severed) = (true, true);
+            severed.push(*connection);
+        }
+        for connection in severed {
+            let mut dice = draw(self.seed, Stream::Net, &[connection.0, 12]);
+            self.schedule(arrived_at + dice.log_between(1_000, 1_000_000), Event::CloseClient { connection });
+            self.schedule(arrived_at + dice.log_between(1_000, 1_000_000), Event::CloseBroker { connection });
+        }
+    }
+
     pub(super) fn bytes_to_broker(&mut self, connection: ConnectionId, bytes: &[u8]) {
-        let Some(link) = self.links.get_mut(&connection).filter(|link| !link.is_broken) else { return };
+        let Some(link) = self.links.get(&connection).filter(|link| !link.is_broken) else { return };
         let node = link.node;
         if self.nodes[node].life != link.life || self.nodes[node].broker.is_none() || !link.is_open_at_broker {
             return;
         }
-        if self.net.is_cut(End::Client(link.client), End::Broker(node), self.now) {
+        if self.net.is_cut(End::Client(link.client), End::Broker(node), self.now) || self.is_cut_off(node) {
             self.break_stream(connection);
             return;
         }
+        let Some(link) = self.links.get_mut(&connection) else { return };
         link.connection.space().put_slice(bytes);
         loop {
             let Some(link) = self.links.get_mut(&connection) else { return };
@@ -250,7 +268,7 @@ impl Cluster {
         link.connection.wrote();
         let is_over = link.connection.finished().is_some();
         let (client, node) = (link.client, link.node);
-        if !bytes.is_empty() {
+        if !bytes.is_empty() && !link.is_severed {
             if std::mem::replace(&mut self.drop_reply[client], false) {
                 self.schedule(self.now + 100, Event::CloseClient { connection });
                 self.schedule(self.now + 100, Event::CloseBroker { connection });
@@ -270,10 +288,10 @@ impl Cluster {
 
     pub(super) fn bytes_to_client(&mut self, connection: ConnectionId, bytes: &[u8]) -> Option<Happening> {
         let link = self.links.get_mut(&connection)?;
-        if !link.is_open_at_client || link.is_broken {
+        if !link.is_open_at_client || (link.is_broken && !link.is_severed) {
             return None;
         }
-        if self.net.is_cut(End::Broker(link.node), End::Client(link.client), self.now) {
+        if !link.is_severed && self.net.is_cut(End::Broker(link.node), End::Client(link.client), self.now) {
             self.break_stream(connection);
             return None;
         }

@@ -87,7 +87,9 @@ impl Cluster {
         // This host does not see the leaders, so faults of a leader hit a random broker.
         let some = |pick: u64| usize::try_from(pick % u64::try_from(brokers).expect("few")).expect("an index");
         let kind = kind.with_broker(brokers, some, || some(self.world.lock().seed));
-        self.world.note_fault(kind.describe(0));
+        if !matches!(kind, FaultKind::Aim { .. }) {
+            self.world.note_fault(kind.describe(0));
+        }
         match kind {
             FaultKind::Crash { node, kind, down_us } => self.crash(node, kind, down_us),
             FaultKind::CrashAll { kind, down_us } => {
@@ -162,6 +164,8 @@ impl Cluster {
             | FaultKind::IsolateController { .. } => unreachable!("the fault has got its broker above"),
             // madsim has only one loss rate and one delay for all links, and no bandwidth.
             FaultKind::LossyLink { .. } | FaultKind::NarrowLink { .. } | FaultKind::SlowLink { .. } => {}
+            // The real shell performs the outputs, so this host has no moment between two of them.
+            FaultKind::Aim { .. } => {}
             // These machines never lose their disks.
             FaultKind::Wipe { node, down_us } | FaultKind::LoseFolder { node, down_us, .. } => {
                 self.crash(node, CrashKind::PowerCut, down_us)

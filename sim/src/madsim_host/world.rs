@@ -272,6 +272,7 @@ pub(crate) async fn go(seed: u64, plan: Plan, is_traced: bool) -> Report {
         hash: inner.trace.hash(),
         simulated_us: u64::try_from(world.start.elapsed().as_micros()).expect("runs are short"),
         counters,
+        moments: Default::default(),
         failure: inner.failure.take(),
     }
 }

@@ -1,6 +1,7 @@
 //! Injects the faults of the plan when their time comes, and ends all of them at the end.
 
 use super::Run;
+use crate::cluster::Aim;
 use crate::dice::{Stream, draw};
 use crate::network::{End, Narrow};
 use crate::plan::FaultKind;
@@ -19,8 +20,12 @@ impl Run {
         counters.rings += u64::from(matches!(fault.kind, FaultKind::Ring { .. }));
         let controller = || self.cluster.watch.latest_leader(LogId::CONTROLLER).map_or(0, |(node, _)| node);
         let kind = fault.kind.with_broker(brokers, |pick| self.some_leader(pick), controller);
-        self.cluster.trace.fault(self.cluster.now, kind.node(), kind.describe(0));
+        // An aimed fault appears in the trace when it hits.
+        if !matches!(kind, FaultKind::Aim { .. }) {
+            self.cluster.trace.fault(self.cluster.now, kind.node(), kind.describe(0));
+        }
         match kind {
+            FaultKind::Aim { after, before, blow, kind, us } => self.cluster.aim(Aim { after, before, blow, kind, us }),
             FaultKind::Crash { node, kind, down_us } => self.cluster.crash(node, kind, Some(down_us)),
             FaultKind::CrashAll { kind, down_us } => {
                 for node in 0..brokers {

@@ -82,6 +82,7 @@ impl Run {
             hash: self.cluster.trace.hash(),
             simulated_us: self.cluster.now,
             counters,
+            moments: self.cluster.aims.moments.clone(),
             failure: self.cluster.failure().cloned(),
         }
     }
