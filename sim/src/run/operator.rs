@@ -79,10 +79,20 @@ impl Run {
 
     /// Sends the requests of an operation. Returns the microseconds until the operator is free.
     fn perform(&mut self, kind: OperationKind, until: u64) -> u64 {
+        // A new cluster takes the level of its first controller, so only a cluster that exists can be upgraded.
         if let OperationKind::Upgrade { node } = kind
             && self.cluster.is_outdated(node)
+            && (0..self.cluster.shape.brokers).any(|node| Run::state_of(&self.cluster, node).is_some())
         {
             self.cluster.upgrade(node);
+        }
+        // A broker learns that it is unregistered when it looks for the controller. A deposed controller does that only after
+        // check-quorum has made it step down, and only simulated brokers can run without check-quorum.
+        if let OperationKind::ReplaceBroker { node } = kind
+            && !self.cluster.shape.raft.check_quorum
+            && self.cluster.broker(node).is_some_and(|broker| broker.status().controller == Some(broker_id(node)))
+        {
+            return 1_000;
         }
         let (brokers, dice) = (self.cluster.shape.brokers, &mut self.operator.agenda.dice);
         let (first, pause_us) = (dice.index(brokers), dice.between(50_000, 600_000));
