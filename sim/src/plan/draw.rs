@@ -63,7 +63,8 @@ pub fn draw_plan(seed: u64) -> Plan {
 fn warm_up(plan: &mut Plan) {
     let election_us = 1_000 * plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
     let warm_at = (SECOND / 2 + 2 * election_us).min(plan.heal_at / 3);
-    for fault in plan.faults.iter_mut().filter(|fault| fault.at < warm_at) {
+    // Some pairs of steps occur only while a cluster forms, so aimed faults keep their time.
+    for fault in plan.faults.iter_mut().filter(|fault| fault.at < warm_at && !matches!(fault.kind, FaultKind::Aim { .. })) {
         fault.at += warm_at;
     }
     plan.sort();
