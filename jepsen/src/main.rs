@@ -34,6 +34,10 @@ use std::process::ExitCode;
 use std::time::{Instant, SystemTime};
 use tool::Doing;
 
+/// A long history is millions of small vectors. With the system's allocator, `check` spends a second more in the kernel.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The error is a sentence for the person who runs the test.
 type Result<T> = std::result::Result<T, String>;
 
