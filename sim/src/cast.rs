@@ -6,7 +6,7 @@
 use crate::agenda::Agenda;
 use crate::workload::TopicPlan;
 use ottla_plan::time::{self, SECOND};
-use ottla_plan::{ClientKind, Error, Operation, OperationKind, Setting, Sharing};
+use ottla_plan::{ClientKind, Error, Fate, Operation, OperationKind, Setting, Sharing};
 
 /// The number of the client that every run has. A plan's clients have smaller ones. Network delays depend on these numbers, so
 /// this one does not depend on the plan.
@@ -134,8 +134,15 @@ impl Cast {
     }
 
     /// Whether a client acts for its group or its transactional id after the faults end. The one with the smallest number does.
+    /// A producer whose last transaction ends in a crash stays away, so the coordinator has to end that transaction.
     pub(crate) fn is_last(&self, role: &Role) -> bool {
-        self.roles.iter().find(|other| other.group() == role.group()).is_some_and(|first| first.id == role.id)
+        let stays_away = |role: &Role| {
+            role.operations.last().is_some_and(|last| matches!(last.kind, OperationKind::Transaction { fate: Fate::Crash, .. }))
+        };
+        self.roles
+            .iter()
+            .find(|other| other.group() == role.group() && !stays_away(other))
+            .is_some_and(|first| first.id == role.id)
     }
 
     /// Number of clients that may write records.
@@ -175,9 +182,12 @@ impl Cast {
     }
 }
 
-/// Whether frames may arrive late or twice. The first version of the protocol of transactions does not bear that.
+/// Whether frames may arrive late or twice while other faults restart brokers or clients. The first version of the protocol of
+/// transactions does not bear that.
 pub(crate) fn has_late_requests(plan: &ottla_plan::Plan) -> bool {
-    [Setting::NetReplayPpm, Setting::NetDuplicatePpm, Setting::NetLatePpm].iter().any(|setting| plan.is(*setting))
+    let has = |settings: &[Setting]| settings.iter().any(|setting| plan.is(*setting));
+    let restarts = [Setting::CrashInRoundPpm, Setting::CrashAtPromisePpm, Setting::DiskSyncFailurePpm, Setting::Forgets];
+    has(&[Setting::NetReplayPpm, Setting::NetDuplicatePpm, Setting::NetLatePpm]) && (has(&restarts) || !plan.faults.is_empty())
 }
 
 /// Whether the checks can judge an operation of this client on its topic.

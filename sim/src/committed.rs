@@ -173,6 +173,7 @@ impl Committed {
                 let answer = wire::list_offsets_answer(frame, version)?;
                 match answer.filter(|told| told.error == error::NONE) {
                     Some(told) => {
+                        shared.log_starts(key, 0, -1, told.offset)?;
                         self.positions.insert(key, told.offset);
                         self.to_restart = None;
                     }

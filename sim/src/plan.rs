@@ -4,6 +4,7 @@
 //! A run depends on its plan alone. The plan's seed only keys the dice of network, disks, clocks and scheduling.
 
 mod draw;
+mod drills;
 mod faults;
 mod folders;
 mod links;
@@ -33,6 +34,7 @@ pub(crate) struct Plan {
     /// The time when all faults end.
     pub(crate) heal_at: u64,
     pub(crate) asks_fresh_leaders: bool,
+    pub(crate) awaits_leaders: bool,
     /// The broker whose disk loses entries after the healing, and the microseconds until it restarts.
     pub(crate) forgetting: Option<(usize, u64)>,
 }
@@ -61,6 +63,7 @@ impl Plan {
             faults: plan.faults.iter().filter_map(|fault| prepared(fault, INSPECTOR, plan.heal_at)).collect(),
             heal_at: plan.heal_at,
             asks_fresh_leaders: plan.is(Setting::AsksFreshLeaders),
+            awaits_leaders: plan.is(Setting::AwaitsLeaders),
             forgetting: (plan.is(Setting::Forgets) && shape.brokers > 1).then_some(forgetting),
             shape,
         })

@@ -8,6 +8,7 @@
 
 mod archives;
 mod faults;
+mod leaders;
 mod operator;
 mod quiet;
 pub(crate) mod recorded;
@@ -83,6 +84,7 @@ struct Run {
     /// Requests of idempotent producers, for replays: client, broker and frame.
     volleys: Vec<(usize, usize, Bytes)>,
     asks_fresh_leaders: bool,
+    awaits_leaders: bool,
     /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
     forgetting: Option<(usize, u64)>,
     /// The run ends at this time, even if its checks are not complete.
@@ -167,9 +169,12 @@ impl Run {
         for (id, actor) in Actor::all(seed, &plan) {
             hosts[id].actor = Some(actor);
         }
+        let shared = Shared::new(&plan);
+        let mut cluster = Cluster::new(seed, plan.shape, is_traced);
+        cluster.watch.fronts.guard(&plan.topics);
         Ok(Run {
-            shared: Shared::new(&plan),
-            cluster: Cluster::new(seed, plan.shape, is_traced),
+            shared,
+            cluster,
             hosts,
             faults: plan.faults,
             heal_at: plan.heal_at,
@@ -180,6 +185,7 @@ impl Run {
             tallies: Tallies::of(plan.cast.tallies(seed), Agenda::new(seed, INSPECTOR + 1, Vec::new())),
             operator: Operator::new(plan.cast.operator(seed)),
             asks_fresh_leaders: plan.asks_fresh_leaders,
+            awaits_leaders: plan.awaits_leaders,
             forgetting: plan.forgetting,
             until_us: u64::MAX,
             hearing: None,

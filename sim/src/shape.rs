@@ -42,6 +42,8 @@ pub struct Shape {
     pub crash_at_promise_ppm: u64,
     /// Minimum and maximum microseconds until a broker restarts after a crash within a round.
     pub restart_us: (u64, u64),
+    /// The epoch in which a new transactional id begins.
+    pub first_producer_epoch: i16,
     /// The deliberate bug in the brokers.
     pub mutant: Mutant,
 }
@@ -96,6 +98,7 @@ impl Shape {
             crash_in_round_ppm: plan.get(Setting::CrashInRoundPpm),
             crash_at_promise_ppm: plan.get(Setting::CrashAtPromisePpm),
             restart_us: (plan.get(Setting::RestartMin), plan.get(Setting::RestartMax)),
+            first_producer_epoch: i16::try_from(plan.get(Setting::FirstProducerEpoch)).expect("the plan is checked"),
             ..Shape::calm(plan.brokers(), 0)
         }
     }
@@ -120,6 +123,7 @@ impl Shape {
             crash_in_round_ppm: 0,
             crash_at_promise_ppm: 0,
             restart_us: (1_000, 10_000),
+            first_producer_epoch: 0,
             mutant: Mutant::None,
         }
     }

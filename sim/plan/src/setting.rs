@@ -155,8 +155,12 @@ settings! {
         "Failed fsyncs out of a million after which the machine loses power.";
     DiskEvictionPpm "disk.eviction_ppm" Number 300_000, 0, MILLION, CALM,
         "Ranges with a failed fsync, out of a million, that a restart evicts from the page cache.";
+    FirstProducerEpoch "producer.first_epoch" Number 0, 0, 32_766, CALM,
+        "The epoch in which a new transactional id begins. After 32766, it gets a new producer id.";
     AsksFreshLeaders "check.fresh_leaders" Flag 0, 0, 1, CALM,
         "Each new leader is asked at once for its latest offset.";
+    AwaitsLeaders "check.known_leaders" Flag 0, 0, 1, CALM,
+        "After the healing, every broker must come to know the leader of every partition.";
     Forgets "end.forget" Flag 0, 0, 1, FAULT,
         "After the healing, a disk loses entries that it had reported as fsynced.";
     ForgetPlace "end.forget_place" Number 0, 0, 63, CALM,

@@ -28,6 +28,8 @@ pub(crate) struct RaftMessage {
     pub(crate) log_id: LogId,
     pub(crate) term: Term,
     pub(crate) index: Index,
+    /// The term of the entry at `index`.
+    pub(crate) log_term: Term,
     pub(crate) commit: Index,
     /// The sender's epoch of the members.
     pub(crate) epoch: u64,
@@ -61,6 +63,7 @@ pub(crate) fn messages(frame: &[u8]) -> impl Iterator<Item = (Message, &[u8])> {
             log_id: LogId(long(8)),
             term: Term(long(16)),
             index: Index(long(24)),
+            log_term: Term(long(32)),
             commit: Index(long(40)),
             epoch: long(if matches!(header[1], VOTE | VOTE_RESPONSE | PRE_VOTE | PRE_VOTE_RESPONSE) { 56 } else { 48 }),
         };

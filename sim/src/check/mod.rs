@@ -8,6 +8,7 @@
 //! where frames leave; I17 in `claims` and `installs`; I18, I20 and I21 in `told`; I19 and I22 in `wiped`; I12 in `generations`
 //! and `holders`, and I13 in `commits`, both over the log that `group_log` reads. I11 in `markers`; I15, compaction, in
 //! `compacted` and `run::archives`. `isolation`, `atomicity` and `zombies` check transactions from outside.
+//! `elections`, `fronts` and `marks` check the steps of elections, of retention and compaction, and of the meta log.
 
 pub(crate) mod atomicity;
 pub(crate) mod breach;
@@ -16,7 +17,9 @@ pub(crate) mod commits;
 mod compacted;
 mod counted;
 pub(crate) mod delivery;
+mod elections;
 pub(crate) mod frame;
+mod fronts;
 pub(crate) mod generations;
 pub(crate) mod group_log;
 pub(crate) mod history;
@@ -25,9 +28,11 @@ pub(crate) mod installs;
 pub(crate) mod isolation;
 pub(crate) mod log_mirror;
 pub(crate) mod markers;
+mod marks;
 mod members;
 pub(crate) mod meta_mirror;
 pub(crate) mod once;
+mod pending;
 pub(crate) mod promises;
 pub(crate) mod sequences;
 pub(crate) mod starts;

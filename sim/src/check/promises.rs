@@ -41,6 +41,11 @@ pub(crate) struct Asked {
 pub(crate) enum Note {
     /// Nothing to check.
     Other,
+    /// A request for Metadata.
+    Metadata {
+        /// Its version.
+        version: i16,
+    },
     /// A produce request with acks=all.
     ProduceAll {
         /// Its version.
@@ -97,7 +102,7 @@ pub(crate) fn check_told(watch: &mut Watch, node: usize, disk: &SimDisk, note: &
             (Some(log_id), Ok(Some((0, found, end)))) => watch.epoch_end_told(node, log_id, *epoch, *asked, (found, end)),
             _ => Ok(()),
         },
-        Note::ProduceAll { .. } | Note::Other => Ok(()),
+        Note::ProduceAll { .. } | Note::Metadata { .. } | Note::Other => Ok(()),
     }
 }
 
@@ -165,9 +170,26 @@ fn durable_holders(watch: &Watch, disks: &[&SimDisk], label: &str, offset: Offse
     (0..disks.len()).filter(is_holder).collect()
 }
 
+/// I2: the entries of an append follow the entry that it names. The follower would store them under other indexes.
+fn check_append(watch: &Watch, node: usize, append: &RaftMessage, batches: &[u8]) -> Result<(), Breach> {
+    let RaftMessage { log_id, index, log_term, .. } = *append;
+    let Some(offset) = batches.first_chunk().map(|bytes| Offset(i64::from_be_bytes(*bytes))) else { return Ok(()) };
+    match watch.mirror(node).log(log_id).and_then(|log| log.entry(index)) {
+        Some((named, _)) if named.term == log_term && named.offset_end != offset => breach(
+            "I2",
+            format!(
+                "An append continues the entry that it names, but broker {node} sends offset {offset} after index {index} of log \
+                 {log_id}, which ends at offset {}.",
+                named.offset_end
+            ),
+        ),
+        Some(_) | None => Ok(()),
+    }
+}
+
 /// I6, when a frame leaves a broker.
 pub(crate) fn check_frame(watch: &mut Watch, node: usize, to: usize, frame: &[u8]) -> Result<(), Breach> {
-    for (message, _) in messages(frame) {
+    for (message, payload) in messages(frame) {
         let Message::Raft(message) = message else { continue };
         if message.kind == PRE_VOTE || message.kind == PRE_VOTE_RESPONSE {
             continue;
@@ -177,6 +199,7 @@ pub(crate) fn check_frame(watch: &mut Watch, node: usize, to: usize, frame: &[u8
         let (promised_term, promised_vote) = watch.promised(node, log_id).map_or((Term::default(), None), |p| (p.term, p.vote));
         let durable_term = watch.durable_term(node, log_id);
         match message.kind {
+            APPEND => check_append(watch, node, &message, payload)?,
             TIMEOUT_NOW => watch.counters.handovers += 1,
             HEARTBEAT_RESPONSE if message.epoch > 0 => watch.confirmed(node, log_id, message.epoch)?,
             VOTE => watch.vote_asked(node, to, log_id, term, message.epoch),

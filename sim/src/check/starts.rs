@@ -16,6 +16,7 @@ impl Watch {
     pub(super) fn started(&mut self, node: usize, log_id: LogId, start: Index) -> Result<(), Breach> {
         if !self.removed.contains(&log_id) {
             self.check_front(node, log_id, start)?;
+            self.spares_open_transactions(node, log_id, start)?;
         }
         let gone = self.nodes[node].mirror.started(log_id, start);
         self.counters.retention += gone;

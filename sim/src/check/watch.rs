@@ -110,6 +110,7 @@ pub(crate) struct Watch {
     /// The votes that brokers gave, by broker, log and term. They bind even after the loss of a disk.
     pub(super) votes: BTreeMap<(usize, LogId, Term), usize>,
     pub(super) members: super::members::MembersSeen,
+    pub(crate) fronts: super::fronts::Fronts,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
     /// Logs whose leader moved its commit index in the last round, with its term.
@@ -129,6 +130,7 @@ impl Watch {
             acknowledged: Acknowledged::default(),
             votes: BTreeMap::new(),
             members: Default::default(),
+            fronts: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),
             counters: Counters::default(),
@@ -142,6 +144,7 @@ impl Watch {
 
     /// A broker creates a log for the partition `label`.
     pub(crate) fn log_created(&mut self, log_id: LogId, label: &str) {
+        self.fronts.log_created(log_id, label);
         if label.starts_with("__consumer_offsets-") {
             self.of_groups.insert(log_id);
         }
@@ -216,6 +219,7 @@ impl Watch {
         watched.mirror.found_unnamed(&unnamed);
         // The check of these copies ran when the broker installed them.
         watched.meta.take_installed();
+        watched.meta.begin_life();
         for (log_id, first, last) in found {
             self.entries_durable(node, log_id, first, last)?;
         }
@@ -257,6 +261,9 @@ impl Watch {
             }
             self.look_if_emptied(node)?;
             self.look_if_regained(node);
+            for log_id in self.nodes[node].meta.take_marked() {
+                self.marked(node, log_id)?;
+            }
         }
         match self.nodes[node].mirror.synced(file, end) {
             Some((log_id, first, last)) => self.entries_durable(node, log_id, first, last),

@@ -16,6 +16,9 @@ use ottla_core::output::Outputs;
 use ottla_core::record::Codecs;
 use ottla_core::{Broker, BrokerConfig, Recovery, RecoveryStep};
 
+/// After the faults end, no broker is slower than this to handle its inputs, in microseconds.
+const HEALED_ROUND_US_MAX: u64 = 500;
+
 impl Cluster {
     /// Whether a broker runs.
     pub(crate) fn is_up(&self, node: usize) -> bool {
@@ -145,7 +148,7 @@ impl Cluster {
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),
             raft: self.shape.raft,
             settings: self.shape.settings.clone(),
-            first_producer_epoch: 0,
+            first_producer_epoch: self.shape.first_producer_epoch,
             mutant: self.shape.mutant,
         }
     }
@@ -324,6 +327,7 @@ impl Cluster {
         self.is_buggy = false;
         self.net.calm();
         self.tell(Recorder::healed);
+        self.shape.round_us_max = self.shape.round_us_max.min(HEALED_ROUND_US_MAX);
         for node in 0..self.shape.brokers {
             if self.nodes[node].disk.has_failed_folder() {
                 self.mend_folder(node);

@@ -71,7 +71,9 @@ impl Cluster {
             return;
         }
         let (client, node) = (link.client, link.node);
-        let mut note = note;
+        // Every client asks for Metadata, whose API key is 3.
+        let mut note =
+            if let [0, 3, high, low, ..] = *frame { Note::Metadata { version: i16::from_be_bytes([high, low]) } } else { note };
         let mut bytes = BytesMut::with_capacity(frame.len() + 4);
         bytes.put_u32(u32::try_from(frame.len()).expect("small"));
         bytes.put_slice(frame);
@@ -237,6 +239,10 @@ impl Cluster {
             (Some(note @ (Note::Latest { .. } | Note::Newest { .. } | Note::EpochEnd { .. })), Some(frame)) => {
                 promises::check_told(&mut self.watch, node, &self.nodes[node].disk, note, contiguous(frame.clone()))
             }
+            (Some(Note::Metadata { version }), Some(frame)) => self.nodes[node]
+                .broker
+                .as_ref()
+                .map_or(Ok(()), |broker| self.watch.epochs_told(node, broker.cluster(), frame, *version)),
             (Some(_) | None, _) => Ok(()),
         };
         self.judge(verdict);

@@ -7,6 +7,8 @@
 //! Most events of a run are ticks and heartbeats. So three seeds of four are brief: their faults end sooner, and their timeouts
 //! consist of fewer and longer ticks.
 //!
+//! Another quarter of the seeds are drills (`drills.rs`).
+//!
 //! The faults come first. All later draws keep the plan within what brokers survive (`survivable.rs`).
 
 use super::{SECOND, faults, operations, topics};
@@ -34,6 +36,9 @@ impl Theme {
 /// The plan of a seed.
 #[must_use]
 pub fn draw_plan(seed: u64) -> Plan {
+    if let Some(drill) = super::drills::of(seed) {
+        return around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
+    }
     let theme = Theme::of(seed);
     let mut dice = draw(seed, Stream::Swarm, &[0]);
     let brokers: &[u64] = match theme {
@@ -74,9 +79,13 @@ fn warm_up(plan: &mut Plan) {
 /// but adds no fault and no rate of faults.
 #[must_use]
 pub fn draw_around(given: &Plan, seed: u64) -> Plan {
+    around(given, seed, Theme { is_stale: false, ..Theme::of(seed) })
+}
+
+fn around(given: &Plan, seed: u64, theme: Theme) -> Plan {
     let (settings, faults) = (given.settings.clone(), given.faults.clone());
     let plan = Plan { seed, bug: given.bug, settings, faults, heal_at: given.heal_at, ..Plan::default() };
-    complete(plan, given, Theme { is_stale: false, ..Theme::of(seed) })
+    complete(plan, given, theme)
 }
 
 /// Draws all lines but the faults. The lines of `given` win.
@@ -96,6 +105,8 @@ fn complete(mut plan: Plan, given: &Plan, theme: Theme) -> Plan {
     elastic(&mut plan);
     let mut dice = draw(plan.seed, Stream::Swarm, &[6]);
     plan.set(Setting::AsksFreshLeaders, u64::from(dice.below(4) == 0));
+    plan.set(Setting::AwaitsLeaders, u64::from(dice.below(8) == 0));
+    plan.set(Setting::FirstProducerEpoch, if dice.below(3) == 0 { 32_766 - dice.below(5) } else { 0 });
     keep(&mut plan, given);
     if given.operations.is_empty() {
         operations::add(&mut plan, &changes);
@@ -179,7 +190,8 @@ fn speeds(plan: &mut Plan, theme: Theme) {
     plan.set(Setting::NetExponential, u64::from(dice.below(8) == 0));
     plan.set(Setting::DiskWriteMax, dice.log_between(20, 5_000));
     plan.set(Setting::DiskSyncMax, sync_us_max);
-    plan.set(Setting::RoundMax, dice.log_between(5, 500));
+    // A slow broker handles ticks and several messages about one log in the same round.
+    plan.set(Setting::RoundMax, if dice.below(6) == 0 { dice.between(2_000, 50_000) } else { dice.log_between(5, 500) });
 }
 
 /// Lets brokers join later, or begin with the previous release. If a disk gets lost, it must not have the only copy of a record.

@@ -177,6 +177,9 @@ fn transactional(plan: &mut Plan) -> Option<Topic> {
     if dice.below(2) == 0 {
         // Each record has a key of its own.
         compacted(&mut dice, plan, &mut topic, (3_000, 30_000));
+    } else if dice.below(2) == 0 {
+        config(&mut topic, "retention.bytes", dice.log_between(256, 4 * 1024));
+        retain(plan, dice.log_between(100, 1_000), dice.log_between(512, 2 * 1024));
     }
     Some(topic)
 }

@@ -56,7 +56,7 @@ impl Run {
     /// Compares the replicas.
     pub(super) fn look_at_quiet(&mut self) {
         let now = self.cluster.now;
-        let difference = self.difference();
+        let difference = self.difference().or_else(|| self.unknown_leader());
         let is_near = |quiet: &Quiet| quiet.forgets && quiet.equal_at.is_some_and(|at| now + LOOK_US >= at + SETTLED_US);
         let bytes = self.quiet.as_ref().is_some_and(is_near).then(|| self.segment_bytes());
         let Some(quiet) = &mut self.quiet else { return };
