@@ -3,8 +3,8 @@
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;
 use ottla_sim::campaign::Campaign;
-use ottla_sim::corpus::hunting;
-use ottla_sim::shrink::{is_small, shrink};
+use ottla_sim::corpus::{Entry, hunting};
+use ottla_sim::shrink::{explain, is_small, save_path, shrink};
 use ottla_sim::{draw_plan, workers};
 use std::time::Duration;
 
@@ -24,6 +24,19 @@ fn the_smallest_plan_breaks_the_same_promise_and_only_with_the_bug() {
     assert_eq!((text.bug, text.breaks.clone()), (Some(3), hunting(BUG).judge(&plan).failure.map(|failure| failure.check)));
     assert_eq!(hunting(BUG).judge(&text), one.report);
     assert_eq!(hunting(Mutant::None).judge(&text).failure, None);
+}
+
+#[test]
+fn a_red_test_shows_the_smallest_plan_its_page_and_the_command_that_continues() {
+    let plan = Plan::parse("ottla-plan 1\ntopic t partitions=1 replicas=3\nat 0.1s pause broker=1 for=1ms\nheal 1s").unwrap();
+    let message = explain("example", &plan, &hunting(BUG).judge(&plan), &hunting(BUG));
+    for part in
+        ["Check I7 failed.", "\nottla-plan 1\nbug 3\nbreaks I7\n", "example.small.html\n", "\ncontinue: cargo sim shrink "]
+    {
+        assert!(message.contains(part), "{message}");
+    }
+    let saved = Entry::read(save_path("example")).unwrap();
+    assert!(saved.kill(BUG, 0).is_some() && saved.path.with_extension("html").is_file());
 }
 
 #[test]

@@ -1,17 +1,27 @@
 //! The book's page about the language has the tables of this crate. `cargo fix-all` rewrites them.
 
-use ottla_plan::{Argument, FaultKind, Setting, Statement};
+use ottla_plan::{Argument, FaultKind, Field, Setting, Statement};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bin/book/src/plans.md");
 
+/// The word that stands for a value, in the line and in its sentence.
+fn word(Argument { key, field, .. }: &Argument<'_>) -> String {
+    if ["for", "broker", "brokers"].contains(key) || matches!(field, Field::Choice(_)) {
+        field.placeholder()
+    } else {
+        key.to_uppercase()
+    }
+}
+
 fn faults() -> String {
-    let value = |Argument { key, default, field }: &Argument<'_>| match default {
-        Some(default) => format!(" [{key}={default}]"),
-        None => format!(" {key}={}", field.placeholder()),
-    };
     let row = |mut kind: FaultKind| {
-        let (row, values) = (kind.row(), kind.arguments().iter().map(value).collect::<String>());
-        format!("| `{}{values}` | {} |\n", row.name, row.sentence.replace(['{', '}'], "*"))
+        let (mut line, mut sentence) = (kind.row().name.to_string(), kind.row().sentence.to_string());
+        for argument in kind.arguments() {
+            let (key, word) = (argument.key, word(&argument));
+            line += &argument.default.map_or(format!(" {key}={word}"), |default| format!(" [{key}={default}]"));
+            sentence = sentence.replace(&format!("{{{key}}}"), &word);
+        }
+        format!("| `{line}` | {sentence} |\n")
     };
     format!("| fault | effect |\n|---|---|\n{}", FaultKind::blanks().into_iter().map(row).collect::<String>())
 }
