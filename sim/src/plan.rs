@@ -70,15 +70,21 @@ impl Plan {
     }
 }
 
-/// The fault, ended in time for the healing. `None` if it hits a client that the run does not have.
+/// The fault, ended in time for the healing. `None` if it has no time left, or hits a client that the run does not have.
 fn prepared(fault: &Fault, clients: usize, heal_at: u64) -> Option<Fault> {
     let Fault { at, mut kind } = fault.clone();
-    if kind.arguments().iter().filter_map(|it| it.field.client()).any(|client| client >= clients) {
+    if at == heal_at || kind.arguments().iter().filter_map(|it| it.field.client()).any(|client| client >= clients) {
         return None;
     }
-    // The healing does not stop the power cut at the end of a lie, and does not empty the queue of a link.
-    if let FaultKind::LieSync { us, .. } | FaultKind::NarrowLink { us, .. } | FaultKind::SlowLink { us, .. } = &mut kind {
-        *us = (*us).min((heal_at - at).saturating_sub(1));
+    // The healing can't take back what these faults have scheduled: a power cut, a restart, late messages or late writes.
+    if let FaultKind::LieSync { us, .. }
+    | FaultKind::Stop { down_us: us, .. }
+    | FaultKind::NarrowLink { us, .. }
+    | FaultKind::SlowLink { us, .. }
+    | FaultKind::FillDisk { us, .. }
+    | FaultKind::HangDisk { us, .. } = &mut kind
+    {
+        *us = (*us).min(heal_at - at - 1);
     }
     Some(Fault { at, kind })
 }

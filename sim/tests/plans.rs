@@ -1,6 +1,6 @@
 //! A run depends on its plan alone, the text of a plan says everything, and one line less changes nothing before its time.
 
-use ottla_plan::{FaultKind, Plan, Statement};
+use ottla_plan::{End, Fault, FaultKind, Field, Plan, Statement};
 use ottla_sim::{Options, check_plan, draw_around, draw_plan, run_heap, run_plan, run_plan_until};
 use std::collections::BTreeSet;
 
@@ -71,6 +71,27 @@ fn seeds_around_a_plan_keep_its_lines_and_add_no_fault() {
 }
 
 #[test]
+fn the_healing_ends_every_fault_however_long_it_is() {
+    for mut kind in FaultKind::blanks() {
+        for argument in &mut kind.arguments() {
+            argument.reset();
+            if let Field::Time(us) = &mut argument.field {
+                **us = if argument.key == "by" { 5_000_000 } else { 1_000_000_000 };
+            } else if let Field::Count(count) = &mut argument.field {
+                **count = 1;
+            } else if let (Field::Broker(node), "to" | "other") = (&mut argument.field, argument.key) {
+                **node = 1;
+            } else if let (Field::End(end), "to") = (&mut argument.field, argument.key) {
+                **end = End::Broker(1);
+            }
+        }
+        let mut plan = parsed("config min.insync.replicas 2\ntopic t partitions=1 replicas=3\nheal 2s");
+        plan.faults = [300_000, 1_999_999, 2_000_000].map(|at| Fault { at, kind: kind.clone() }).into();
+        assert_eq!(run_plan(&plan, &Options::default()).map(|report| report.failure), Ok(None), "{plan}");
+    }
+}
+
+#[test]
 fn a_plan_that_brokers_need_not_survive_is_refused() {
     for (lines, why) in [
         ("at 1s rot-live broker=1\nat 2s rot-live broker=2", "may destroy every copy"),
@@ -80,6 +101,7 @@ fn a_plan_that_brokers_need_not_survive_is_refused() {
         ("at 2s lose-disk broker=2 for=1s", "Add `config min.insync.replicas 2`"),
         ("set shrinks_isr no\nset net.replay_ppm 1\nat 2s lose-disk broker=2 for=1s", "Remove `set net.replay_ppm`"),
         ("set raft.tick_ms 1000", "an election timeout of 40 to 4000 ms"),
+        ("at 1s slow-disk broker=1 for=1s by=6s", "Use `hang-disk`"),
         ("set brokers 10", "at most 9 brokers"),
         ("heal 4000s", "at the latest"),
         ("config min.insync.replica 2", "no such setting"),

@@ -15,6 +15,9 @@ const HEAL_AT_MAX: u64 = 3_600 * SECOND;
 /// With a longer election timeout, a few split votes outlast the time for recovery. With a shorter one, no election ends.
 const TIMEOUTS_MS: std::ops::RangeInclusive<u64> = 40..=4_000;
 
+/// An operation of a slow disk may begin just before the healing, and must end soon after it.
+const SLOW_US_MAX: u64 = 5 * SECOND;
+
 /// Returns the first reason against a plan whose lines agree with each other.
 pub(super) fn check(plan: &Plan) -> Result<(), String> {
     if plan.brokers() > BROKERS_MAX || plan.topics.iter().map(|topic| topic.partitions).sum::<u64>() > PARTITIONS_MAX {
@@ -22,6 +25,11 @@ pub(super) fn check(plan: &Plan) -> Result<(), String> {
     }
     if plan.heal_at > HEAL_AT_MAX {
         return Err(format!("The simulator heals after {} at the latest.", time::write(HEAL_AT_MAX)));
+    }
+    let is_too_slow = |fault: &&Fault| matches!(fault.kind, FaultKind::SlowDisk { extra_us, .. } if extra_us > SLOW_US_MAX);
+    if let Some(fault) = plan.faults.iter().find(is_too_slow) {
+        let (line, longest) = (fault.write(plan.first_id()), time::write(SLOW_US_MAX));
+        return Err(format!("`{line}`: A slow disk takes at most {longest} longer. Use `hang-disk` for more."));
     }
     check_timeout(plan)?;
     check_configs(plan)?;
