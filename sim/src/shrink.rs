@@ -32,8 +32,8 @@ pub const FAULTS_GOAL: usize = 8;
 pub const OPERATIONS_GOAL: usize = 20;
 /// The search ends after so many lost gambles in a row, if the plan is larger than the goal.
 const PATIENCE_LARGE: usize = 20_000;
-/// The same for a plan within the goal.
-const PATIENCE_SMALL: usize = 60;
+/// The same for a plan within the goal, for each of its faults and operations.
+const PATIENCE_SMALL: usize = 30;
 
 /// The result of a search.
 #[derive(Clone, Debug)]
@@ -132,7 +132,8 @@ impl Search {
     /// Gambles until one gamble wins. Returns false if the patience or the time ran out.
     fn gamble(&mut self) -> bool {
         let (first, plan) = (self.gambles, &self.best.plan);
-        let patience = if is_small(plan.fault_count(), plan.operations.len()) { PATIENCE_SMALL } else { PATIENCE_LARGE };
+        let (faults, operations) = (plan.fault_count(), plan.operations.len());
+        let patience = if is_small(faults, operations) { PATIENCE_SMALL * (faults + operations) } else { PATIENCE_LARGE };
         let Some(n) = self.take_first(patience, &|plan, n| gamble::edited(plan, first + n)) else { return false };
         self.gambles += n + 1;
         self.trim();
