@@ -18,8 +18,7 @@ fn the_real_shell_keeps_its_promises_in_every_seed() {
     };
     let summary = campaign::run(&campaign, |_| ());
     println!("{}", summary.line());
-    let told: Vec<String> = summary.failures.iter().map(ToString::to_string).collect();
-    assert!(told.is_empty(), "{}", told.join("\n\n"));
+    ottla_sim::shrink::expect_no_failure(&campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
     let counters = summary.counters;
     assert!(counters.acked > 0 && counters.reads > 0 && counters.crashes > 0, "{}", summary.line());
