@@ -7,7 +7,7 @@
 //! Most events of a run are ticks and heartbeats. So three seeds of four are brief: their faults end sooner, and their timeouts
 //! consist of fewer and longer ticks.
 //!
-//! Another quarter of the seeds are drills (`drills.rs`).
+//! Before all that, a third of the seeds become drills (`drills.rs`).
 //!
 //! The faults come first. All later draws keep the plan within what brokers survive (`survivable.rs`).
 

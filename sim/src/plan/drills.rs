@@ -1,4 +1,4 @@
-//! Draws drills: small plans that put one mechanism of the brokers under pressure. A quarter of the seeds are drills.
+//! Draws drills: small plans that put one mechanism of the brokers under pressure. A third of the seeds are drills.
 //!
 //! The other seeds mix all faults and clients, so they seldom repeat one situation often enough to reach its rare states. A drill
 //! has few kinds of faults and operations, and many of each. Its numbers and times are random, and so is every setting that it
@@ -12,21 +12,27 @@ use crate::dice::{Draw, Stream, draw};
 use ottla_plan::{Plan, Setting};
 use std::fmt::{Arguments, Write};
 
-/// All drills. One more is one more function.
-const DRILLS: [fn(&mut Drill); 13] = [
+/// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs.
+const DRILLS: [fn(&mut Drill); 19] = [
+    logs::compactions,
     logs::compactions,
     logs::misreads,
     logs::snapshots,
     logs::truncations,
+    logs::truncations,
+    members::slow_brokers,
     members::slow_brokers,
     members::slow_elections,
+    members::slow_elections,
+    members::moves,
     members::moves,
     members::leaving_controller,
     members::lost_folder,
+    members::slow_recovery,
+    members::slow_recovery,
     transactions::late_frames,
     transactions::long_transactions,
     transactions::late_topic,
-    members::slow_recovery,
 ];
 
 /// Clients begin at this time, in milliseconds. The cluster has its leaders by then.
@@ -44,7 +50,7 @@ struct Drill {
 /// The lines that the drill of a seed states. `None` if the seed is no drill.
 pub(super) fn of(seed: u64) -> Option<Plan> {
     let mut dice = draw(seed, Stream::Swarm, &[200]);
-    let write = DRILLS.get(dice.index(4 * DRILLS.len()))?;
+    let write = DRILLS.get(dice.index(3 * DRILLS.len()))?;
     let text = format!("ottla-plan 1\nseed {seed}\nset brokers 3\nset first_broker_id 0\n");
     let settings = vec![(Setting::Founders, u64::MAX), (Setting::Outdated, 0)];
     let mut drill = Drill { heal_ms: dice.between(4_000, 6_000), dice, text, settings, operations: 0 };

@@ -3,7 +3,7 @@
 use super::{Drill, READY_MS};
 use ottla_plan::Setting;
 
-/// One compaction follows the other, with several passes each. Power cuts and full disks interrupt them.
+/// One compaction follows the other, with several passes each. Power cuts, full disks or stalls interrupt them.
 pub(super) fn compactions(drill: &mut Drill) {
     drill.quick_elections();
     drill.set(Setting::DiskWriteMax, 1_000, 15_000);
@@ -11,12 +11,18 @@ pub(super) fn compactions(drill: &mut Drill) {
     drill.set(Setting::SegmentBytesCap, 256, 2_048);
     drill.set(Setting::ClocksDrift, 0, 1);
     let (backoff, kept) = (drill.dice.between(50, 200), drill.dice.between(100, 2_000));
+    let stalls = drill.dice.chance(2, 5);
     // Few of the keys fit into the smallest buffer.
-    let buffer = *drill.dice.pick(&[96, 96, 1_000]);
+    let buffer = if stalls { 96 } else { *drill.dice.pick(&[96, 1_000]) };
     drill.line(format_args!("config log.cleaner.backoff.ms {backoff}\nconfig log.cleaner.dedupe.buffer.size {buffer}"));
     let settings = "cleanup.policy=compact min.cleanable.dirty.ratio=0 min.compaction.lag.ms=0 segment.ms=10";
     drill.line(format_args!("topic t0 partitions=2 replicas=3 {settings} delete.retention.ms={kept}"));
     drill.writer(0, 2, "1", 80, 200);
+    if stalls {
+        drill.set(Setting::DiskStallPpm, 50_000, 100_000);
+        drill.set(Setting::DiskStallMax, 3_000_000, 4_000_000);
+        return;
+    }
     for at in drill.times(1_500, 400) {
         let (broker, lasts) = (drill.dice.below(3), drill.dice.log_between(1, 300));
         if drill.dice.chance(1, 4) {
@@ -70,8 +76,9 @@ pub(super) fn snapshots(drill: &mut Drill) {
 /// its truncations queue up.
 pub(super) fn truncations(drill: &mut Drill) {
     drill.quick_elections();
-    drill.set(Setting::DiskSyncMin, 40_000, 60_000);
-    drill.set(Setting::DiskSyncMax, 60_000, 70_000);
+    drill.set(Setting::DiskWriteMin, 10_000, 10_000);
+    drill.set(Setting::DiskWriteMax, 60_000, 100_000);
+    drill.set(Setting::DiskSyncMax, 5_000, 30_000);
     drill.set(Setting::RaftTickMs, 40, 50);
     drill.set(Setting::NetDelayMax, 300, 3_000);
     drill.set(Setting::RoundMax, 5, 500);

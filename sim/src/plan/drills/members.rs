@@ -41,14 +41,20 @@ pub(super) fn slow_elections(drill: &mut Drill) {
     drill.fault(end - 250, format_args!("crash-all how=kill for=190ms"));
 }
 
-/// Busy partitions with few replicas move back and forth, over links that lose frames, while their leaders change.
+/// Busy partitions with few replicas move back and forth, over bad links or disks, while their leaders change.
 pub(super) fn moves(drill: &mut Drill) {
     if drill.dice.chance(1, 2) {
         drill.quick_elections();
     }
     drill.set(Setting::RaftInflightMax, 1, 2);
     drill.set(Setting::RaftMessageBytesMax, 64, 256);
-    drill.set(Setting::NetDelayMax, 5_000, 40_000);
+    if drill.dice.chance(1, 2) {
+        drill.set(Setting::NetDelayMax, 5_000, 40_000);
+    } else {
+        drill.set(Setting::NetDelayMax, 1_000, 3_000);
+        drill.set(Setting::DiskStallPpm, 100_000, 200_000);
+        drill.set(Setting::DiskStallMax, 500_000, 500_000);
+    }
     drill.set(Setting::NetLossPpm, 0, 150_000);
     drill.line(format_args!("topic t0 partitions=2 replicas=2\nclient 1 admin"));
     drill.writer(0, 2, "0", 30, 100);
