@@ -148,10 +148,12 @@ class Painter {
     marks.forEach((mark, n) => { path.lineTo(xs[n], y(mark)); path.lineTo(xs[n + 1], y(mark)); });
     this.pen('plot4', .8).stroke(path);
     this.font(400, 10);
+    let free = 0;
     marks.forEach((mark, n) => {
       const word = log.id === 0 ? 'commit index ' : 'high watermark ', room = xs[n + 1] - xs[n];
-      const text = room > 20 && [n ? '' : word + mark.value, String(mark.value)].find((one) => one && c.measureText(one).width + 10 < room);
-      if (!text) return;
+      const text = (xs[n] > free || room > 60) && [n ? '' : word + mark.value, String(mark.value)].find((one) => one && c.measureText(one).width + 8 < Math.max(room, Math.min(40, stop - xs[n])));
+      if (!text || xs[n] < free - 60) return;
+      free = xs[n] + c.measureText(text).width + 70;
       this.pen('card').fillRect(xs[n] + 3, floor - 11, c.measureText(text).width + 4, 12);
       this.pen('muted').fillText(text, xs[n] + 5, floor - 5);
     });
@@ -233,7 +235,7 @@ class Painter {
     this.pen('text', .45);
     this.lines(all.flatMap((e) => e.causes.slice(1, 3).map((cause) => [run.event(cause), e])));
     c.setLineDash([]);
-    for (const e of all) this.dot(e, 3.5);
+    for (const e of all.toReversed()) this.dot(e, 3.5);
     const point = this.point(selected);
     if (!point) return;
     c.lineWidth = 2;

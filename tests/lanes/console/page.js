@@ -1,8 +1,9 @@
 // The simulator's page (`cargo sim replay --html`), opened as a file: of a failure, of a long run that passes, and of a hostile plan.
+const { spawnSync } = require('child_process');
 const fs = require('fs');
 const path = require('path');
 const { pathToFileURL } = require('url');
-const { plan, fail, reportTime, run, until } = require('./plan');
+const { plan, fail, reportTime, until } = require('./plan');
 const { Tab } = require('./tab');
 
 const EVENTS_MIN = 50000, FRAMES = 30, FRAME_MS_MAX = 50;
@@ -14,14 +15,14 @@ const expect = (what, found, wanted) => found === wanted || fail(`the simulator'
 async function open(name, lines) {
   const [source, file] = ['.plan', '.html'].map((end) => path.join(plan.folder, name + end)), address = pathToFileURL(file).href;
   fs.writeFileSync(source, CALM + lines);
-  // The simulator ends with an error when a promise breaks.
-  const output = await run(plan.simulator, ['replay', source, '--trace', '--html', file]).catch((error) => error.message);
-  if (!fs.existsSync(file)) throw new Error(output.slice(-2000));
+  // The simulator ends with an error when a promise breaks, so only the file tells whether it has worked.
+  const { stdout, stderr, error } = spawnSync(plan.simulator, ['replay', source, '--trace', '--html', file], { encoding: 'utf8', maxBuffer: 1 << 27, timeout: 120000 });
+  if (error || !fs.existsSync(file)) throw error ?? new Error(stderr);
   const tab = await Tab.create();
   tab.page.on('request', (request) => request.url() === address || request.url().startsWith('data:') || fail(`the page asks for ${request.url().slice(0, 200)}`));
   await tab.page.goto(address);
   await tab.page.locator('.run canvas[data-events]').waitFor();
-  return { tab, canvas: tab.page.locator('.run canvas'), trace: output.split('\n').filter((line) => /^ *#\d+ /.test(line)) };
+  return { tab, canvas: tab.page.locator('.run canvas'), trace: stdout.split('\n').filter((line) => /^ *#\d+ /.test(line)) };
 }
 
 async function failure() {
@@ -32,7 +33,6 @@ async function failure() {
   expect('as the number of the broken promise', await selected(), trace.length);
   await tab.sees(/sends client \d+ the response to Produce/, '.chain li:first-child');
   await tab.audit();
-  if (plan.pictures) await photograph(tab);
 
   await tab.press('c');
   await tab.sees(`Event ${causeOf(trace.length)}`, 'aside h2');
@@ -68,6 +68,10 @@ async function long() {
   const box = await canvas.boundingBox(), y = box.y + 100;
   await page.mouse.move(box.x + 400, y);
   await page.mouse.down();
+  const profiler = await page.context().newCDPSession(page);
+  const busyMs = async () => 1000 * (await profiler.send('Performance.getMetrics')).metrics.find(({ name }) => name === 'ProcessTime').value;
+  await profiler.send('Performance.enable');
+  const busyBefore = await busyMs();
   const { times, least } = await canvas.evaluate(async (element, { x, y, frames }) => {
     const painted = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve))), times = [], seen = new Set();
     for (let frame = 0; frame < frames; frame++) {
@@ -80,9 +84,10 @@ async function long() {
     }
     return { times: times.sort((a, b) => a - b), least: seen.size > frames / 2 ? Math.min(...seen) : 0 };
   }, { x: box.x + 400, y, frames: FRAMES });
+  const busy = (await busyMs() - busyBefore) / FRAMES;
   await page.mouse.up();
   if (least < EVENTS_MIN) fail(`the lanes did not move, or had only ${least} events in sight`);
-  console.log(`  the median frame: ${Math.round(times[FRAMES / 2])} ms`);
+  console.log(`  the median frame: ${Math.round(times[FRAMES / 2])} ms; the page's processor time for a frame: ${Math.round(busy)} ms`);
   reportTime(`the slowest of ${FRAMES} frames that pan ${least} events`, times.at(-1), FRAME_MS_MAX);
 
   await tab.type('Search', HOSTILE);
@@ -92,8 +97,23 @@ async function long() {
   expect('elements from hostile text', await page.locator('#evil').count(), 0);
 }
 
-async function photograph(tab) {
+// The book's picture: an election after a cut, in a run with three clients.
+async function photograph() {
+  const operations = Array.from({ length: 47 }, (_, n) => `at ${n + 8}00ms client=0 produce topic=t0 partition=${n % 3} records=3 dice=${n}
+at ${n + 8}40ms client=1 produce topic=t0 partition=${(n + 1) % 3} dice=a${n}\nat ${n + 8}70ms client=2 fetch topic=t0 partition=${n % 3} dice=b${n}\n`);
+  const faults = ['1500ms crash broker=1 how=power-cut for=900ms', '2700ms slow-disk broker=2 for=900ms by=20ms', '3s isolate broker=0 for=1200ms', '4500ms pause broker=2 for=500ms'];
+  const { tab, trace } = await open('picture', `client 1 idempotent\nclient 2 plain\n${operations.join('')}at ${faults.join('\nat ')}\nheal 5500ms\n`);
+  const [election] = trace.find((line) => / 3\.\d+s .* becomes the leader of t0/.test(line)).match(/#\d+/);
+  await tab.page.setViewportSize({ width: 1400, height: 720 });
+  await tab.page.goto(tab.page.url().replace(/#.*|$/, election));
+  await tab.sees('becomes the leader', 'aside .selected');
   await tab.page.screenshot({ path: path.join(plan.pictures, 'looking.png') });
 }
 
-module.exports = { page: async () => { await failure(); await long(); } };
+async function page() {
+  await failure();
+  await long();
+  if (plan.pictures) await photograph();
+}
+
+module.exports = { page };
