@@ -113,6 +113,29 @@ fn why_shows_an_acknowledgement_before_the_fsyncs() {
 }
 
 #[test]
+fn why_shows_each_record_that_had_the_offset() {
+    let (_, calm) = why(&plan("heal 4s"), &Options::default(), "t0-0", 0).unwrap();
+    let leader = calm.split_once(" appends it as leader").unwrap().0.rsplit(' ').next().unwrap();
+    let produce = "client=0 produce topic=t0 partition=0";
+    let lines = format!("at 4s isolate broker={leader} for=3s\nat 4001ms {produce} acks=1\nat 6s {produce} retries=5\nheal 8s");
+    let (_, text) = why(&plan(&lines), &Options::default(), "t0-0", 1).unwrap();
+    assert_in_order(
+        &text,
+        &["2 records had the offset t0-0@1", "the network loses", "truncates it", "no disk has it", "commits it"],
+    );
+}
+
+#[test]
+fn why_tells_retention_from_compaction() {
+    let produce = |n: u64| format!("at {}00ms client=0 produce topic=t1 partition=0 records=2 dice={n}\n", 10 + n);
+    let settings = "set log.segment_bytes_cap 500\nconfig log.retention.check.interval.ms 200\nheal 4s\n";
+    let lines =
+        format!("{settings}topic t1 partitions=1 replicas=2 retention.bytes=300\n{}", (0..20).map(produce).collect::<String>());
+    let (_, text) = why(&plan(&lines), &Options::default(), "t1-0", 3).unwrap();
+    assert!(text.matches("deletes it with its segment").count() == 2 && !text.contains("compaction"), "{text}");
+}
+
+#[test]
 fn until_shows_the_brokers_and_the_faults_in_force() {
     let plan = plan("at 3500ms crash broker=2 how=power-cut for=1s\nat 3400ms cut broker=0 other=1 for=1s\nheal 6s");
     let last = until(&plan, &Options::default(), usize::MAX).unwrap();

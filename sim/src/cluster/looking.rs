@@ -7,8 +7,7 @@ use crate::network::{End, Fate};
 
 impl Cluster {
     /// Records the run from now on.
-    pub(crate) fn record(&mut self, mut recorder: Recorder) {
-        recorder.names.clients = crate::cast::INSPECTOR;
+    pub(crate) fn record(&mut self, recorder: Recorder) {
         self.trace.recorder = Some(Box::new(recorder));
     }
 

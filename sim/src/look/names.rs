@@ -1,9 +1,11 @@
 //! [`Names`]: the names that people know for brokers, clients and logs.
 
+use crate::cast::INSPECTOR;
 use crate::cluster::broker_id;
 use crate::network::End;
 use ottla_core::controller::ClusterState;
 use ottla_core::ids::{BrokerId, LogId, TopicId};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 /// The id under which people know the broker at this place.
@@ -19,6 +21,23 @@ pub(crate) fn node_of(broker: BrokerId) -> usize {
 /// `broker 2`.
 pub(crate) fn broker(node: usize) -> String {
     format!("broker {}", number_of(node))
+}
+
+/// `client 3`. The inspector creates the topics and makes the final checks, and the checker asks new leaders and waits for news.
+pub(crate) fn client(client: usize) -> String {
+    match client.cmp(&INSPECTOR) {
+        Ordering::Less => format!("client {client}"),
+        Ordering::Equal => "the inspector".into(),
+        Ordering::Greater => "the checker".into(),
+    }
+}
+
+/// A broker or a client.
+pub(crate) fn end(end: End) -> String {
+    match end {
+        End::Broker(node) => broker(node),
+        End::Client(number) => client(number),
+    }
 }
 
 /// `1, 2, 3`, or `none`.
@@ -42,8 +61,6 @@ pub(crate) fn offsets(first: i64, end: i64) -> String {
 pub(crate) struct Names {
     logs: BTreeMap<LogId, String>,
     topics: BTreeMap<TopicId, String>,
-    /// The clients of a plan have smaller numbers than this. The others belong to the checks.
-    pub(crate) clients: usize,
 }
 
 impl Names {
@@ -82,17 +99,5 @@ impl Names {
     pub(crate) fn partition(&self, topic: &str, id: TopicId, number: i32) -> String {
         let topic = if topic.is_empty() { self.topics.get(&id).map_or("unknown", String::as_str) } else { topic };
         format!("{topic}-{number}")
-    }
-
-    /// `client 3`.
-    pub(crate) fn client(&self, client: usize) -> String {
-        if client < self.clients { format!("client {client}") } else { "the checker".into() }
-    }
-
-    pub(crate) fn end(&self, end: End) -> String {
-        match end {
-            End::Broker(node) => broker(node),
-            End::Client(client) => self.client(client),
-        }
     }
 }

@@ -3,9 +3,10 @@
 //! The page's policy forbids every request. Texts of the run are only ever inside the JSON, where no `<` stays as it is.
 
 use super::journal::{Kind, Lane};
-use super::names::{broker, node_of, number_of};
+use super::names::{self, broker, node_of, number_of};
 use super::recorder::Recorder;
 use super::state::sentence;
+use crate::cast::INSPECTOR;
 use crate::network::End;
 use crate::run::recorded::Recorded;
 use ottla_core::ids::LogId;
@@ -97,7 +98,7 @@ fn data(run: &Recorded, plan: &str) -> String {
         place(Lane::Disk(node));
         (0..node).for_each(|other| _ = place(Lane::Link(End::Broker(other), End::Broker(node))));
     }
-    (0..names.clients).for_each(|client| _ = place(Lane::Client(client)));
+    (0..=INSPECTOR).for_each(|client| _ = place(Lane::Client(client)));
     let (mut texts, mut kinds) = (Places::default(), Places::<Kind>::default());
     let events = list(journal.entries().map(|entry| {
         let (causes, logs) = (list(entry.causes.iter().map(usize::to_string)), list(entry.logs.iter().map(LogId::to_string)));
@@ -105,7 +106,7 @@ fn data(run: &Recorded, plan: &str) -> String {
     }));
     let end = run.report.failure.as_ref().map_or(run.report.simulated_us, |failure| failure.at);
     let bands = list(journal.bands.iter().map(|band| {
-        let (label, sentence, to) = (quoted(band.label), quoted(&sentence(band, names)), band.to.min(end + 1));
+        let (label, sentence, to) = (quoted(band.label), quoted(&sentence(band)), band.to.min(end + 1));
         format!("[{},{label},{sentence},{},{},{to},{}]", place(band.lane), band.event, band.from, band.ended_by)
     }));
     let changes = list(journal.changes.iter().map(|change| {
@@ -122,8 +123,8 @@ fn data(run: &Recorded, plan: &str) -> String {
             Lane::Run => ("run", "cluster".into(), 0),
             Lane::Broker(node) => ("broker", broker(node), number_of(node)),
             Lane::Disk(node) => ("disk", format!("disk {}", number_of(node)), number_of(node)),
-            Lane::Link(a, b) => ("link", format!("{} ↔ {}", names.end(a), names.end(b)).replace("broker ", ""), 0),
-            Lane::Client(client) => ("client", names.client(client), 0),
+            Lane::Link(a, b) => ("link", format!("{} ↔ {}", names::end(a), names::end(b)).replace("broker ", ""), 0),
+            Lane::Client(client) => ("client", names::client(client), 0),
         };
         format!("[\"{group}\",{},{key}]", quoted(&name))
     }));

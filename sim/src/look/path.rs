@@ -18,6 +18,10 @@ use ottla_core::raft::Role;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+/// A broker that runs handles an input within so many microseconds.
+const ROUND_US_MAX: u64 = 100_000;
+const DELETES: &str = "deletes it with its segment";
+
 /// The number and the time of an event.
 type Moment = (usize, u64);
 
@@ -64,6 +68,8 @@ struct Held {
     committed: Option<Term>,
     is_below_start: bool,
     stored: Stored,
+    /// The place of the step in which the disk dropped the record's file, until the broker's next round tells the reason.
+    dropped: Option<usize>,
 }
 
 /// The steps so far.
@@ -167,6 +173,12 @@ impl Path {
         self.log_end = self.log_end.max(view.log_end.0);
         let mut held = self.held.remove(&(node, view.log_id)).unwrap_or_default();
         held.is_below_start = offset < view.log_start;
+        if let Some(step) = held.dropped.take().map(|place| &mut self.steps[place])
+            && held.is_below_start
+            && at < step.moment.1 + ROUND_US_MAX
+        {
+            step.text = format!("{who} {DELETES}");
+        }
         let term = match held.term {
             // The log forgets the terms of the records that it has compacted.
             Some(term) if !held.is_below_start && held.committed == Some(term) && offset < view.high_watermark => Some(term),
@@ -180,7 +192,8 @@ impl Path {
             };
             self.step(moment(Kind::Log), view.log_id, old, text);
         }
-        if let Some(new) = term.filter(|new| Some(*new) != held.term) {
+        // A committed record that survives a restart is no news.
+        if let Some(new) = term.filter(|new| Some(*new) != held.term && !(is_new && Some(*new) == held.committed)) {
             let text = if is_new {
                 format!("{who} has it in the log that it opens")
             } else {
@@ -223,8 +236,9 @@ impl Path {
             let (before, is_below_start) = (std::mem::replace(&mut held.stored, stored), held.is_below_start);
             if let Some(term) = before.term().filter(|term| Some(*term) != stored.term()) {
                 let is_gone = matches!(before, Stored::Compacted(_)) || log.is_some_and(|log| log.is_offset_gone(offset));
+                held.dropped = is_gone.then_some(self.steps.len());
                 let text = match log {
-                    Some(_) if is_below_start => "deletes it with its file",
+                    Some(_) if is_below_start => DELETES,
                     Some(_) if is_gone => "removes it in a compaction",
                     Some(_) if is_up => "removes it from its disk",
                     None if is_up => "deletes it with its whole replica",
@@ -276,15 +290,23 @@ impl Path {
             self.write_steps(&mut text, &[Some(Subject::Record(*log_id, *term)), print.map(Subject::Batch)]);
             let holds = |((_, of), held): &(&(usize, LogId), &Held)| of == log_id && held.stored.term() == Some(*term);
             let holders: Vec<usize> = self.held.iter().filter(holds).map(|((node, _), _)| *node).collect();
-            let not = |is_so: bool| if is_so { "" } else { "not " };
             let is_acknowledged = print.is_some_and(|print| self.acknowledged.contains(&print));
             let disks = match holders.as_slice() {
                 [] => "no disk has it".into(),
                 [one] => format!("only {} has it", broker(*one)),
                 several => format!("brokers {} have it", brokers(several)),
             };
-            let (committed, acknowledged) = (not(record.is_committed), not(is_acknowledged));
-            let _ = writeln!(text, "It was {committed}committed and {acknowledged}acknowledged. At the end, {disks}.\n");
+            let fate = match (record.is_committed, is_acknowledged) {
+                (true, true) => "committed and acknowledged",
+                (true, false) => "committed, but not acknowledged",
+                (false, true) => "acknowledged, but not committed",
+                (false, false) => "neither committed nor acknowledged",
+            };
+            let _ = writeln!(
+                text,
+                "It was {fate}. At the end, {disks}.
+"
+            );
         }
         for print in ghosts {
             let _ = writeln!(text, "A broker acknowledged a record as {place}, but no broker wrote it there:");

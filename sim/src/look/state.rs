@@ -2,7 +2,7 @@
 //! faults in force.
 
 use super::journal::{Band, Lane, line};
-use super::names::{Names, broker, brokers, node_of, number_of};
+use super::names::{self, broker, brokers, node_of, number_of};
 use super::recorder::Recorder;
 use crate::trace::clock;
 use ottla_core::ids::LogId;
@@ -60,19 +60,19 @@ pub(crate) fn describe(Recorder { journal, names, .. }: &Recorder, nodes: usize)
     text += if bands.is_empty() { "\nNo fault is in force.\n" } else { "\nFaults in force:\n" };
     for band in bands {
         let end = if band.to > u64::MAX / 4 { String::new() } else { format!(", until {}", clock(band.to).trim_start()) };
-        let _ = writeln!(text, "  {}, since event {}{end}", sentence(band, names), band.event);
+        let _ = writeln!(text, "  {}, since event {}{end}", sentence(band), band.event);
     }
     text
 }
 
 /// `the link from broker 1 to broker 2 is cut`.
-pub(crate) fn sentence(band: &Band, names: &Names) -> String {
+pub(crate) fn sentence(band: &Band) -> String {
     let subject = match band.lane {
         Lane::Run => "the cluster".into(),
         Lane::Broker(node) => broker(node),
         Lane::Disk(node) => format!("the disk of {}", broker(node)),
-        Lane::Link(from, to) => format!("the link from {} to {}", names.end(from), names.end(to)),
-        Lane::Client(client) => names.client(client),
+        Lane::Link(from, to) => format!("the link from {} to {}", names::end(from), names::end(to)),
+        Lane::Client(client) => names::client(client),
     };
     format!("{subject} is {}", band.label)
 }

@@ -2,7 +2,7 @@
 
 use super::Recorder;
 use crate::look::journal::{Kind, Lane};
-use crate::look::names::broker;
+use crate::look::names::{self, broker};
 use crate::look::requests::{Request, Response};
 use crate::network::End;
 use bytes::Bytes;
@@ -41,7 +41,7 @@ impl Recorder {
         conversation.sent += 1;
         let Some(request) = Request::read(frame, &self.names) else { return };
         let logs: Vec<LogId> = request.partitions.iter().filter_map(|name| self.names.log_named(name)).collect();
-        let (who, whom) = (self.names.client(client), broker(node));
+        let (who, whom) = (names::client(client), broker(node));
         let (text, causes) = (format!("{who} sends {whom} {}", request.text), self.causes_of_client(client));
         let event = self.add(Lane::Client(client), Kind::Request, text, causes, logs.clone());
         if let Some(path) = &mut self.path {
@@ -54,7 +54,7 @@ impl Recorder {
 
     pub(super) fn request_arrives(&mut self, connection: ConnectionId, number: RequestNumber) -> Option<usize> {
         let (client, node, mut exchange) = self.take_exchange(connection, number.0)?;
-        let (who, whom) = (broker(node), self.names.client(client));
+        let (who, whom) = (broker(node), names::client(client));
         let text = format!("{who} receives from {whom} {}", exchange.request.text);
         let event = self.add(Lane::Broker(node), Kind::Request, text, vec![exchange.event], exchange.logs.clone());
         if let Some(path) = &mut self.path {
@@ -71,7 +71,7 @@ impl Recorder {
         // A fetch request in a session need not name its partitions.
         let fetched = response.fetched.iter().filter_map(|(name, _)| self.names.log_named(name));
         exchange.logs.extend(fetched.filter(|log_id| !exchange.logs.contains(log_id)).collect::<Vec<_>>());
-        let (who, whom) = (broker(node), self.names.client(client));
+        let (who, whom) = (broker(node), names::client(client));
         let text = format!("{who} sends {whom} {}", response.text);
         exchange.event =
             self.add_output(Lane::Broker(node), kind_of(&response), text, exchange.logs.clone(), Some(exchange.event));
@@ -95,7 +95,7 @@ impl Recorder {
         else {
             return;
         };
-        let (who, whom) = (self.names.client(client), broker(node));
+        let (who, whom) = (names::client(client), broker(node));
         let text = format!("{who} receives from {whom} {}", response.text);
         let event = self.add(Lane::Client(client), kind_of(&response), text, vec![event], logs);
         self.context = Some(event);
@@ -108,7 +108,7 @@ impl Recorder {
     /// A client closes its connection, or notices that it is closed: `how` is the verb.
     pub(crate) fn closed(&mut self, connection: ConnectionId, how: &str) {
         let Some(&Conversation { client, node, .. }) = self.conversations.get(&connection) else { return };
-        let text = format!("{} {how} its connection to {}", self.names.client(client), broker(node));
+        let text = format!("{} {how} its connection to {}", names::client(client), broker(node));
         let event = self.add(Lane::Client(client), Kind::Connection, text, self.causes_of_client(client), vec![]);
         if self.context.and_then(|cause| self.journal.get(cause)).is_none_or(|cause| cause.kind != Kind::Fault) {
             self.context = Some(event);
@@ -122,16 +122,13 @@ impl Recorder {
             self.latest.and_then(|sent| self.journal.get(sent)).is_some_and(|sent| sent.lane == Lane::Client(client));
         let (client, node) = (End::Client(client), End::Broker(node));
         let (from, to) = if is_request { (client, node) } else { (node, client) };
-        let text = format!(
-            "the network loses bytes from {} to {}, and their connection breaks",
-            self.names.end(from),
-            self.names.end(to)
-        );
+        let text =
+            format!("the network loses bytes from {} to {}, and their connection breaks", names::end(from), names::end(to));
         self.lost(from, to, text);
     }
 
     pub(super) fn client_of(&self, connection: ConnectionId) -> String {
-        self.conversations.get(&connection).map_or("a client".into(), |conversation| self.names.client(conversation.client))
+        self.conversations.get(&connection).map_or("a client".into(), |conversation| names::client(conversation.client))
     }
 
     /// A client acts on a response, on a fault, or at the end of a wait that one of its own events has begun.
