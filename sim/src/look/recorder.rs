@@ -32,6 +32,8 @@ use std::collections::BTreeMap;
 struct Life {
     /// The inputs that wait for its next round.
     next: Round,
+    /// Its last round. A pause between two outputs keeps the others for a later step.
+    last: Round,
     replicas: BTreeMap<LogId, Replica>,
     operations: BTreeMap<DiskId, Operation>,
     /// The revision of its topics when the names were read.
@@ -72,7 +74,12 @@ impl Recorder {
 
     /// The cluster takes an event from its heap, which the event `cause` has scheduled.
     pub(crate) fn step(&mut self, now: u64, cause: Option<usize>) {
-        (self.now, self.context, self.latest, self.sleeper, self.round) = (now, cause, cause, None, None);
+        if let Some((node, round)) = self.round.take()
+            && let Some(life) = self.lives.get_mut(&node)
+        {
+            life.last = round;
+        }
+        (self.now, self.context, self.latest, self.sleeper) = (now, cause, cause, None);
     }
 
     /// The event of this step is a timer of the caller: a line of the plan, or the end of a client's wait.

@@ -175,6 +175,9 @@ impl Recorder {
 
     /// An output leaves a broker.
     pub(crate) fn output(&mut self, node: usize, output: &Output) {
+        if self.round.is_none() {
+            self.round = self.lives.get_mut(&node).map(|life| (node, std::mem::take(&mut life.last)));
+        }
         let (mut lane, mut logs) = (Lane::Broker(node), Vec::new());
         let (kind, text) = match output {
             Output::Reply { connection, number, frame: Some(frame), .. } => {
