@@ -106,7 +106,8 @@ impl Cast {
         } else if longest_us > TIMEOUT_US_MAX {
             Err(format!("The simulator needs timeouts of at most {}.", time::write(TIMEOUT_US_MAX)))
         } else if matches!(role.kind, ClientKind::Transactional { has_old_protocol: true, .. }) && has_late_requests(plan) {
-            Err("With the old protocol, a late request may hit the next transaction. Remove the rates of late frames.".into())
+            Err("With the old protocol, a late request may hit the next transaction. Remove late frames, or all other faults."
+                .into())
         } else if self.roles.iter().any(clashes) {
             Err("A group and a transactional id need different names.".into())
         } else {

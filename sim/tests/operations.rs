@@ -106,7 +106,7 @@ fn clients_that_the_checks_could_not_judge_are_refused() {
     for (lines, why) in [
         ("client 40 plain", "the numbers 0 to 39"),
         ("client 0 plain timeout=7s", "timeouts of at most 6s"),
-        ("client 0 transactional id=x old-protocol\nset net.late_ppm 1", "a late request"),
+        ("client 0 transactional id=x old-protocol\nset net.late_ppm 1\nset crash.in_round_ppm 1", "a late request"),
         ("client 0 member group=x topics=a\nclient 1 transactional id=x", "different names"),
         ("client 0 plain\nat 1s client=0 recreate-topic topic=a\nat 2s client=0 delete-records topic=a", "either life"),
         (

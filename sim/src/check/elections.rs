@@ -2,6 +2,7 @@
 //!
 //! - I6: a replica with followers leads only when its term is on its disk.
 //! - I22: clients see only leader epochs that had a leader. They would ignore the old leader if the candidate crashes.
+//!   A recreated topic begins above the epochs of the deleted one, because some clients know a topic only by its name.
 //! - I23: a candidate that gets new members begins again, so votes from before the change do not count.
 
 use super::breach::{Breach, breach};
@@ -10,7 +11,8 @@ use crate::views::LogSeen;
 use crate::wire;
 use bytes::Bytes;
 use ottla_core::controller::ClusterState;
-use ottla_core::ids::Term;
+use ottla_core::ids::{LogId, Term};
+use ottla_core::limits::LEADER_EPOCHS_AHEAD;
 
 /// A replica's part in the election of its present term.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +48,7 @@ impl Watch {
                 ),
             );
         }
+        self.begins_above_namesake(node, log_id, term)?;
         let members = self.promised(node, log_id).filter(|promised| promised.epoch == members_epoch);
         let durable = self.durable_term(node, log_id);
         if durable < term && members.is_some_and(|members| members.voters.len() + members.learners > 1) {
@@ -58,6 +61,23 @@ impl Watch {
             );
         }
         Ok(())
+    }
+
+    /// After more elections than the controller allows for, a deleted partition may be ahead of the next one with its name.
+    fn begins_above_namesake(&self, node: usize, log_id: LogId, term: Term) -> Result<(), Breach> {
+        let Some(label) = self.labels.get(&log_id) else { return Ok(()) };
+        let earlier = self.labels.range(..log_id).filter(|(_, other)| *other == label);
+        let last = earlier.filter_map(|(other, _)| self.latest_leader(*other)).map(|(_, last)| last.leader_epoch().0).max();
+        let epoch = term.leader_epoch().0;
+        match last.filter(|last| (epoch..LEADER_EPOCHS_AHEAD - 1).contains(last)) {
+            None => Ok(()),
+            Some(last) => breach(
+                "I22",
+                format!(
+                    "Leader epochs never go back, but broker {node} leads {label} in epoch {epoch}, and the deleted one had {last}."
+                ),
+            ),
+        }
     }
 
     /// A broker with this state of the cluster answers Metadata.

@@ -110,6 +110,8 @@ pub(crate) struct Watch {
     /// The votes that brokers gave, by broker, log and term. They bind even after the loss of a disk.
     pub(super) votes: BTreeMap<(usize, LogId, Term), usize>,
     pub(super) members: super::members::MembersSeen,
+    /// The name of each log's folder.
+    pub(super) labels: BTreeMap<LogId, String>,
     pub(crate) fronts: super::fronts::Fronts,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
@@ -130,6 +132,7 @@ impl Watch {
             acknowledged: Acknowledged::default(),
             votes: BTreeMap::new(),
             members: Default::default(),
+            labels: BTreeMap::new(),
             fronts: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),
@@ -144,6 +147,7 @@ impl Watch {
 
     /// A broker creates a log for the partition `label`.
     pub(crate) fn log_created(&mut self, log_id: LogId, label: &str) {
+        self.labels.entry(log_id).or_insert_with(|| label.into());
         self.fronts.log_created(log_id, label);
         if label.starts_with("__consumer_offsets-") {
             self.of_groups.insert(log_id);

@@ -13,7 +13,7 @@ use ottla_plan::{Plan, Setting};
 use std::fmt::{Arguments, Write};
 
 /// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs.
-const DRILLS: [fn(&mut Drill); 19] = [
+const DRILLS: [fn(&mut Drill); 20] = [
     logs::compactions,
     logs::compactions,
     logs::misreads,
@@ -33,6 +33,7 @@ const DRILLS: [fn(&mut Drill); 19] = [
     transactions::late_frames,
     transactions::long_transactions,
     transactions::late_topic,
+    transactions::changing_topics,
 ];
 
 /// Clients begin at this time, in milliseconds. The cluster has its leaders by then.

@@ -36,13 +36,21 @@ pub(super) fn compactions(drill: &mut Drill) {
     }
 }
 
-/// Consumers and new replicas read small segments from disks that return the bytes of other places.
+/// Consumers and new replicas read small segments from disks that return the bytes of other places, or wrong bits.
 pub(super) fn misreads(drill: &mut Drill) {
     drill.set(Setting::SegmentBytesCap, 256, 600);
     drill.set(Setting::RaftTailBytesMax, 128, 128);
     drill.line(format_args!("topic t0 partitions=6 replicas=1\nclient 1 plain\nclient 2 admin"));
     drill.writer(0, 6, "all", 60, 120);
     let ppm = drill.dice.between(200_000, 1_000_000);
+    if drill.dice.chance(1, 4) {
+        let (at, broker, pick) = (drill.heal_ms - 1_000, drill.dice.below(3), drill.dice.below(0xffff));
+        drill.fault(at, format_args!("rot-live broker={broker} dice={pick:x}"));
+        for partition in 0..6 {
+            drill.operation(at + 1, 1, format_args!("fetch topic=t0 partition={partition} rewind"));
+        }
+        return;
+    }
     for at in drill.times(2_500, 250) {
         let (broker, partition) = (drill.dice.below(3), drill.dice.below(6));
         drill.fault(at, format_args!("misread broker={broker} for=500ms ppm={ppm}"));

@@ -88,3 +88,24 @@ pub(super) fn late_topic(drill: &mut Drill) {
         drill.fault(at, format_args!("stop broker={} for=5ms", 3 - apart));
     }
 }
+
+/// A topic is recreated again and again while a broker is cut off. The members of a group commit after they lost their partitions.
+pub(super) fn changing_topics(drill: &mut Drill) {
+    drill.set(Setting::ControllerSegmentBytesMin, 100, 200);
+    drill.set(Setting::RaftPreVote, 1, 1);
+    drill.line(format_args!("topic t0 partitions=2 replicas=3\ntopic t1 partitions=1 replicas=3\nclient 0 plain"));
+    let (broker, lasts) = (drill.dice.between(1, 2), drill.heal_ms - 2_000);
+    drill.fault(1_500, format_args!("isolate broker={broker} for={lasts}ms"));
+    for at in drill.times(1_500, 300) {
+        drill.operation(at, 0, format_args!("recreate-topic topic=t1"));
+    }
+    let protocol = *drill.dice.pick(&["eager", "cooperative"]);
+    for client in 1..4 {
+        drill.line(format_args!("client {client} member group=g topics=t0 protocol={protocol} session=600ms rebalance=800ms"));
+        drill.operation(READY_MS, client, format_args!("join"));
+        for at in drill.times(READY_MS, 200) {
+            let step = *drill.dice.pick(&["poll", "commit", "commit-stale", "commit-stale", "join", "join", "leave"]);
+            drill.operation(at, client, format_args!("{step}"));
+        }
+    }
+}
