@@ -25,7 +25,7 @@ const DRILLS: [fn(&mut Drill); 20] = [
     members::slow_elections,
     members::slow_elections,
     members::moves,
-    members::moves,
+    members::late_requests,
     members::leaving_controller,
     members::lost_folder,
     members::slow_recovery,

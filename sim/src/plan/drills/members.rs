@@ -129,3 +129,20 @@ pub(super) fn slow_recovery(drill: &mut Drill) {
         drill.fault(at, format_args!("cut broker={broker} other={peer} for={lasts}ms"));
     }
 }
+
+/// Several partitions move at once, and the requests of their leaders reach the controller a second time.
+pub(super) fn late_requests(drill: &mut Drill) {
+    drill.set(Setting::NetReplayPpm, 600_000, 900_000);
+    drill.set(Setting::NetReplayMax, 1_000_000, 2_000_000);
+    drill.set(Setting::NetDelayMax, 1_000, 3_000);
+    drill.set(Setting::DiskSyncMax, 40_000, 80_000);
+    drill.line(format_args!("topic t0 partitions=4 replicas=2\nclient 1 admin"));
+    drill.writer(0, 4, "0", 50, 100);
+    for at in drill.times(1_200, 400) {
+        for partition in 0..4 {
+            let [one, other, _] = drill.brokers();
+            let to = if drill.dice.chance(1, 3) { format!("{one}") } else { format!("{one},{other}") };
+            drill.operation(at, 1, format_args!("move topic=t0 partition={partition} to={to}"));
+        }
+    }
+}
