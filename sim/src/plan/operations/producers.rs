@@ -176,16 +176,19 @@ impl Author<'_> {
     pub(super) fn transactions(&mut self) {
         let mut dice = self.dice(3);
         let Some(topic) = self.numbered_topic(TRANSACTIONAL, &mut dice) else { return };
-        let (ids, timeout_us, gap_us_max) = (dice.between(1, 2), millis(&mut dice, 500, 3_000), millis(&mut dice, 400, 1_600));
+        let (ids, timeout_us, gap_us_max) = (dice.between(1, 2), millis(&mut dice, 300, 2_000), millis(&mut dice, 600, 1_800));
         for number in 0..ids + dice.below(2) {
             let has_old_protocol = !crate::cast::has_late_requests(self.plan) && dice.chance(1, 2);
             let client =
                 self.client(ClientKind::Transactional { id: format!("tx-{}", number % ids), timeout_us, has_old_protocol });
-            for at in self.times(&mut dice, gap_us_max) {
+            // Transactions come in bursts, because the cluster is healthy only for short times.
+            let starts = self.times(&mut dice, gap_us_max).into_iter();
+            let times: Vec<u64> = starts.flat_map(|at| std::iter::repeat_n(at, 1 + dice.index(4))).collect();
+            for at in times {
                 let fate = match dice.below(20) {
-                    0..11 => Fate::Commit,
-                    11..17 => Fate::Abort,
-                    17..19 => Fate::Crash,
+                    0..10 => Fate::Commit,
+                    10..16 => Fate::Abort,
+                    16..18 => Fate::Crash,
                     _ => Fate::TimeOut,
                 };
                 let (others, has_offset) = (dice.below(topic.partitions), !has_old_protocol && dice.chance(1, 2));
