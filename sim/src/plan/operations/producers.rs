@@ -30,12 +30,12 @@ impl Habits {
             pause_percent: dice.between(40, 80),
             pause_us_max: dice.log_between(400_000, 2 * SECOND),
             produce_percent,
-            fetch_percent: (92 - produce_percent).min(dice.between(20, 60)),
+            fetch_percent: (85 - produce_percent).min(dice.between(20, 60)),
             acks_none_percent: dice.below(2) * dice.between(1, 20),
             acks_leader_percent: dice.below(2) * dice.between(1, 40),
             records_max: dice.log_between(1, 12),
             bytes_max: dice.log_between(16, 1500),
-            is_modern: dice.chance(1, 2),
+            is_modern: dice.chance(3, 4),
         }
     }
 
