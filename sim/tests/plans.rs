@@ -59,6 +59,12 @@ fn a_line_without_effect_changes_no_draw_of_the_others() {
 }
 
 #[test]
+fn a_leader_whose_first_segments_are_not_written_yet_causes_no_false_alarm() {
+    let plan = parsed("seed 1000238\nset log.controller_bytes_min 200\nset disk.stall_ppm 60000\nheal 600ms");
+    assert_eq!(run_plan(&plan, &Options::default()).unwrap().failure, None);
+}
+
+#[test]
 fn seeds_around_a_plan_keep_its_lines_and_add_no_fault() {
     let given = parsed("set brokers 4\nset raft.election_ticks 2\nconfig num.partitions 7\nat 3s lose-disk broker=4 for=1s");
     let plans: Vec<Plan> = (0..40).map(|seed| draw_around(&given, seed)).collect();

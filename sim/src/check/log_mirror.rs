@@ -110,7 +110,9 @@ impl LogMirror {
             let follows = next.replace(*base);
             follows == Some(base + count(segment.entries.len())) && segment.durable >= segment.parsed
         };
-        is_durable && entry.end > 0 && segments.all(is_whole)
+        // The first segments may be missing altogether. The first entry of a log has index 2.
+        let has_front = self.segments.first_key_value().is_some_and(|(base, _)| *base <= self.start.0.max(2));
+        is_durable && entry.end > 0 && has_front && segments.all(is_whole)
     }
 
     /// Term of the last durable entry, or the first term of a log if there is none.
