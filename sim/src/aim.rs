@@ -6,7 +6,7 @@
 
 mod draw;
 
-pub(crate) use draw::add_aims;
+pub(crate) use draw::{add_aims, add_rare_aims};
 
 use ottla_plan::{Blow, Step, Steps};
 use std::fmt::{self, Write as _};

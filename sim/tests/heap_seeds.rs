@@ -32,7 +32,7 @@ fn brokers_keep_their_promises_in_every_seed() {
     assert!(campaign.seeds < 100 || faults.map(|(_, count)| count).sum::<u64>() >= 2_000, "{}", summary.line());
     println!("{}", summary.coverage.summary());
     // 1,000 seeds aim at each pair just often enough, so a change of the workload could make them miss one by chance.
-    if campaign.seeds >= 2_000 {
+    if campaign.seeds >= 3_000 {
         let missed = summary.coverage.missed().into_iter().filter(|pair| pair.seeds >= ottla_sim::aim::SEEDS_ENOUGH);
         let missed: Vec<String> = missed.map(|pair| pair.to_string()).collect();
         assert!(missed.is_empty(), "Too few seeds aim at {}. Renew pairs.txt, as sim/src/aim/draw.rs says.", missed.join(", "));

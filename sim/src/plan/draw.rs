@@ -36,7 +36,11 @@ impl Theme {
 /// The plan of a seed.
 #[must_use]
 pub fn draw_plan(seed: u64) -> Plan {
-    if let Some(drill) = super::drills::of(seed) {
+    if let Some(mut drill) = super::drills::of(seed) {
+        // Some clients can only be judged in a plan without faults.
+        if !drill.faults.is_empty() {
+            crate::aim::add_rare_aims(seed, drill.heal_at, &mut drill.faults);
+        }
         return around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
     }
     let theme = Theme::of(seed);
