@@ -1,7 +1,7 @@
 //! `ottla dev`: a cluster of real broker processes on loopback, to try out clients and failures.
 //!
-//! It writes one `.properties` file per broker and runs `ottla serve` with each. When you kill a broker, it prints the command that restarts
-//! the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
+//! `ottla dev` writes one `.properties` file per broker and runs `ottla serve` with each. When you kill a broker, it prints the
+//! command that restarts the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
 //!
 //! With `--plan`, it injects the faults of a plan (`dev/player.rs`), and restarts the brokers that the plan has ended.
 

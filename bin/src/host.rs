@@ -1,9 +1,9 @@
 //! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime. Each network thread
 //! has a clone, with the same clock.
 //!
-//! Work in the background has a thread of its own with low priority ([`Background`]).
+//! Work that is not urgent, such as compaction, runs on a separate thread with low priority ([`Background`]).
 //!
-//! Does not know the meaning of bytes. Must run inside a [`tokio::task::LocalSet`].
+//! The host only moves bytes, and does not interpret them. It must run inside a [`tokio::task::LocalSet`].
 
 use crate::background::Background;
 use crate::disk::Folders;

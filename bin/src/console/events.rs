@@ -1,7 +1,7 @@
 //! `GET /api/events`: the events of all brokers as one timeline, once or as a stream.
 //!
-//! Each broker filters its own journal. The broker that the reader asks merges the parts (`event_merge`), and hides what the
-//! reader may not see (`event_sight`).
+//! Each broker filters its own list of events. The broker that got the HTTP request merges these lists (`event_merge`), and hides
+//! the events that the user may not see (`event_sight`).
 
 use super::event_merge::{self, Recent};
 use super::event_sight;

@@ -1,4 +1,4 @@
-//! The table of the API's routes. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
+//! Maps each path of the console's HTTP API to its handler. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
 use super::{acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, series, settings, topics, users};
 use crate::http::Route;
