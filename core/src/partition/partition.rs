@@ -5,7 +5,7 @@
 //!
 //! The partition's raft group owns the log and the high watermark, and knows which broker leads.
 //!
-//! Invariant: a batch is in exactly one state: collected in this round, appended to the log, or answered.
+//! Invariant: a batch is in exactly one state: collected in this pass of the main loop, appended to the log, or answered.
 
 use super::{AckQueue, Asker, Producers, Round, Traffic};
 use crate::config::{CompressionType, TimestampType, TopicSettings};

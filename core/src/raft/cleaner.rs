@@ -1,10 +1,10 @@
 //! A broker compacts one log at a time, because compactions share its disk and memory. A compaction pauses for as long as it
 //! waited for the disk. Its computation needs no pause, because it runs on a low-priority thread.
 //!
-//! A compaction needs as much free space as the result. When space runs out, it ends and deletes its files, because metadata, votes and
-//! deletions need the rest. The next one begins after [`ROOM_PAUSE_MS`].
+//! A compaction needs as much free disk space as its result takes. When space runs out, it stops and deletes its new files,
+//! because metadata, votes and deletions need the rest. The next one begins after [`ROOM_PAUSE_MS`].
 //!
-//! Knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
+//! This file only schedules compactions, and knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
 
 use crate::ids::LogId;
 use crate::mutant::Mutant;

@@ -5,7 +5,7 @@
 //! every batch, and drops the whole frame if anything is wrong. Raft's protobuf form never leaves the process, so the broker
 //! never parses protobuf from outside.
 //!
-//! On a byte ruler, little-endian:
+//! The diagram shows a frame with its byte positions. All numbers are little-endian:
 //!
 //! ```text
 //!  0         1        2    4            8
@@ -23,16 +23,18 @@
 //!  | = 2 |      |         | u32     |
 //! ```
 //!
-//! `type`: the number of raft's message type. `flags`: 1 = rejected, 2 = campaign by transfer. `payload` depends on the type:
+//! In the header of a Raft message, `type` is the Raft library's number for the message type. In `flags`, 1 means rejected, and 2
+//! marks a vote request after a leadership transfer. The payload depends on the type:
 //! - An append has the batches of its entries back to back, byte for byte as in the leader's segment. Entry k has index `index +
 //!   1 + k` and the term in its batch.
-//! - A snapshot has its manifest (`log/manifest.rs`). `index` and `log term` are those of its last entry.
+//! - A snapshot has its list of segments (`log/manifest.rs`). `index` and `log term` are those of its last entry.
 //! - Other messages have none.
 //!
-//! The sender's epoch of the members is in `reject hint` of messages about votes, and in `commit term` of all others. In a leader's
-//! messages, `reject hint` is the epoch in which the receiving replica began (`group/membership.rs`).
+//! Each change of a partition's replicas has an epoch, and Raft messages carry the sender's epoch in a field that they do not
+//! otherwise need. Messages about votes use `reject hint`, and all others use `commit term`. In a leader's messages, `reject
+//! hint` has the epoch in which the receiving replica was added (`group/membership.rs`).
 //!
-//! Sender and receiver are those of the connection.
+//! A frame does not name its sender and its receiver. The connection that carries it identifies both.
 
 use super::ControlMessage;
 use crate::ids::{BrokerId, LogId, NUMBER_MAX, Term};

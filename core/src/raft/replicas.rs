@@ -1,13 +1,13 @@
 //! Replicates all logs of one broker. This *engine* owns one Raft state machine per replica, the local file with their Raft state
 //! (the *meta log*), their disk operations, and their messages to other brokers.
 //!
-//! The engine works in rounds. An input only marks its group dirty. [`Replicas::end_round`] then visits each dirty group once,
-//! writes the records of all groups with one append to the meta log, and sends all messages for a peer together. The engine knows
-//! neither topics nor clients.
+//! The replication engine works in passes (*rounds*). An input only marks its Raft group as having work. [`Replicas::end_round`]
+//! then visits each such group once. It writes the Raft state of all groups with one append, and sends all messages for another
+//! broker together. The engine knows neither topics nor clients.
 //!
-//! Each group gets a tick every `tick_ms`. The groups are spread over the phases of a tick, so that 10,000 groups make no burst.
-//! After a pause of the process, a group gets one tick and not many, because messages that arrived during the pause are still
-//! unread.
+//! Each Raft group gets a timer tick every `tick_ms`. The ticks of different groups are spread over that interval, so that 10,000
+//! groups make no burst. After a pause of the process, a group gets one tick and not many, because messages that arrived during
+//! the pause are still unread.
 
 mod cleaning;
 mod completing;

@@ -1,4 +1,4 @@
-//! Compactions of random logs, compared with a model: the newest record of each key.
+//! Tests the compaction of random logs against a simple model, which keeps the newest record of each key.
 
 use super::*;
 use crate::disk::FileName;

@@ -1,16 +1,17 @@
 //! Installs a snapshot on a follower whose next entry the leader has already deleted.
 //!
-//! The replica copies the leader's segments first and gives the snapshot to raft afterwards. Raft would forget its log at once,
-//! before there is anything to replace it. The steps are:
-//! 1. The leader sends a manifest, a list of segments. The replica asks for them in parts and writes them under the names of
-//!    copies. It checks each batch as at startup.
+//! The replica copies the leader's segments first and gives the snapshot to the Raft library afterwards. Otherwise the library
+//! would forget its log at once, before there is anything to replace it. The steps are:
+//! 1. The leader sends a manifest, a list of segments. The replica asks for them in parts and writes them under temporary names.
+//!    It checks each batch as at startup.
 //! 2. When all of it is durable, the replica gives the snapshot to raft. If raft takes it, the copy replaces the log in memory at
 //!    once.
-//! 3. The meta log records the install, and the host renames the files (see `log/meta_state.rs`). Raft's answers wait for that as
-//!    for any write.
+//! 3. The broker records the installation in its file of Raft state, and renames the files (see `log/meta_state.rs`). Raft's
+//!    answers wait for that as for any write.
 //!
-//! Copied entries are committed, so they stay valid under every leader. A later snapshot, also of another leader, continues with
-//! the segments that both have in common. The replica deletes the files of an unfinished copy after a while, and at startup.
+//! A follower copies only committed entries from its leader, so they stay valid under every leader. A later snapshot, also of
+//! another leader, continues with the segments that both have in common. The replica deletes the files of an unfinished copy
+//! after a while, and at startup.
 //!
 //! Source: Raft section 7. The follower fetches the snapshot itself, as in KIP-630 (`FetchSnapshot`).
 

@@ -1,5 +1,5 @@
-//! Passes proposals, messages of peers, ticks and disk completions to raft. Sets the election timeout after every call (see
-//! `group.rs`).
+//! Passes proposals, messages of peers, timer ticks and disk completions to the Raft library. Sets the election timeout after
+//! every call (see `group.rs`).
 
 use super::{Pending, Proposal, ProposeError, Proposed, RaftGroup, Role};
 use crate::ids::{BrokerId, DiskId, Index};

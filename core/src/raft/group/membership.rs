@@ -1,8 +1,8 @@
 //! A replica applies changes to the members of its Raft group, and rejects messages that those changes have made obsolete.
 //!
-//! Each raft message carries the sender's epoch of the members. Messages of leaders also name the replica that they are for, by
-//! the epoch in which it began. Both travel in fields that raft does not use in that kind of message, and are 0 until the members
-//! change. The rules:
+//! Each change of a partition's replicas or voters (its *members*) has an epoch, and each Raft message carries the sender's
+//! epoch. Messages of leaders also name the replica that they are for, by the epoch in which it began. Both travel in fields that
+//! raft does not use in that kind of message, and are 0 until the members change. The rules:
 //! - A replica does not vote for a candidate with older members.
 //! - A replica ignores messages from and for an earlier replica of the same broker.
 //! - A follower *confirms* members to its leader when they are on its disk, in the answers to heartbeats.

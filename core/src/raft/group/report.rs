@@ -1,5 +1,5 @@
-//! Reports a Raft group's changes to the broker after each visit (`ready.rs`): leadership, written and committed entries,
-//! commands.
+//! Reports a Raft group's changes to the broker after each pass over its pending work (`ready.rs`): leadership, written and
+//! committed entries, and metadata records.
 
 use super::{LogEvent, RaftGroup, Role, Round, Shown};
 use crate::ids::Index;

@@ -1,4 +1,5 @@
-//! The bounds of snapshots and of unsynced appends: each test reaches one. A single replica, whose peers are played by the test.
+//! Tests the limits of snapshots, and of appends that are not fsynced yet. Each test drives one replica to a limit, and plays the
+//! other replicas itself.
 
 use super::cluster::GROUP;
 use super::sending::{Alone, NOW, OTHER, PEER, answer, message, vote};

@@ -1,4 +1,5 @@
-//! A follower's disk loses records that it reported as fsynced. The follower gets them back, although no producer writes.
+//! Tests a follower whose disk loses records that it had reported as fsynced. The follower must get them back, although no
+//! producer writes.
 
 use super::cluster::{Cluster, GROUP};
 use super::sending::{Alone, NOW, OTHER, PEER, answer};

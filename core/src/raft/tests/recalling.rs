@@ -1,4 +1,4 @@
-//! A broker that lost its disk comes back without breaking a vote or an acknowledgement that it had given.
+//! Tests that a broker that lost its disk comes back without breaking a vote or an acknowledgement that it had given.
 
 use super::cluster::{Cluster, GROUP};
 use super::stories::write;

@@ -1,4 +1,4 @@
-//! A follower whose next entry the leader has deleted gets a snapshot.
+//! Tests that a follower gets a snapshot if the leader has deleted the next entry that it needs.
 
 use super::cluster::{Cluster, GROUP};
 use super::stories::{chaos_with, write};

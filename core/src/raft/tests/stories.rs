@@ -1,4 +1,4 @@
-//! The promises of the engine, one test each.
+//! Tests the guarantees of the replication engine, with one test for each.
 
 use super::cluster::{Cluster, GROUP};
 use crate::disk::FileName;

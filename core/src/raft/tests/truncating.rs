@@ -1,4 +1,4 @@
-//! A follower truncates its log several times in a row, because leaders change faster than its disk writes.
+//! Tests a follower that truncates its log several times in a row, because leaders change faster than its disk writes.
 
 use super::cluster::GROUP;
 use super::sending::{Alone, NOW, OTHER, PEER, append_of};
