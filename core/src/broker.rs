@@ -1,17 +1,16 @@
 //! The broker's main loop. In each pass (a *round*), the broker takes inputs such as client requests, decides them, and returns
 //! outputs such as responses and disk writes.
 //!
-//! No business logic lives here. [`crate::api`] decides requests, `broker::events` handles the events of logs, and
-//! `broker::parking` keeps the requests that wait. This file has the order of a round:
+//! This file makes no decisions about requests. [`crate::api`] decides requests, `broker::events` handles the events of logs, and
+//! `broker::parking` keeps the requests that wait. The main loop does these steps in each pass:
 //!
 //! 1. The broker takes every input of the round: [`Broker::step`].
 //! 2. It runs timers that are due.
-//! 3. It looks at requests whose transactions are confirmed, and makes one raft proposal of the batches that each partition
-//!    collected.
-//! 4. It visits every log with work: hands out disk operations and peer frames, and handles the log's events.
-//! 5. It decides requests that came before the registration, starts coordinators whose log it leads, runs the controller, answers
-//!    Metadata requests whose partitions have their first leader, looks at fetches whose partitions have news, and sends the
-//!    markers of transactions that end.
+//! 3. It continues requests whose transactions the coordinator has confirmed. It hands the batches that each partition has
+//!    collected to Raft, as one proposal.
+//! 4. It visits every log with work: it issues disk operations and messages to other brokers, and handles the log's events.
+//! 5. It handles requests that waited for its registration, starts the coordinators of partitions that it leads, and runs the
+//!    controller. It answers Metadata and Fetch requests that need not wait any longer, and sends transaction markers.
 //! 6. It repeats steps 3 to 5 while there is work, at most [`ROUND_PASSES_MAX`] times.
 
 mod acknowledgements;

@@ -1,18 +1,18 @@
 //! Checks the invariants that span several modules. They hold after each pass of the broker's main loop (a *round*).
 //!
-//! The simulator checks them after every round, and so do tests. The checks change nothing, so a run is the same with and without
-//! them. Each module checks its own promises with its `check_*` functions. [`Checked`] repeats a check only when a value that the
-//! check reads may have changed.
+//! The simulator checks these invariants after every pass of the main loop, and so do tests. The checks change nothing, so a run
+//! is the same with and without them. Each module checks its own promises with its `check_*` functions. [`Checked`] repeats a
+//! check only when a value that the check reads may have changed.
 //!
-//! - every log: `log_start ≤ high_watermark ≤ log_end`
-//! - every open transaction of committed records begins below the high watermark, so the last stable offset is not above it (I8)
-//! - askers wait only for logs that this broker leads, in log order, for entries that are in the log
-//! - nobody waits for a committed entry, unless min.insync.replicas demands more replicas than a commit proves
-//! - every unsettled part of a parked produce request waits for exactly one batch, so no request waits for ever
-//! - a partition's fetchers are parked fetches whose answer is not due
-//! - the uncommitted batches of producers are in the log, in order
-//! - everything that `limits` bounds is within its bound (I16): tails, parked and held requests, fetch sessions, producers
-//! - the leader table is never behind this broker's own replicas, and names this broker for the term in which it leads
+//! - In every log, `log_start ≤ high_watermark ≤ log_end`.
+//! - Every open transaction of committed records begins below the high watermark, so the last stable offset is not above it.
+//! - Requests wait only for logs that this broker leads, in log order, and for entries that are in the log.
+//! - No request waits for a committed entry, unless `min.insync.replicas` demands more replicas than a commit proves.
+//! - Every unanswered partition of a waiting Produce request waits for exactly one batch, so no request waits for ever.
+//! - A partition lists only Fetch requests that still wait, and whose response is not due yet.
+//! - The uncommitted batches of idempotent producers are in the log, in order.
+//! - Everything is within its bound in `limits`: entries in memory, waiting requests, fetch sessions, producers.
+//! - The table of leaders is never older than this broker's own replicas, and names this broker for each term in which it leads.
 
 use crate::broker::Broker;
 use crate::broker::work::Work;

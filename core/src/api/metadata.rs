@@ -1,12 +1,14 @@
 //! Metadata: the brokers, the topics, and the leader of each partition.
 //!
-//! Brokers and replicas come from the controller's state, leaders from the leader table. A partition without a known live leader
-//! has the error LEADER_NOT_AVAILABLE, and clients retry. The answer leaves out fenced brokers; their replicas are offline.
+//! The Metadata response takes brokers and replicas from the controller's metadata. It takes leaders from a table that the
+//! leaders themselves keep up to date. A partition without a known live leader has the error LEADER_NOT_AVAILABLE, and clients
+//! retry. The answer leaves out fenced brokers; their replicas are offline.
 //!
 //! The handler changes nothing. It returns the topics that the broker should create in [`Answer::create`], and the client asks
 //! again.
 //!
-//! Source: Kafka `KafkaApis.handleTopicMetadataRequest`, KIP-516 (topic ids); golden README 1, 33, 34 and `metadata-*`.
+//! Source: Kafka `KafkaApis.handleTopicMetadataRequest`, KIP-516 (topic ids). Tests compare with the recorded answers of a real
+//! Kafka: the cases `metadata-*` in `tests/golden`.
 
 use super::TopicKey;
 use super::View;

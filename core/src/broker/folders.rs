@@ -1,7 +1,8 @@
 //! Handles multiple data folders (`log.dirs`). The broker stops the replicas in a failed folder, recreates lost replicas, and
 //! forwards the operator's requests to the storage layer.
 //!
-//! Does not know which folder has a log. `raft/replicas/offline.rs` has the steps of a lost replica.
+//! Only the storage layer knows which data folder has a log. `raft/replicas/offline.rs` explains how the broker recreates a lost
+//! replica.
 
 use super::Broker;
 use crate::api::{ReplyTo, View, alter_replica_log_dirs};

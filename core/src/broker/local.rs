@@ -1,7 +1,7 @@
 //! Holds the state that request handlers read: this broker's replicas, its copy of the cluster metadata, and the leader of each
 //! partition.
 //!
-//! A value of its own, so that handlers can read all of it while the broker changes a parked request.
+//! This state is a separate struct, so that handlers can borrow all of it while the broker changes a waiting request.
 
 use crate::api::{Gate, ReplyTo, View};
 use crate::controller::Controller;

@@ -1,9 +1,9 @@
-//! Rebuilds a broker from its disk at startup. The host polls for the next read, performs it and returns the result, until
-//! recovery is done.
+//! Rebuilds a broker from its disk at startup. The server or simulator polls for the next read, performs it and returns the
+//! result, until recovery is done.
 //!
-//! The replication engine reads meta log and segments. The cluster's metadata follows from the controller's log: the last
-//! snapshot of the state and the committed commands behind it are applied while they are read, the others when they are known to
-//! be committed.
+//! At startup, the replication code reads the Raft state of all logs (the *meta log*) and their segments. The broker rebuilds the
+//! cluster's metadata from the controller's log. It applies the last snapshot and the committed records after it while it reads
+//! them. It applies the remaining records when it learns that they are committed.
 
 use super::codecs::CodecNews;
 use super::events::controller_segment_bytes;

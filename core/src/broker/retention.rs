@@ -1,7 +1,8 @@
 //! Advances the log start offset when retention expires old records or a client deletes records.
 //!
-//! Only the leader decides, by its clock and the timestamps of records. Its decision is an entry of the log, so replicas agree
-//! without clocks. The log start moves when that entry is committed and this broker has recorded it: see `raft::group::start`.
+//! Only the leader decides which records have expired, by its clock and their timestamps. It appends its decision to the log, so
+//! all replicas agree whatever their clocks say. The log start moves when that entry is committed and this broker has recorded
+//! it: see `raft::group::start`.
 //!
 //! Source: Kafka `LogManager.cleanupLogs`, KIP-107.
 

@@ -1,17 +1,20 @@
 //! Holds the requests of transactional producers until the coordinator has confirmed their transactions (KIP-890).
 //!
 //! A leader appends records of a transaction only if the coordinator knows that the partition is part of it. As soon as the
-//! transaction is open in the partition, its further records need no question. `api::verification` has the rules.
+//! transaction is open in the partition, the leader accepts its further records without asking the coordinator.
+//! `api::verification` has the rules.
 //!
-//! Requests of one producer for the same partition stay in order: only the first one asks, and the others wait for it. If the first
-//! one is refused, so are the others that wait, because the client sends all of them again.
+//! Requests of one producer for the same partition stay in order: the leader asks the coordinator only about the first one, and
+//! the others wait for it. If the first one is refused, so are the others that wait, because the client sends all of them again.
 //!
-//! A marker ends the transaction that the coordinator confirmed. So the leader asks again about the requests that it still holds.
+//! A transaction marker ends the transaction that the coordinator has confirmed. So after a marker, the leader asks the
+//! coordinator again about the requests that still wait.
 //!
-//! Other requests are never here and cost nothing.
+//! Requests outside of transactions never wait for this verification, and it costs them nothing.
 //!
-//! Invariants: each held request is in the queue of each of its logs, in the order in which they came; at most one question of a
-//! request is under way; the batches of all held requests take at most [`HELD_BATCHES_BYTES_MAX`], or there is one request only.
+//! Invariants: a request that waits for verification is in the queue of each of its partitions, in the order of arrival. It has
+//! at most one open question to the coordinator. The batches of all waiting requests take at most [`HELD_BATCHES_BYTES_MAX`],
+//! unless only one request waits.
 //!
 //! Source: Kafka `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`, `VerificationStateEntry`.
 

@@ -1,8 +1,7 @@
 //! Finds a setting's effective value, its source, and the values that it overrides (Kafka calls them synonyms).
 //!
-//! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`; facts 28 and 29 of the golden README. A topic
-//! without an override shows `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER, and settings that the broker has in hours have no
-//! DEFAULT synonym.
+//! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`. As in Kafka, a topic without an override shows
+//! `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER, and settings that the broker has in hours have no DEFAULT synonym.
 
 use super::{Setting, broker_setting, topic_setting};
 use std::borrow::Cow;

@@ -1,10 +1,11 @@
 //! Kafka's settings. One table per kind of resource defines type, default, valid range and documentation.
 //!
 //! Validation, DescribeConfigs and the parsed values all use these tables. They have every setting that Kafka lists, and say
-//! which ones have an effect in Ottla. Knows nothing of topics or requests: the caller passes overrides as names and values.
+//! which ones have an effect in Ottla. This module knows nothing of topics or requests: the caller passes overrides as names and
+//! values.
 //!
-//! Precedence, highest first: the topic's override; the dynamic setting of this broker; the dynamic setting of all brokers; this
-//! broker's file; the default.
+//! A setting takes its value from the first of these places that has one: the topic's override; the dynamic setting of this
+//! broker; the dynamic setting of all brokers; this broker's file; the default.
 
 mod broker_settings;
 mod broker_table;

@@ -1,16 +1,16 @@
 //! The part of the controller that runs on each broker. It sends client requests and heartbeats to the active controller. While
 //! this broker is the active controller, [`Lead`] makes the decisions.
 //!
-//! The controller does no I/O: time is an argument, and the broker takes proposals and messages out with [`Controller::poll`].
+//! The controller does no I/O: time is an argument, and the broker fetches the controller's outputs with [`Controller::poll`].
 //! The controller repeats a request until its deadline, because messages may be lost and leaders change ([`Questions`]). It
 //! answers a client only after this broker has applied the change: the client's next request here then sees it.
 //!
-//! A broker that lacks the first commands of the log begins with a snapshot of the state. It comes from its own disk at a start
-//! ([`RecoveredState`]), or from the leader ([`Controller::restore`]). The controller reports the same changes as if it had
-//! applied the commands.
+//! A broker that lacks the first records of the metadata log begins with a snapshot of the metadata. The snapshot comes from its
+//! own disk at a start ([`RecoveredState`]), or from the leader ([`Controller::restore`]). The controller reports the same
+//! changes as if it had applied those records.
 //!
-//! Invariants: `applied` ascends; the controller answers each asker exactly once, and gives out each producer id at most once
-//! (blocks are disjoint, and one life of one broker uses a block).
+//! Invariants: the index of the last applied record (`applied`) never goes back. The controller answers each request exactly
+//! once. It gives out each producer id at most once: blocks of ids do not overlap, and a restarted broker gets a new block.
 //!
 //! Source: Kafka's `BrokerLifecycleManager`, `ForwardingManager`, `RPCProducerIdManager` for the roles.
 

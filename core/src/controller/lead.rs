@@ -1,14 +1,15 @@
 //! The active controller decides requests, fences brokers whose heartbeats stop, and appends metadata records (*commands*) to the
 //! metadata log (log 0).
 //!
-//! The leader decides against `shadow`: the applied state, plus all proposals of this term that are not applied yet. So of two
-//! requests for one topic name only the first succeeds, even before raft commits it. Each proposal is legal after all before it.
-//! A response waits until the last proposal is applied that it may depend on, so a lost proposal never makes it wrong.
+//! The active controller decides each request against `shadow`: the applied metadata, plus its own records that are not applied
+//! yet. So if two requests create the same topic, only the first succeeds, even before Raft commits it. A response waits until
+//! all records that it may depend on are applied. So the response stays true even if a record gets lost.
 //!
-//! A [`Lead`] begins when its broker can serve as leader, and ends when the broker loses the leadership. Each begins with a full
-//! session for every broker.
+//! A [`Lead`] exists while its broker is the active controller. A new active controller grants every broker a full session
+//! timeout before it fences any.
 //!
-//! Invariant: `shadow` = applied state + `in_flight`, in order; proposal numbers ascend in `in_flight`.
+//! Invariant: `shadow` equals the applied metadata plus the uncommitted records in `in_flight`, in their order. The proposal
+//! numbers in `in_flight` ascend.
 
 use super::command::{Command, ProposalId, Registration, RequestId};
 use super::plan_access::plan_access;

@@ -1,4 +1,4 @@
-//! The runtime with a log that is a vector, and commits that come when the test says so.
+//! Tests the code that runs coordinators, with a log in memory. The test decides when a record is committed.
 
 use super::super::tally::{Ask, Tally};
 use super::*;

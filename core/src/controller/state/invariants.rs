@@ -1,4 +1,4 @@
-//! [`ClusterState::check_invariants`]: the maps of the cluster's state agree with each other.
+//! [`ClusterState::check_invariants`]: checks that the maps of the cluster's state agree with each other.
 
 use super::super::topic_name::collision_key;
 use super::ClusterState;

@@ -1,5 +1,5 @@
-//! Records that no coordinator wrote. A client with the client id of Kafka's admin client may write to `__consumer_offsets`, so a
-//! coordinator may load any record. It has to go on with all groups, whatever it finds.
+//! Tests the coordinator with records that no coordinator wrote. A client with the client id of Kafka's admin client may write to
+//! `__consumer_offsets`, so a coordinator may load any record. It must go on serving all groups, whatever it finds.
 
 use super::record::{
     ConsumerGroupCurrentMemberAssignmentKey, ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataKey,

@@ -1,4 +1,5 @@
-//! A producer starts: it gets the transactional id's producer id with the next epoch, which fences the producer before it.
+//! Handles InitProducerId for a transactional id. The producer gets that id's producer id with the next epoch, which fences the
+//! previous producer.
 //!
 //! | the transactional id | the client names its former producer | answer |
 //! |---|---|---|
@@ -10,10 +11,11 @@
 //! | else | none, or the present one | the next epoch |
 //! | else | the epoch before | the present epoch again: the client did not get the first answer |
 //!
-//! If no epoch is left, the answer is a new producer id with epoch 0. Kafka also lets a fenced producer abort the transaction of
-//! its successor; here it gets PRODUCER_FENCED at once.
+//! If a producer id has used up its epochs, the producer gets a new producer id with epoch 0. Kafka lets a fenced producer abort
+//! the transaction of its successor. In Ottla, the fenced producer gets PRODUCER_FENCED at once.
 //!
-//! Source: KIP-98, KIP-360; golden `init-txn-*`.
+//! The behaviour follows KIP-98, KIP-360. Tests compare with the recorded answers of a real Kafka: the cases `init-txn-*` in
+//! `tests/golden`.
 
 use super::end::CLIENT_EPOCH_MAX;
 use super::transactions::Step;

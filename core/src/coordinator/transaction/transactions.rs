@@ -1,9 +1,8 @@
 //! [`Transactions`]: all transactional ids whose records are in one partition of `__transaction_state`.
 //!
-//! Each transactional id has one timer. Its meaning depends on the state: an open transaction times out, the broker is asked
-//! again for the markers of one that ends, and an id that no producer uses expires. So a timeout costs O(log n), and nothing is
-//! scanned. As in Kafka, timeouts are rounded up to the next check: see
-//! `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
+//! Each transactional id has one timer. When it fires, the coordinator aborts an open transaction, or has the markers of an
+//! ending transaction sent again, or expires an unused id. So a timeout costs O(log n), and nothing is scanned. As in Kafka,
+//! timeouts are rounded up to the next check: see `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
 
 use super::{Answer, Ask, Ending, Producer, Question, State, Transaction, end, init, listing, partitions, record};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Decision, Timers};

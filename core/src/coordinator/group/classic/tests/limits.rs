@@ -1,4 +1,4 @@
-//! Bounds of a group, and how Ottla shows its state.
+//! Tests the limits of a classic group, and how Ottla shows the group's state.
 
 use super::*;
 use crate::limits::{CLASSIC_GROUP_BYTES_MAX, CLASSIC_MEMBERS_MAX, CLASSIC_PROTOCOLS_MAX};

@@ -1,4 +1,4 @@
-//! The bounds of a group of the consumer protocol.
+//! Tests the limits of a group of the consumer protocol (KIP-848).
 
 use super::super::identity::check_size;
 use super::{Consumer, error, send};
