@@ -1,7 +1,8 @@
 //! Runs many seeds on several workers. The result does not depend on the number of workers.
 //!
-//! Each worker takes the next seed from a counter, and the campaign adds up the reports in the order of the seeds. It stops early
-//! only after `failures_max` failures, and then reports the first ones in the order of the seeds.
+//! Each worker takes the next seed from a counter. The whole run over all seeds (the *campaign*) adds up their reports in the
+//! order of the seeds. It stops early only after `failures_max` failures, and then reports the first ones in the order of the
+//! seeds.
 
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::{Options, draw_around, draw_plan, run_plan, run_plan_on_madsim};

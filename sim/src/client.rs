@@ -1,8 +1,8 @@
 //! A plain client. It sends one encoded request at a time and records all answers in the [`History`].
 //!
-//! Does no I/O itself: the event heap or a madsim task calls [`Client::next`] with the result of the last [`Action`], and
-//! performs the next one. The client learns leaders from Metadata and polls from its own positions. After an unknown outcome it
-//! may send the same batch again, so a value may be in the log twice.
+//! The client does no I/O itself. The simulator's event loop or a madsim task calls [`Client::next`] with the result of the last
+//! [`Action`], and performs the next one. The client learns leaders from Metadata and polls from its own positions. After an
+//! unknown outcome it may send the same batch again, so a value may be in the log twice.
 
 mod inspector;
 mod offsets;

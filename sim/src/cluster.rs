@@ -1,11 +1,13 @@
-//! Simulates brokers, their disks and clocks, the network and client connections. One event heap orders all their events by time.
+//! Simulates brokers, their disks and clocks, the network and client connections. One priority queue (the *event heap*) orders
+//! all their events by time.
 //!
-//! Events are ordered by (time, number). All inputs of a broker at one instant form one round: the cluster passes each input to
-//! the broker, ends the round and performs the outputs in a shuffled order, because the core's contract allows any order. Only
-//! appends to the same file keep theirs. A crash may end a round between two outputs. The checks of `check` follow every round.
+//! Events run in the order of their time, and then of their creation. All inputs of a broker at one instant form one round: the
+//! cluster passes each input to the broker, ends the round and performs the outputs in a shuffled order, because the broker must
+//! work with any order. Only appends to the same file keep theirs. A crash may end a round between two outputs. The checks of
+//! `check` follow every round.
 //!
-//! Knows neither plans nor workloads. Those call [`Cluster::step`] and the methods that inject faults. There is one thread, and
-//! no other clock or order, so the same calls give the same run.
+//! The simulated cluster knows neither plans nor workloads. The code that runs them calls [`Cluster::step`] and the methods that
+//! inject faults. There is one thread, and no other clock or order, so the same calls give the same run.
 
 mod aim;
 mod damage;

@@ -1,8 +1,8 @@
 //! A consumer that reads only committed records.
 //!
-//! The last one of a run has no operations. After the inspector's final reads, it reads every topic of transactions from its start to
-//! its end. No transaction may be open then, because the coordinator aborts those that no producer ends. It does no I/O, like
-//! [`crate::client::Client`].
+//! Each run ends with one such consumer that has no operations in the plan. After the other final checks, it reads every topic of
+//! transactions from its start to its end. No transaction may be open then, because the coordinator aborts those that no producer
+//! ends. It does no I/O, like [`crate::client::Client`].
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, LOOK_US, Purpose};

@@ -1,8 +1,9 @@
 //! Derives all random numbers of a run from one seed. A number comes from a numbered stream, or is computed from a key.
 //!
-//! The fate of the n-th message of a link, or of the n-th operation of a disk, depends only on (seed, link or disk, n). No key
-//! contains a time or the position of a line. So a plan with one fault less leaves the rest of the run nearly unchanged. Append
-//! new streams at the end and never renumber them: that would change the run of every plan of the corpus.
+//! The delay or loss of the n-th message of a link, or of the n-th operation of a disk, depends only on the seed, the link or
+//! disk, and n. It never depends on a time, or on the position of a line in the plan. So a plan with one fault less leaves the
+//! rest of the run nearly unchanged. Append new streams at the end and never renumber them: that would change the run of every
+//! plan in `sim/plans`.
 
 use ottla_core::random::keyed;
 

@@ -1,6 +1,6 @@
 //! The leaders of partitions, as a client learns them from Metadata. The client never goes back to a smaller leader epoch.
 //!
-//! Java's client remembers the highest epoch by topic id, librdkafka by topic name.
+//! Java's client remembers the highest leader epoch by topic id, and librdkafka does so by topic name.
 
 use crate::check::breach::Breach;
 use crate::check::history::Key;

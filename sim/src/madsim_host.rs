@@ -1,13 +1,14 @@
-//! Runs the real network shell (`ottla_net::Node` with its connections and peer links) on madsim's sockets and clock. This is the
-//! simulator's second host; the first is the event heap.
+//! Runs the broker's real network layer (`ottla_net::Node` with its connections and peer links) on madsim's sockets and clock.
+//! madsim is a deterministic async runtime. The simulator's usual mode uses its own event queue instead (the *event heap*).
 //!
-//! Plan, workload, disk and checks are those of the event heap. The differences: frames travel in TCP streams that break and
-//! reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs inside the
-//! node's loop, so the checks see disks and replies but no terms: I2, I3 (truncations), I8, I9 and, when a reply reaches its
-//! client, I7. These checks could not follow changing voters, so this host leaves out the operations of `admin` clients, and those
-//! of the tally, which has no port.
+//! A run on madsim has the same plan, workload, disk and checks as a usual simulation. But messages travel in TCP streams that
+//! break and reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs
+//! inside its real main loop, so the checks see disks and replies, but no Raft terms. Only these checks apply: I2, I3
+//! (truncations), I8, I9 and, when a reply reaches its client, I7. These checks could not follow changing voters, so such a run
+//! leaves out the operations of `admin` clients, and those for the test coordinator (the *tally*), which has no port.
 //!
-//! Each run has a new thread, because std's hash keys are per thread. Source: madsim 0.2.34, `simulation.md` section 1.
+//! Each run on madsim gets a new thread, because the keys of the standard library's hash maps are per thread. Source: madsim
+//! 0.2.34.
 
 mod broker;
 mod client;

@@ -1,9 +1,11 @@
-//! The network: delay, loss, duplication and cuts. The fate of a message depends only on (seed, link, number of the message).
+//! Simulates the network: it delays, loses and duplicates messages, and cuts links. The delay or loss of a message depends only
+//! on the seed, the link, and the message's number on that link.
 //!
-//! Keeps the one promise of the real shell: frames of one class between two brokers arrive in order, though some may be lost.
-//! Replays are the exception: a frame arrives a second time much later. The real shell never does that, but raft must survive it.
-//! Frames of different classes may overtake each other. Links to clients are cut separately from links between brokers. For a
-//! while, a single link may lose more frames than others or have little bandwidth. Does not know the content of messages.
+//! Like the real network layer, the simulated network keeps the order of control messages between two brokers, and that of data
+//! messages, though it may lose some. Replays are the exception: a message arrives a second time much later. The real network
+//! layer never does that, but raft must survive it. Control messages and data messages may overtake each other. Links to clients
+//! are cut separately from links between brokers. For a while, a single link may lose more frames than others or have little
+//! bandwidth.
 
 mod narrow;
 

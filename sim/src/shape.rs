@@ -1,4 +1,4 @@
-//! The shape of a simulated cluster: the number of brokers and clients, and their settings. No faults.
+//! The shape of a simulated cluster: the number of brokers and clients, and their settings. The faults are not part of it.
 
 use crate::disk::DiskSettings;
 use crate::network::NetSettings;

@@ -1,7 +1,7 @@
 //! The transcript of a run: a rolling 64-bit hash over all inputs and outputs, and text on demand.
 //!
-//! Two runs of one seed must end with the same hash. It covers (event number, time, node, input, outputs) with all payload bytes.
-//! It is not cryptographic, and may change with this file.
+//! Two runs of one seed must end with the same hash. The hash covers each event's number, time, broker, input and outputs, with
+//! all their bytes. It is not cryptographic, and may change with this file.
 
 use crate::look::Recorder;
 use crate::timeline::Timeline;

@@ -1,16 +1,17 @@
 //! A transactional producer. It writes to several partitions of a topic, then commits or aborts.
 //!
-//! Operations also make it do what producers do by accident: it crashes in a transaction, or pauses until the coordinator has aborted it. Two
-//! producers may share a transactional id; then each fences the other when it starts, and goes on like a zombie until it notices.
-//! After the faults end, it commits one more transaction over all partitions of its first topic.
+//! A plan's operations also make the producer do what producers do by accident: it crashes in a transaction, or pauses until the
+//! coordinator has aborted it. Two producers may share a transactional id; then each fences the other when it starts, and goes on
+//! like a zombie until it notices. After the faults end, it commits one more transaction over all partitions of its first topic.
 //!
-//! With the second version of the protocol, it also commits an offset of its own consumer group in some transactions: the number of the
-//! transaction. It reads the offset when it starts, as programs that copy records do.
+//! With version 2 of the transaction protocol, the producer also commits an offset of its own consumer group in some
+//! transactions: the number of the transaction. It reads the offset when it starts, as programs that copy records do.
 //!
-//! It speaks one of the two versions of the protocol. With the first one, a late request may hit the next transaction, which has the
-//! same epoch. So this producer takes a new epoch after each request without a known outcome, as Java's does after failed batches.
+//! The producer speaks one of the two versions of the transaction protocol. With the older one, a late request may hit the next
+//! transaction, which has the same epoch. So this producer takes a new epoch after each request without a known outcome, as
+//! Java's does after failed batches.
 //!
-//! It does no I/O, like [`crate::client::Client`]. Source: KIP-98, KIP-890; Java's `TransactionManager`.
+//! The simulated producer does no I/O, like [`crate::client::Client`]. Source: KIP-98, KIP-890; Java's `TransactionManager`.
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, LOOK_US, Purpose};

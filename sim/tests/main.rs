@@ -1,4 +1,4 @@
-//! Runs whole simulations. One program, because each program of tests costs time to link.
+//! The tests that run whole simulations. They share one test program, because linking each further one would take time.
 
 mod acls;
 mod corpus;

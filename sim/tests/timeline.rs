@@ -1,4 +1,4 @@
-//! A timeline shows a run, and does not change it.
+//! Tests that the timeline of a simulated run shows its events, and that recording it does not change the run.
 
 use ottla_core::mutant::Mutant;
 use ottla_sim::{Options, draw_plan, run_heap, run_with_timeline};

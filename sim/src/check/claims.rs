@@ -1,7 +1,7 @@
-//! Checks the state that a broker reports for its logs after each round. Covers the invariants I1, I3 to I5, I7, I8 and I14 (see
-//! `watch`).
+//! Checks the state that a broker reports for its logs after each pass of its main loop: leaders, commits and high watermarks.
+//! These are the checks I1, I3 to I5, I7, I8 and I14, which `watch` explains.
 //!
-//! Compares the claims with the disks, with the claims of other brokers, and with the broker's own earlier ones.
+//! The check compares each broker's report with the disks, with the reports of other brokers, and with its own earlier reports.
 
 use super::breach::{Breach, breach};
 use super::elections::Candidacy;

@@ -1,8 +1,8 @@
 //! Checks that a leader counts an entry as replicated to a voter only if that voter acknowledged it in the leader's current term.
 //!
-//! I6 checks that the acknowledgements themselves are true. An answer to an earlier term of the same leader may arrive late, and
-//! name entries that were truncated since. The check looks at each voter whenever a leader's commit index moves, so it also finds
-//! a wrong count that did not cause the commit.
+//! Another check (I6) ensures that the acknowledgements themselves are true. But an acknowledgement from an earlier term of the
+//! same leader may arrive late, and name entries that were truncated since. This check looks at each voter whenever a leader's
+//! commit index moves. So it also finds a wrong count that has not caused a wrong commit yet.
 //!
 //! Source: Raft paper figure 2 (`matchIndex`: reinitialised after election).
 

@@ -1,8 +1,8 @@
 //! Reads the committed records of `__consumer_offsets` from the disks of the brokers, in their order.
 //!
-//! The state of a coordinator follows from these records (I14), so the check compares the state that a coordinator keeps up to
-//! date with one that replays the log. At the end of a run, the records also show each generation (I12) and each committed offset
-//! (I13).
+//! A coordinator's state must follow from these records. So the check I14 compares the state of a running coordinator with that
+//! of one that replays the log. At the end of a simulation, other checks use the records to verify each generation (I12) and each
+//! committed offset (I13).
 
 use super::breach::{Breach, breach};
 use super::commits::{Commits, Logged};

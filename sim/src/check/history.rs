@@ -4,11 +4,11 @@
 //! `duplicate`, `inconsistent-offsets`, `nonmonotonic-poll`, `poll-skip`, `realtime-order` (an acknowledged record comes before
 //! every record that was sent later), `ghost-read` (a client read a value that no client sent to this partition).
 //!
-//! Values are unique, and a value may be in the log as often as a client sent it. Only reads and acknowledgements with acks=all
-//! fix the offset of a value, because a record acknowledged with acks=1 may be lost by definition. Offsets are dense from the
-//! start of the log. The start moves only if a client or retention could have moved it (`early-start`), and never back
-//! (`start-went-back`). A recreated topic is another topic. A partition is frail if its only replica is on a disk that may be
-//! lost; there, no offset is fixed.
+//! Each record has a unique value, which may be in the log as often as a client sent it. Only reads and acknowledgements with
+//! acks=all fix the offset of a value, because a record acknowledged with acks=1 may be lost by definition. Offsets have no gaps
+//! from the start of the log. The start moves only if a client or retention could have moved it (`early-start`), and never back
+//! (`start-went-back`). A recreated topic is another topic. If the only replica of a partition is on a disk that may be lost (the
+//! partition is *frail*), none of its offsets is fixed.
 //!
 //! These rules run with every answer, so a run stops at the event that breaks one. At the end, `witness` gives the same events to the
 //! checker that also judges real clients.

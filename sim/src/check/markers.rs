@@ -1,7 +1,7 @@
-//! I11: along a committed log, each transaction has one marker. No marker follows another one of the same producer and epoch
+//! Checks I11: in a committed log, each transaction has one marker. No marker follows another one of the same producer and epoch
 //! without records between them.
 //!
-//! Reads batches, not the state of brokers. Source: KIP-98.
+//! The check reads the batches of the log, not the state of brokers. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use super::sequences::Produced;

@@ -1,9 +1,9 @@
-//! Reads the term, vote and voters of each log from one broker's meta log, as far as they are durable.
+//! Reads the term, vote and voters of each log from one broker's file of Raft state (the *meta log*), as far as they are durable.
 //!
-//! `core/src/log/meta_log.rs` draws the format: a 32-byte header with a salt, then frames of length, CRC, sequence, durable count
-//! and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3 (mark), 4 (removed), 5 and 6
-//! (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker knows its earlier promises),
-//! 17 and 18 (members), 19 (moved away), 22 (emptied).
+//! `core/src/log/meta_log.rs` describes the format of the meta log: a 32-byte header with a salt, then frames of length, CRC,
+//! sequence, durable count and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3
+//! (mark), 4 (removed), 5 and 6 (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker
+//! knows its earlier promises), 17 and 18 (members), 19 (moved away), 22 (emptied).
 
 use crate::batch::crc32c;
 use ottla_core::disk::FileName;

@@ -1,7 +1,8 @@
 //! The checks of a run. Some look inside: at disks and outputs of brokers. Some look from outside: at the answers that clients
 //! got.
 //!
-//! The inside checks read disks and outputs wherever those show the fact, and do not ask the broker.
+//! The checks that look inside a broker read its disk and its outputs wherever those show the fact. They do not trust what the
+//! broker says about itself.
 //!
 //! By number: I1 to I5 and I8 to I10 in `watch`, `claims` and `sequences`; I6 and I7 in `promises`; the leaders' counts in
 //! `counted`; I14 in `claims` (between brokers) and `cluster::rebuild` (against the disk); I16 in the core's `invariants` and

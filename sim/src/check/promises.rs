@@ -4,7 +4,8 @@
 //! - I6: a broker sends nothing that depends on unsynced state: no vote, no acknowledgement, no new term.
 //! - I7: when an acks=all reply leaves, a quorum of disks holds the record durably.
 //!
-//! These checks find an early promise at once, long before a crash turns it into a loss.
+//! These checks find a vote or an acknowledgement that leaves too early at once, long before a crash would turn it into lost
+//! data.
 
 use super::breach::{Breach, breach};
 use super::frame::{

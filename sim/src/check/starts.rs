@@ -1,10 +1,10 @@
 //! Checks that a broker deletes its oldest segments only if all their entries are committed. The entries need not be on every
 //! replica.
 //!
-//! Part of I3. The check runs when the new start is durable in the broker's meta log, which is before the broker deletes a file.
-//! A replica that lacks the deleted entries catches up from a snapshot.
+//! This is part of the check that committed entries survive (I3). It runs when the broker has durably recorded its new log start
+//! offset, which is before the broker deletes a file. A replica that lacks the deleted entries catches up from a snapshot.
 //!
-//! Source: `core/src/log/log_start.rs` for the promise.
+//! `core/src/log/log_start.rs` describes the guarantee that this file checks.
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, slot};

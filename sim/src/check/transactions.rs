@@ -1,6 +1,7 @@
-//! Tracks what the clients know about their transactions: the records, the outcome of each transaction, and the newest producer.
+//! Tracks what the clients know about their transactions: the records, the outcome of each transaction, and the newest producer
+//! of each transactional id.
 //!
-//! `isolation`, `atomicity` and `zombies` check it against the records that consumers got.
+//! The modules `isolation`, `atomicity` and `zombies` compare this knowledge with the records that consumers got.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

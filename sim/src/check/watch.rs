@@ -1,4 +1,4 @@
-//! Follows the disks and the claims of all brokers, and checks that they agree.
+//! Follows the disks of all brokers and the state that they report, and checks that they agree.
 //!
 //! - I1: a term of a log has one leader.
 //! - I2: entries with the same index and term are the same batch with the same predecessor on all brokers.
@@ -14,9 +14,9 @@
 //! - I17: a replica that installed a snapshot equals one that replayed the log: in its hash of all entries (I4), its producers
 //!   (I14), its log start (I8) and, at the end, its bytes.
 //!
-//! This file follows the disks. `claims` checks what a broker says after a round, and `promises` what its messages promise (I6,
-//! I7). All checks are incremental: they look at an entry when it appears on a broker, and once more when that broker reports it
-//! as committed. Source: Raft paper, figure 3.
+//! This file follows the disks. The module `claims` checks the state that a broker reports, and `promises` checks its votes and
+//! acknowledgements (I6, I7). All checks are incremental: they look at an entry when it appears on a broker, and once more when
+//! that broker reports it as committed. Source: Raft paper, figure 3.
 
 use super::breach::{Breach, breach};
 use super::claims::Said;

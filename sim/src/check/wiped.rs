@@ -6,9 +6,9 @@
 //! - I22: a partition with one replica loses its records with the disk, but its leader epochs never go back.
 //! - I24: a replica of a lost folder tells the controller, then records that it is empty, and then gets a new folder.
 //!
-//! An entry may be committed with the acknowledgement of the lost copy. Where a check needs a quorum of disks, it counts that
-//! copy until the broker has caught up. The check that every later leader has the entry (I3), and the final reads, ignore the
-//! lost copy.
+//! An entry may have been committed with the acknowledgement of a broker that then lost its disk. So a check that needs a
+//! majority of disks still counts the lost disk, until its broker has caught up. The check that every later leader has the entry
+//! (I3), and the final reads, do not count it.
 
 use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;

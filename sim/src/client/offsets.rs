@@ -1,7 +1,7 @@
 //! A client's requests about offsets: start and end of a log, its newest record, and the end of a leader epoch.
 //!
-//! From version 4 on, the client names the leader epoch that it knows, like Java's client. It gets the answer of that leader, or
-//! an error.
+//! From version 4 of these requests on, the client names the leader epoch that it knows, like Java's client. It gets the answer
+//! of that leader, or an error.
 
 use super::{Client, Doing};
 use crate::action::Action;

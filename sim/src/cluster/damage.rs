@@ -1,9 +1,9 @@
-//! Damages disks, but only where the broker's own meta log proves that the bytes were durable. A broker that reads such a place
+//! Damages disks, but only where the broker's own records prove that the bytes were durable. A broker that reads such a place
 //! must notice the damage.
 //!
-//! Bytes above the recorded mark are never damaged: a broker could not tell the damage from the torn tail of a crash. Single
-//! flips spare the first bytes of a batch: its CRC does not cover offset, length and epoch. The broker checks those when it reads
-//! them.
+//! The simulator never damages bytes above a log's recovery point, because a broker could not tell that from a write that a crash
+//! interrupted. It also flips no single bit in the first bytes of a batch. The CRC does not cover the offset, length and leader
+//! epoch there, and the broker checks them when it reads the batch.
 
 use super::event::Event;
 use super::{Cluster, n64};

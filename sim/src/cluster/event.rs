@@ -1,4 +1,4 @@
-//! The events of the heap, ordered by time and then by number.
+//! The simulator's queue of future events. Events run in the order of their time, and then of their creation.
 
 use bytes::Bytes;
 use ottla_core::ids::{ConnectionId, DiskId};

@@ -1,5 +1,5 @@
-//! Runs one round of a broker: passes it all inputs of one instant, runs the checks, and performs its outputs in shuffled order.
-//! A crash may end the round between two outputs.
+//! Runs one pass of a broker's main loop (a *round*): passes it all inputs of one instant, runs the checks, and performs its
+//! outputs in shuffled order. A crash may end the round between two outputs.
 
 use super::event::Event;
 use super::{Cluster, n64};

@@ -1,4 +1,5 @@
-//! Shuffles the outputs of a round. The core's contract allows any order, except where it promises one.
+//! Shuffles the outputs of one pass of a broker's main loop. The broker must work with any order, except where
+//! `ottla_core::output` requires one.
 
 use super::n64;
 use crate::dice::Draw;

@@ -1,4 +1,5 @@
-//! Crashes. Afterwards, the disk has everything that was fsynced, and any combination of the rest.
+//! Simulates a crash of the machine or the process. Afterwards, the disk has everything that was fsynced, and any combination of
+//! the rest.
 
 use super::file::Kept;
 use super::{SimDisk, index, is_of, len64};

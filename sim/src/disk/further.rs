@@ -1,6 +1,7 @@
 //! Simulates an additional data folder that fails or is lost. The folder may hold any log except the controller's.
 //!
-//! Does not model links or moves: the core never sees them. Source: the contract in `core/src/disk.rs`.
+//! The simulation has no symbolic links and no moves between folders, because the broker's state machine never sees them. Source:
+//! the contract in `core/src/disk.rs`.
 
 use super::{DiskChange, DiskEvent, Pending, SimDisk, is_of};
 use crate::dice::{Draw, Stream, draw};

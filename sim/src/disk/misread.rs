@@ -1,10 +1,10 @@
 //! Simulates a misdirected read: the disk returns bytes from the wrong place, once. The next read returns the right bytes.
 //!
-//! The other place is chosen to deceive: a batch with the same offset and leader epoch; the same position of another file, if
-//! possible one that begins with the same offset or that had the name before a rename; the place of the previous read, which
-//! also begins with a complete entry; or any place of the same file. All bytes of the read come from there, or only those behind
-//! some sector or batch. Only running brokers get such reads: at a start, wrong bytes above the recorded mark look like the torn
-//! tail of a crash (see `damage`).
+//! The simulator chooses the wrong place so that it is hard to notice. It may be a batch with the same offset and leader epoch.
+//! It may be the same position of another file, if possible one that begins with the same offset or had this name before a
+//! rename. It may be the place of the previous read, which also begins with a complete batch, or any place of the same file. All
+//! bytes of the read come from there, or only those behind some sector or batch. Only running brokers get such reads: at startup,
+//! wrong bytes above the recovery point would look like a write that a crash interrupted (see `damage`).
 
 use super::{SimDisk, index, len64};
 use crate::dice::{Draw, Stream, draw};

@@ -1,4 +1,4 @@
-//! Runs one broker from its start until it stops or crashes: recovery, sockets and the real node.
+//! Runs one broker from its start until it stops or crashes: recovery, sockets and the real main loop.
 
 use super::disk::MadDisk;
 use super::io::MadHost;

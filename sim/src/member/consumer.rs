@@ -1,6 +1,7 @@
 //! The consumer protocol (KIP-848) from the member's side: it sends heartbeats, and the coordinator answers with partitions.
 //!
-//! The member gives up partitions before it says so, and consumes new ones as soon as it gets them.
+//! A member stops consuming a partition before it tells the coordinator that it has given it up. It consumes a new partition as
+//! soon as it gets it.
 
 use super::session::spread;
 use super::{Doing, Member};

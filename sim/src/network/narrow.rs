@@ -1,6 +1,6 @@
 //! Slow links, and links with little bandwidth: messages wait in a queue, and a full queue drops them.
 //!
-//! A queue serves one direction between two ends, for all classes of messages. Does not know the content of messages.
+//! Each direction of a link has one queue, which all kinds of messages share. The queue sees only their sizes.
 
 use super::End;
 use std::collections::BTreeMap;

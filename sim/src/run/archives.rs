@@ -1,6 +1,7 @@
-//! I15: all replicas of a compacted log have the same records at the same offsets.
+//! Checks I15: all replicas of a compacted log have the same records at the same offsets.
 //!
-//! Their files may differ: each replica has its own segments, and compacts at its own pace. The check parses batches itself.
+//! The files of the replicas may differ: each replica has its own segments, and compacts at its own pace. The check parses
+//! batches itself.
 
 use crate::disk::SimDisk;
 use ottla_core::disk::FileName;

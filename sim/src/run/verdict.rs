@@ -1,4 +1,5 @@
-//! The verdict over a run: are all replicas equal, did every client get done, and is every acknowledged record there?
+//! Gives the final verdict on a simulation: all replicas must be equal, every client must have finished, and every acknowledged
+//! record must be there.
 
 use super::archives::archive_difference;
 use super::{RECOVERY_US, Run, Waiting};

@@ -1,7 +1,7 @@
 //! `cargo check-all` runs every quick check of the project and changes no file. `cargo fix-all` repairs formatting, lint
 //! suggestions, the answers in stories, and generated tables. CI runs the same commands.
 //!
-//! Only calls cargo, and knows no rule itself. Exit code 0 if all checks passed, else 1.
+//! This program only calls cargo, and has no rules of its own. Its exit code is 0 if all checks passed, else 1.
 
 use std::process::{Command, ExitCode};
 use std::time::Instant;

@@ -1,8 +1,8 @@
-//! Directions between packages, read from what cargo resolves: `core` depends on `protocol` and nothing else of ours, `net →
-//! core`, `sim → net, core`, `bin → net, core`, nothing depends on `tests`; the simulator's runtime and the deliberate bugs never
-//! reach the binary.
+//! Checks the dependencies between Ottla's packages, as cargo resolves them. Of our packages, `core` depends only on `protocol`,
+//! and `net` on `core`. `sim` and `bin` depend on `net` and `core`. No package depends on `tests`. The simulator's runtime and
+//! the deliberate bugs never get into the broker's binary.
 //!
-//! Reads `cargo tree --frozen`, which resolves one package alone, as `cargo build -p` does.
+//! The check reads `cargo tree --frozen`, which resolves one package alone, as `cargo build -p` does.
 
 use super::Findings;
 use super::tree::root;
