@@ -7,7 +7,7 @@
 use core::ops::{Deref, DerefMut};
 
 /// A value and the number of its mutable borrows.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Tracked<T> {
     value: T,
     revision: u64,
@@ -21,6 +21,13 @@ impl<T> Tracked<T> {
     /// Grows whenever the value may have changed.
     pub(crate) fn revision(&self) -> u64 {
         self.revision
+    }
+}
+
+/// The revision is no part of the state.
+impl<T: core::fmt::Debug> core::fmt::Debug for Tracked<T> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        self.value.fmt(f)
     }
 }
 
