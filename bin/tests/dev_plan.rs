@@ -142,7 +142,11 @@ fn a_plan_cuts_clients_off_and_keeps_a_lost_disk() {
 #[test]
 fn a_wrong_plan_starts_no_broker() {
     let folder = folder("plan-wrong");
-    for (plan, error) in [("at 1s crash broker=7 how=kill for=1s", "my.plan: line 2: "), ("set brokers 12", "at most 9")] {
+    for (plan, error) in [
+        ("at 1s crash broker=7 how=kill for=1s", "my.plan: line 2: "),
+        ("set brokers 12", "at most 9"),
+        ("config log.dirs /", "a plan can't set log.dirs"),
+    ] {
         std::fs::write(folder.join("my.plan"), format!("ottla-plan 1\n{plan}\n")).expect("the folder is writable");
         let output = ottla().args(["dev", "--plan", "my.plan"]).current_dir(&folder).output().expect("it was built");
         let said = String::from_utf8_lossy(&output.stderr);

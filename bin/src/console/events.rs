@@ -61,7 +61,9 @@ pub(super) fn of_kinds(call: &mut Call, kinds: &[&str]) -> Result<(Vec<Value>, V
     let mut filter = Filter { kinds, limit, topic: None, after: BTreeMap::new(), ..Filter::of(call)? };
     call.require(Operation::Describe)?;
     let found = look(call, &mut filter, &mut Recent::default())?;
-    if found.is_cut {
+    // The limit counts merged events, but a caller looks at each broker's report.
+    let reports: usize = found.items.iter().map(|item| item["seen_by"].as_array().map_or(1, Vec::len)).sum();
+    if found.is_cut || reports > limit {
         return Err(Refusal::invalid("The brokers reported too many events in this time. Choose a shorter one."));
     }
     Ok((found.items, found.brokers))

@@ -25,6 +25,23 @@ const ANSWER_MAX: Duration = Duration::from_millis(300);
 /// The cluster has no faults for this time before the plan begins again.
 const REST: Duration = Duration::from_secs(5);
 
+/// A plan may come from a stranger. It can't change settings with these parts in their names.
+const OWN_SETTINGS: [&str; 13] = [
+    "ottla.",
+    ".dir",
+    "listener",
+    "ssl.",
+    "sasl.",
+    "security.",
+    "authorizer",
+    "super.users",
+    "allow.everyone",
+    "quorum",
+    "node.id",
+    "broker.id",
+    "token",
+];
+
 /// Reads a plan. The error is a sentence.
 pub fn read(file: &Path) -> Result<Plan, String> {
     let (name, mut text) = (file.display(), String::new());
@@ -32,7 +49,11 @@ pub fn read(file: &Path) -> Result<Plan, String> {
     if read.map_err(|error| format!("The plan {name} can't be read: {error}."))? as u64 > FILE_BYTES_MAX {
         return Err(format!("The plan {name} has more than {} MiB.", FILE_BYTES_MAX >> 20));
     }
-    Plan::parse(&text).map_err(|error| format!("{name}: {error}"))
+    let plan = Plan::parse(&text).map_err(|error| format!("{name}: {error}"))?;
+    match plan.configs.keys().find(|setting| OWN_SETTINGS.iter().any(|part| setting.contains(part))) {
+        Some(setting) => Err(format!("{name}: a plan can't set {setting}. ottla dev decides folders, ports and security.")),
+        None => Ok(plan),
+    }
 }
 
 /// The faults of one broker that last.
@@ -226,9 +247,9 @@ impl<'a> Player<'a> {
     }
 }
 
-/// Renames a data folder, so that a plan never deletes the only copy of a user's records at once. Only the last lost folder stays.
+/// Renames a data folder, so that a plan never deletes the only copy of a user's records at once. The first lost folder stays, and the last one.
 fn set_aside(folder: &Path) -> Result<(), String> {
-    let lost = folder.with_extension("lost");
+    let lost = folder.with_extension(if folder.with_extension("lost").exists() { "lost-again" } else { "lost" });
     if folder.exists() {
         let _ = fs::remove_dir_all(&lost);
         fs::rename(folder, &lost).map_err(|error| format!("{} can't be renamed: {error}.", folder.display()))?;
