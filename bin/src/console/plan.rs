@@ -134,7 +134,10 @@ mod tests {
             event(2 * HOUR, 2, "disk_full", &json!({})),
             event(3 * HOUR, 2, "disk_room", &json!({})),
         ];
-        assert_eq!(faults(&events, 4 * HOUR), ["at 2s hang-disk broker=1 for=700ms", "at 4.7s fill-disk broker=2 for=12s"]);
+        assert_eq!(
+            faults(&events, 4 * HOUR),
+            ["at 2s hang-disk broker=1 for=700ms", "at 4.7s fill-disk broker=2 for=12s nearly"]
+        );
         let many: Vec<Value> = (1..100).map(|n| event(n * HOUR, 1, "disk_slow", &json!({ "took_ms": 700 }))).collect();
         assert!(make(&plan_faults::explain(&many, i64::MAX), &[1]).is_err_and(|why| why.contains("Choose a shorter time")));
     }

@@ -123,7 +123,9 @@ fn check_damage(expected: Anomaly, damage: &dyn Fn(&mut History, usize, i64)) {
     assert!(damaged > 150, "only {damaged} histories had a record");
 }
 
-fn change_polls(history: &mut History, change: &dyn Fn(&mut Vec<(i64, u64)>)) {
+type Polled = Vec<(i64, u64)>;
+
+fn change_polls(history: &mut History, change: &dyn Fn(&mut Polled)) {
     for op in &mut history.ops {
         let (Action::Poll(steps) | Action::Txn(steps)) = &mut op.action else { continue };
         for step in steps {

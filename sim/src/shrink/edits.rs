@@ -146,7 +146,8 @@ pub(super) fn settings(plan: &Plan) -> Vec<Edit> {
     for setting in plan.settings.keys().copied().filter(is_free) {
         add(&mut edits, move |plan| plan.settings.retain(|other, _| *other != setting));
     }
-    for name in plan.configs.keys().cloned() {
+    for name in plan.configs.keys() {
+        let name = name.clone();
         add(&mut edits, move |plan| drop(plan.configs.remove(&name)));
     }
     for (n, topic) in plan.topics.iter().enumerate() {

@@ -54,7 +54,8 @@ pub(super) fn all(plan: &Plan) -> Vec<Edit> {
     let (mut edits, lines) = (Vec::new(), Line::all(plan));
     let singles = lines.iter().filter(|_| lines.len() <= LINES_MAX).map(|line| vec![*line]);
     for group in [lines.clone()].into_iter().chain(singles) {
-        let mut add_each = |change: Box<dyn Fn(Line, &mut Plan) + Sync>| {
+        type Change = Box<dyn Fn(Line, &mut Plan) + Sync>;
+        let mut add_each = |change: Change| {
             let group = group.clone();
             add(&mut edits, move |plan| group.iter().for_each(|line| change(*line, plan)));
         };

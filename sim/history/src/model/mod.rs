@@ -190,9 +190,10 @@ impl Model {
             self.step(client, &mut work);
             work.ticks += 1;
         }
-        let may_time_out = match &work.action {
-            Action::Txn(steps) => work.ticks > steps.len(),
-            action => matches!(action, Action::Send(_) | Action::Commit(_)),
+        let may_time_out = if let Action::Txn(steps) = &work.action {
+            work.ticks > steps.len()
+        } else {
+            matches!(work.action, Action::Send(_) | Action::Commit(_))
         };
         let gives_up = is_late || (may_time_out && !client.is_gone && self.below(40) == 0);
         if gives_up {
