@@ -1,7 +1,6 @@
-//! Tests what a broker does at each limit of its main loop and of its connections to other brokers, over real sockets on
-//! loopback.
+//! The bounds of the links between brokers and of the loop, each with its defined answer, over real sockets of loopback.
 //!
-//! These tests never assert that something is fast. A slow machine makes them slower, but never makes them fail.
+//! Times are compared from one side only: a slow machine makes these tests slower and never red.
 
 use crate::disk::{Folders, Layout};
 use crate::host::TokioHost;
@@ -199,7 +198,6 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
         seed: 1,
         raft: ottla_core::broker::RaftSettings::default(),
         settings: Vec::new(),
-        first_producer_epoch: 0,
         mutant: Mutant::default(),
     };
     let mut recovery = Recovery::new(config, inventory);

@@ -1,4 +1,4 @@
-//! Tests the connections between brokers, over real sockets on loopback.
+//! Links between brokers over real sockets of loopback.
 
 use crate::host::TokioHost;
 use crate::sockets::Listener;

@@ -1,5 +1,4 @@
-//! Tests that a client gets its responses in the order of its requests, although the broker recompresses batches and searches by
-//! timestamp on other threads.
+//! Recompression and searches run in parallel to the core; a client still gets its responses in the order of its requests.
 
 use crate::host_limits_tests::node;
 use crate::host_tests::run;

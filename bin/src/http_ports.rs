@@ -1,7 +1,6 @@
-//! [`HttpPorts`]: binds a broker's HTTP listeners, and decides what each one serves.
+//! [`HttpPorts`]: binds a broker's HTTP listeners, and gives each its site.
 //!
-//! The metrics and health pages answer even while the broker recovers its logs. The console's connections wait in the kernel
-//! until the broker runs.
+//! Metrics and health answer while the broker recovers its logs. The console's connections wait in the kernel until the broker runs.
 
 use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration};
 use crate::console::ROUTES;

@@ -1,8 +1,7 @@
 //! [`CoordinatorChronicle`]: logs why consumer groups rebalance, when they are stable, and which groups this broker coordinates. Also
 //! logs transactions that the broker aborts.
 //!
-//! The broker logs at most [`LINES_MAX`] changes of groups and transactions per second. When that second is over, one more line
-//! says how many it left out.
+//! It logs at most [`LINES_MAX`] changes a second. One more line counts the rest, as soon as that second is over.
 
 use ottla_core::broker::{CoordinatorChange, CoordinatorNews, MemberName, Why};
 use ottla_core::time::Instant;

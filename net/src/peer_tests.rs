@@ -1,4 +1,4 @@
-//! Tests the connections between brokers, without a real network.
+//! Connections between brokers, without a network.
 
 use super::accepting::let_in;
 use super::*;

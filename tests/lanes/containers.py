@@ -14,7 +14,9 @@ import threading
 import time
 
 from brokers import ROOT, LaneFailed, LaneSkipped
-from networks import Networks
+
+sys.path.append(os.path.join(ROOT, "jepsen"))
+from networks import Networks  # noqa: E402
 
 DEPLOY = os.path.join(ROOT, "bin", "deploy")
 CONFINE = [sys.executable, "-S", "-I", os.path.join(ROOT, "tests", "lanes", "confine.py")]

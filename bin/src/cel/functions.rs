@@ -1,5 +1,4 @@
-//! [`Function`]: the type conversions and string functions that a record filter can call. [`Pattern`]: the regular expression of
-//! the function `matches`.
+//! [`Function`]: conversions and the functions of strings. [`Pattern`]: the regular expression of `matches`.
 
 use super::operators::double;
 use super::value::{Budget, Chars, Outcome, Value, fault};

@@ -1,8 +1,6 @@
-//! Parses the expression of a record filter into a tree, by recursive descent. The parser reports unknown names, and compiles
-//! regular expressions.
+//! Builds the tree of an expression by recursive descent. It finds unknown names and compiles regular expressions.
 //!
-//! Every recursive call of the parser goes through [`Parser::deeper`], which refuses more than [`LEVELS_MAX`] levels. So no
-//! filter can overflow the stack.
+//! Every recursion passes [`Parser::deeper`], which stops at [`LEVELS_MAX`].
 
 use super::functions::{FUNCTIONS, PATTERNS_MAX, Pattern};
 use super::lexer::Token;

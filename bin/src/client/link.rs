@@ -1,7 +1,6 @@
 //! [`Link`]: a blocking connection to a broker, with the API versions of that broker.
 //!
-//! Each request or response on the link is its size as int32, then its header and its body. The link uses the newest version that
-//! both sides support, within [`versions`].
+//! A frame is a size as int32, then header and body. The link uses the newest version that both sides support, within [`versions`].
 
 use super::{Failure, Mistake, Security, Stream, tunnel};
 use crate::signals::Stop;

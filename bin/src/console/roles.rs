@@ -1,5 +1,4 @@
-//! The console's HTTP handlers that list roles, and grant and revoke them. The cluster stores a role as ACLs; see
-//! [`crate::client::access`].
+//! The handlers that list roles, and grant and revoke them. The cluster stores a role as ACLs; see [`crate::client::access`].
 
 use super::acls::{explain, listed, show};
 use super::input::{Input, parsed, patient};

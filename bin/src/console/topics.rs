@@ -1,4 +1,4 @@
-//! The console's HTTP handlers that list, describe, create and delete topics, and add partitions to them.
+//! The handlers that list, describe, create, grow and delete topics.
 
 use super::health::Troubles;
 use super::input::{Input, patient, typed};

@@ -1,8 +1,7 @@
 //! Keeps a replica's records out of the page cache while the broker moves the replica.
 //!
-//! Moving a replica reads and writes gigabytes once. In the page cache they would displace the recent records of other
-//! partitions, and the search for free pages would delay producers. The broker only gives the kernel hints, which have no effect
-//! on a system that does not support them.
+//! A move reads and writes gigabytes once. In the cache they would displace the recent records of other partitions, and the search
+//! for free pages would delay producers. These are hints: they do nothing on a system that does not know them.
 
 use bytes::Bytes;
 use std::fs::File;

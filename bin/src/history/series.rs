@@ -1,9 +1,8 @@
-//! [`Series`]: keeps the broker's metrics ([`FIGURES`]) of the last hour in memory, with one sample per second. A separate thread
-//! takes the samples.
+//! [`Series`]: the last hour of all [`FIGURES`] at one second, in memory. A thread of its own samples them.
 //!
-//! If the broker's main loop does not answer within a second, that second has no sample.
+//! A second in which the broker's loop does not answer has no values.
 //!
-//! Invariant: the series has at most [`SECONDS_MAX`] samples.
+//! Invariant: samples ≤ [`SECONDS_MAX`].
 
 use super::figures::{Combine, FIGURES, Reading};
 use crate::datetime::now_ms;

@@ -1,6 +1,6 @@
-//! [`Here`]: the facts about its own broker that an HTTP handler can read directly, without a Kafka request.
+//! [`Here`]: what a handler may know about its own broker beside Kafka's protocol.
 //!
-//! This file checks no ACLs. So a handler must call [`super::Call::require`] before it uses these facts.
+//! Nothing here checks ACLs. A handler first calls [`super::Call::require`].
 
 use super::limits::LOOK_MAX;
 use crate::history::History;

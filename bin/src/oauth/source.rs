@@ -1,5 +1,4 @@
-//! [`KeySource`]: the file or URL with the OAuth server's public keys (a JWKS), from `sasl.oauthbearer.jwks.endpoint.url`. Only
-//! the operator chooses it, never a token.
+//! [`KeySource`]: the place of a JWKS, from `sasl.oauthbearer.jwks.endpoint.url`. Only the operator chooses it.
 
 use super::http::{self, Url};
 use super::keys::Keys;

@@ -1,5 +1,4 @@
-//! Tests that the broker reads key stores as OpenSSL and `keytool` write them, and explains what is wrong with each invalid one.
-//! `tests/fixtures/tls/make.sh` made these stores.
+//! Stores as OpenSSL and `keytool` write them are read, and each wrong one gets a sentence. `tests/fixtures/tls/make.sh` made them.
 
 use super::*;
 use crate::tls::context::provider;

@@ -1,6 +1,6 @@
 //! [`ApiKey`]: the number that identifies a request, and its versions in Kafka 4.3.
 //!
-//! This file lists all of Kafka's APIs. `ottla_core::api` says which of them Ottla serves.
+//! Does not know which requests this broker serves: see `ottla_core::api`.
 
 include!(concat!(env!("OUT_DIR"), "/api_key.rs"));
 

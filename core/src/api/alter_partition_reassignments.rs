@@ -1,8 +1,7 @@
 //! AlterPartitionReassignments: starts or cancels partition reassignments. This file converts the request and the response; the
 //! active controller checks and decides (`controller::plan_reassign`).
 //!
-//! The behaviour follows KIP-455, KIP-860. Tests compare with the recorded answers of a real Kafka: the cases `reassign-*`,
-//! `move-reorder` in `tests/golden`.
+//! Source: KIP-455, KIP-860; golden `reassign-*`, `move-reorder`.
 
 use super::{Plan, View};
 use crate::controller::{ControllerRequest, ControllerResponse, Reassignment, Refusal};

@@ -1,7 +1,7 @@
 //! CreatePartitions: adds partitions to topics. This file converts the request and the response; the active controller checks and
 //! decides (`controller::plan_grow`).
 //!
-//! The behaviour follows KIP-195. Tests compare with the recorded answers of a real Kafka: the cases `grow-*` in `tests/golden`.
+//! Source: KIP-195; golden `grow-*`, README 32.
 
 use super::Notes;
 use super::gate::denied;

@@ -3,8 +3,7 @@
 //!
 //! From version 6 on a client may name topics by id.
 //!
-//! The behaviour follows KIP-516. Tests compare with the recorded answers of a real Kafka: the cases `delete-*` in
-//! `tests/golden`.
+//! Source: KIP-516; golden `delete-*`.
 
 use super::Notes;
 use super::gate::denied;

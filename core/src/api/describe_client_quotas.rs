@@ -1,7 +1,6 @@
 //! DescribeClientQuotas: the quotas of the entities that a filter selects.
 //!
-//! The behaviour follows KIP-546. Tests compare with the recorded answers of a real Kafka: the cases `quotas-describe*` in
-//! `tests/golden`.
+//! Source: KIP-546; golden `quotas-describe*`.
 
 use super::View;
 use crate::controller::Refusal;

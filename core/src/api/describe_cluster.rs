@@ -1,7 +1,6 @@
 //! DescribeCluster: the brokers of the cluster, with their addresses.
 //!
-//! Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers). Tests compare with the recorded answers of a real Kafka:
-//! the cases `cluster-*` in `tests/golden`.
+//! Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers); golden `cluster-*`.
 
 use super::View;
 use super::metadata::{OPERATIONS_NOT_ASKED, any_live_broker, cluster_operations};

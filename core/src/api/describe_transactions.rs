@@ -1,7 +1,6 @@
 //! DescribeTransactions: state, producer and partitions of transactional ids.
 //!
-//! The behaviour follows KIP-664. Tests compare with the recorded answers of a real Kafka: the cases `txn-describe-*` in
-//! `tests/golden`.
+//! Source: KIP-664; golden `txn-describe-*`.
 
 use super::View;
 use super::questions::{Answers, Questions, expect_transaction, for_each, refuse_repeated, to_transaction, with_answers};

@@ -1,7 +1,6 @@
 //! DescribeUserScramCredentials: the SCRAM users, with the mechanism and the iterations of each credential.
 //!
-//! The behaviour follows KIP-554. Tests compare with the recorded answers of a real Kafka: the cases `scram-describe-*` in
-//! `tests/golden`.
+//! Source: KIP-554; golden `scram-describe-*`.
 
 use super::View;
 use crate::protocol::ErrorCode;

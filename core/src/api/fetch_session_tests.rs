@@ -1,5 +1,4 @@
-//! Tests that fetch sessions work as in a real Kafka. The comments name the cases in `tests/golden`, which has Kafka's recorded
-//! answers.
+//! Fetch sessions work as those of a real Kafka. Names in the comments are those of the golden cases.
 
 use super::*;
 use crate::api::fetch::tests::from;

@@ -1,4 +1,4 @@
-//! Tests requests about consumer groups on one broker: committed offsets, and the behaviour of the group coordinator.
+//! Requests about groups on one broker: committed offsets, and what happens around the coordinator.
 
 use crate::broker::rig::Rig;
 use crate::limits::{

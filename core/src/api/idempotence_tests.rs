@@ -1,4 +1,4 @@
-//! Tests that the broker answers idempotent producers as a real Kafka does (the cases `idem-*` in `tests/golden`).
+//! The answers to idempotent producers are those of a real Kafka (`idem-*` of the wire goldens).
 
 use super::tests::to;
 use crate::api::fetch::tests::fetch_all;

@@ -1,5 +1,4 @@
-//! Tests that the broker answers ListOffsets as a real Kafka does. Each assertion names its case in `tests/golden`, which has
-//! Kafka's recorded answers.
+//! The answers to ListOffsets are those of a real Kafka. Names in the messages are those of the golden cases.
 
 use crate::api::produce::tests::to;
 use crate::broker::rig::{Rig, START_MS};

@@ -2,8 +2,7 @@
 //!
 //! `kafka-topics --describe` sends this request. Unknown topics and partitions are no error.
 //!
-//! The behaviour follows KIP-455. Tests compare with the recorded answers of a real Kafka: the cases `list-reassignments*` in
-//! `tests/golden`.
+//! Source: KIP-455; golden `list-reassignments*`.
 
 use super::View;
 use crate::protocol::messages::list_partition_reassignments::response::{Partitions, Topics};

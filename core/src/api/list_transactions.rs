@@ -1,7 +1,6 @@
 //! ListTransactions: the transactional ids whose coordinator is this broker. A client that wants all of them asks all brokers.
 //!
-//! The behaviour follows KIP-664, KIP-994, KIP-1152. Tests compare with the recorded answers of a real Kafka: the cases
-//! `txn-list-*` in `tests/golden`.
+//! Source: KIP-664, KIP-994, KIP-1152; golden `txn-list-*`.
 
 use super::View;
 use super::questions::{Answers, Question, Questions, expect_transaction, to_all};

@@ -1,5 +1,4 @@
-//! Tests that the broker answers Produce as a real Kafka does. The comments name the cases in `tests/golden`, which has Kafka's
-//! recorded answers.
+//! The answers to producers are those of a real Kafka. Names in the comments are those of the golden cases.
 
 use super::{FEW, flatten};
 use crate::api::ClientRequest;

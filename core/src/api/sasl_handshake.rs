@@ -1,10 +1,8 @@
-//! Answers a SaslHandshake request that comes at the wrong time: on a listener without SASL, or after the login. The connection
-//! stays open.
+//! SaslHandshake, where no login is due: on a listener without SASL, or after the login. The connection stays open.
 //!
-//! During a login, the SASL code of the connection answers the handshake itself (`security/sasl/`). It does not reach this file.
+//! A connection answers the handshake of a login itself (`security/sasl/`).
 //!
-//! Source: Kafka `KafkaApis.handleSaslHandshakeRequest`. Tests compare with the recorded answers of a real Kafka: the cases
-//! `sasl-handshake-plaintext` in `tests/golden`.
+//! Source: Kafka `KafkaApis.handleSaslHandshakeRequest`; golden `sasl-handshake-plaintext`.
 
 use super::View;
 use crate::protocol::ErrorCode;

@@ -3,8 +3,7 @@
 //!
 //! Differs from Kafka: the controller refuses while the broker has replicas or is a controller.
 //!
-//! The behaviour follows KIP-631. Tests compare with the recorded answers of a real Kafka: the cases `unregister-unknown` in
-//! `tests/golden`.
+//! Source: KIP-631; golden `unregister-unknown`.
 
 use super::alter_partition_reassignments::tell;
 use super::{Plan, View};

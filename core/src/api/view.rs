@@ -1,6 +1,6 @@
 //! A handler's view of the broker: the client, this broker's copy of the cluster metadata, and this broker's replicas.
 //!
-//! The view is read-only: handlers decide and answer, and only the broker changes its state.
+//! It is read-only: handlers decide and answer, and only the broker changes anything.
 
 use super::{Gate, Notes};
 use crate::config::{BrokerLayers, BrokerSettings};

@@ -1,4 +1,4 @@
-//! Tests that clients see changed settings and added partitions at once, without a restart.
+//! What changes at run time counts at once: settings and partitions, as clients see it.
 
 use super::rig::Rig;
 use crate::api::produce::tests::{batch, to};

@@ -1,4 +1,4 @@
-//! Tests that a broker compacts its logs, and that all requests that read a log still work afterwards.
+//! A broker compacts its logs, and everything that reads a log works on the result.
 
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::to;

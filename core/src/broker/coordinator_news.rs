@@ -1,9 +1,8 @@
-//! [`CoordinatorNews`]: changes of groups and transactions that the broker reports in its log lines.
+//! [`CoordinatorNews`]: changes of groups and transactions that the operator's log reports.
 //!
-//! The broker's state machine writes no log lines itself. The server takes these changes after each pass of the main loop, and
-//! logs them.
+//! The core writes no log. The shell takes the changes after each round.
 //!
-//! Invariant: at most [`COORDINATOR_NEWS_MAX`] changes wait for the server to log them.
+//! Invariant: changes that the shell has not taken ≤ [`COORDINATOR_NEWS_MAX`].
 
 use super::Broker;
 use crate::coordinator::CoordinatorChange;

@@ -1,5 +1,4 @@
-//! Tests how a broker runs coordinators, from a client's point of view. The tests use the *tally*, a minimal coordinator that
-//! only keeps counts.
+//! The tally on a broker: what a client sees of the runtime.
 
 use super::{AppendEnd, Outputs, Told};
 use crate::broker::rig::Rig;

@@ -1,8 +1,7 @@
 //! Applies changes of a partition's replica set to this broker's replica, and removes replicas that are no longer assigned to
 //! this broker.
 //!
-//! The controller decides each change of a replica set, and this file only applies it. `raft/group/membership.rs` has the rules
-//! for a replica that stays in the set.
+//! The controller has decided all of it. `raft/group/membership.rs` has the rules for a replica that goes on.
 
 use super::notices::listed;
 use super::{Broker, ReplicaChange};

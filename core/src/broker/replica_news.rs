@@ -1,9 +1,8 @@
-//! [`ReplicaNews`]: changes of leaders, in-sync replicas and replica sets, for the broker's log lines and the console's timeline.
+//! [`ReplicaNews`]: changes of leaders, in-sync replicas and replica sets, for the operator's log and the timeline.
 //!
-//! The broker's state machine writes no log lines and formats no text. The server takes these changes after each pass of the main
-//! loop, and adds names and durations.
+//! The core writes no log and formats no text here. The shell takes the news after each round, and adds names and durations.
 //!
-//! Invariant: at most [`REPLICA_NEWS_MAX`] changes wait for the server to take them.
+//! Invariant: news that the shell has not taken ≤ [`REPLICA_NEWS_MAX`].
 
 use super::Broker;
 use crate::ids::{BrokerId, LogId, Term};

@@ -1,7 +1,6 @@
 //! [`ReplicaTotals`]: a few sums over the replicas of a broker, cheap enough to read every second.
 //!
-//! Unlike [`Broker::metrics`], reading the totals allocates no memory per partition, and visits only the partitions with a
-//! replica on this broker.
+//! Unlike [`Broker::metrics`], this allocates nothing for a partition, and visits only those with a replica here.
 
 use super::Broker;
 use crate::ids::{BrokerId, LogId};

@@ -1,5 +1,4 @@
-//! Tests that metadata records (*commands*) are the same after encoding and decoding, and that those of earlier releases stay
-//! readable.
+//! Commands survive their encoding, and those of earlier versions stay readable.
 
 use super::*;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Tests how the controller decides which brokers have a replica of a log, and which of them vote.
+//! The controller decides about the members of logs.
 
 use super::command::{Command, NewPartition, Registration, RequestId};
 use super::lead::{Founding, Lead};

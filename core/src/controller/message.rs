@@ -1,10 +1,9 @@
 //! The messages between the controllers of two brokers.
 //!
-//! Messages between brokers may be lost, repeated or late. So a broker repeats a request until its deadline, always with the same
-//! [`RequestId`], and the active controller responds once the change is applied. A heartbeat repeats the whole registration of
-//! its broker.
+//! Messages may be lost, repeated or late. So a broker repeats a request until its deadline, always with the same [`RequestId`],
+//! and the leader responds once the change is applied. A heartbeat repeats the whole registration of its broker.
 //!
-//! The binary format of these messages is little-endian, with texts and lists as in [`super::command`]:
+//! Bytes, little-endian, encoded as in [`super::command`]:
 //! ```text
 //! 0         1      2
 //! +---------+------+-------
@@ -19,7 +18,7 @@
 //! kind 6 voters          directory u128, list of requests (see `plan_voters.rs`)
 //! ```
 //!
-//! `request_bytes.rs` defines the binary format of the requests and responses inside these messages.
+//! `request_bytes.rs` has the bytes of requests and responses.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 use super::command::{Registration, RequestId};

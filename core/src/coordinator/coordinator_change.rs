@@ -1,7 +1,6 @@
-//! [`CoordinatorChange`]: what happened to a group or a transaction, for the broker's log lines.
+//! [`CoordinatorChange`]: what happened to a group or a transaction, for the operator's log.
 //!
-//! The coordinator collects these changes while it decides a request, but no decision depends on them. A heartbeat that changes
-//! nothing adds none.
+//! Decisions collect these changes beside their records, and never read them. A heartbeat without news collects none.
 //!
 //! Source: the log lines of Kafka's `GroupMetadataManager`, `GroupCoordinatorService` and `TransactionCoordinator`.
 

@@ -1,4 +1,4 @@
-//! Tests that the records of the meta log, the broker's file of Raft state, are the same after encoding and after a checkpoint.
+//! Records of the meta log survive their encoding and a checkpoint.
 
 use super::*;
 use crate::ids::Offset;

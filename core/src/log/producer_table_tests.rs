@@ -1,4 +1,4 @@
-//! Tests when producer ids expire, and which aborted transactions a consumer gets in its Fetch response.
+//! When producers expire, and which aborted transactions a consumer learns.
 
 use super::*;
 use crate::limits::PRODUCERS_PER_PARTITION_MAX;

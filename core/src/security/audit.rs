@@ -1,8 +1,7 @@
-//! [`AuditEvent`]: one line of the audit log. [`AuditQueue`] keeps the events until the server writes them, after each pass of
-//! the broker's main loop.
+//! [`AuditEvent`]: one line of the audit log. [`AuditQueue`] keeps the events of a round until the host takes them.
 //!
-//! A flood of denied requests must neither hide a change nor fill the audit log. So the queue reserves room for changes, and
-//! limits the other events of each user.
+//! A flood of denied requests must neither hide a change nor fill the audit log. So changes have their own room, and each user has a
+//! budget for its other events.
 
 use super::{Operation, ResourceType};
 use crate::limits::{AUDIT_DENIALS_MAX, AUDIT_EVENTS_MAX};

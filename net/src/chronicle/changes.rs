@@ -1,5 +1,4 @@
-//! Turns a client's change, such as a new topic, into an event. It shortens texts that the client chose, and keeps them from
-//! forging a new log line.
+//! Makes an event of a change by a client. Texts that clients choose are cut, and can't begin a new line of the log.
 
 use crate::coordinator_chronicle::cut;
 use crate::event::Event;

@@ -1,4 +1,4 @@
-//! Lets the server connect the web console to a running broker.
+//! Gives the host of a node the means to serve a console.
 
 use super::Node;
 use crate::host::Host;

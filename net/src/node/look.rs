@@ -1,4 +1,4 @@
-//! Collects the metrics that belong to the thread of the broker's main loop.
+//! Gathers the metrics of a node's own thread.
 
 use super::Node;
 use crate::host::{Disk, Host};

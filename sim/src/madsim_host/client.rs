@@ -4,7 +4,6 @@ use super::broker::address;
 use super::world::SharedWorld;
 use crate::action::{Action, Outcome};
 use crate::actor::Actor;
-use crate::cast::INSPECTOR;
 use crate::check::promises::{self, Note};
 use crate::disk::SimDisk;
 use crate::run::log_difference;
@@ -28,8 +27,8 @@ pub(super) async fn client(world: SharedWorld, mut client: Actor, id: usize) {
             let inner = &mut *guard;
             (inner.shared.now, inner.shared.elections) = (world.now_us(), inner.watch.counters.elections);
             let action = client.next(&mut inner.shared, outcome);
-            if id == INSPECTOR {
-                inner.trouble = client.trouble(&inner.shared);
+            if id == 0 {
+                inner.trouble = client.trouble();
             }
             action
         };
@@ -73,7 +72,7 @@ pub(super) async fn client(world: SharedWorld, mut client: Actor, id: usize) {
             }
         };
     }
-    if id == INSPECTOR {
+    if id == 0 {
         loop {
             let difference = {
                 let inner = world.lock();

@@ -1,8 +1,7 @@
-//! Checks that the README and the book name only things that exist: settings, error codes, APIs and metrics.
+//! The README and the book name only things that exist: settings, error codes, APIs and metrics.
 //!
-//! The check recognises each kind of name by its spelling: `log.dirs`, NOT_LEADER_OR_FOLLOWER, ListOffsets, `ottla_disk_full`.
-//! The commands are checked against the program, in `bin/tests/manual.rs`. A page lists the names of other programs in comments:
-//! `<!-- other names: connector.class StatefulSet -->`.
+//! Each kind has its spelling: `log.dirs`, NOT_LEADER_OR_FOLLOWER, ListOffsets, `ottla_disk_full`. The commands are checked against the program,
+//! in `bin/tests/manual.rs`. A page lists the names of other programs in comments: `<!-- other names: connector.class StatefulSet -->`.
 
 use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;

@@ -1,7 +1,6 @@
 //! Markdown as text: quoted words, code blocks, links, anchors and paragraphs, with their line numbers.
 //!
-//! This parser knows only the Markdown that our documents use: fenced blocks, `code` in single backticks, `[title](target)`,
-//! headings with `#`, lists and tables.
+//! Knows only the Markdown that our documents use: fenced blocks, `code` in single backticks, `[title](target)`, headings with `#`, lists and tables.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! Passes damaged first messages and handshakes to both ends of a real connection between brokers. The fuzz target uses the same
-//! code.
+//! Passes damaged hellos and handshakes to both ends of a real connection between brokers. The fuzz target uses the same code.
 
 use super::script::messages;
 use bytes::{Bytes, BytesMut};

@@ -1,4 +1,4 @@
-//! [`Figures`]: the results of a benchmark, and the table that shows them.
+//! [`Figures`]: the result of a measurement, and its table.
 
 use super::super::output::{Cell, Section};
 use hdrhistogram::Histogram;

@@ -1,8 +1,7 @@
 //! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is impossibly high. Such a term does not come from
 //! elections: another program sent it to the broker.
 //!
-//! The repair works on the data folders of stopped brokers. `core/src/raft/term_repair.rs` chooses the new terms, and this file
-//! reads and writes the files.
+//! Works on the data folders of stopped brokers. The core decides the new terms (`raft/term_repair.rs`); this file reads and writes.
 
 use crate::data_folder::lock;
 use crate::disk::{FoundDisk, Layout, META, sync_folder};

@@ -1,4 +1,4 @@
-//! Tests a broker with several data folders on a real file system.
+//! Several folders on a real file system.
 
 mod races;
 

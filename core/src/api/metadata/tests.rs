@@ -1,5 +1,4 @@
-//! Tests the broker's answers to Metadata. The tests are named after the cases in `tests/golden`, which has Kafka's recorded
-//! answers.
+//! The rules of Metadata, named after the golden cases.
 
 use super::*;
 use crate::broker::rig::Rig;

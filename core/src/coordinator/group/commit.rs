@@ -1,9 +1,8 @@
 //! OffsetCommit and TxnOffsetCommit: the coordinator checks the member, then writes one record for each offset.
 //!
-//! This file does not decide whether a member may commit. The code of the group's protocol, classic or consumer, does that.
+//! Does not know the rules for members: the protocol of the group has them.
 //!
-//! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`. Tests compare with the recorded answers of a real
-//! Kafka: the cases `txn-offset-*` in `tests/golden`.
+//! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`; `txn-offset-*` of the wire goldens.
 
 use super::classic::ClassicGroups;
 use super::consumer::Commits;

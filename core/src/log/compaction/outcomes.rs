@@ -1,4 +1,4 @@
-//! Finds out from the transaction markers which transactions in a part of a log were committed, and which were aborted.
+//! The outcomes of the transactions in a part of a log, from the markers that end them.
 //!
 //! A transaction belongs to a producer, and a producer has one at a time. So its marker ends everything that the producer wrote
 //! since the marker before. Source: KIP-98, Kafka `CleanedTransactionMetadata`.

@@ -1,4 +1,4 @@
-//! Tests a broker that installs a snapshot of the cluster's metadata.
+//! A broker that takes over a snapshot of the cluster's state.
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Heartbeats, commits and session timeouts: whether a member is alive, and whether it belongs to the present generation.
 //!
-//! The coordinator handles a heartbeat in O(log n) time, for n members.
+//! A heartbeat costs O(log n).
 
 use super::super::{Answer, Turn};
 use super::group::{ClassicGroup, State};

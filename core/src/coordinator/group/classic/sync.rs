@@ -1,7 +1,6 @@
 //! SyncGroup: the group leader sends the assignments to the coordinator, and each member receives its own.
 //!
-//! All SyncGroup responses wait until the record of the generation is committed, so that no later coordinator knows another
-//! assignment.
+//! All answers wait until the record of the generation is committed, so that no later coordinator knows another assignment.
 
 use super::super::{Answer, Client, Turn};
 use super::group::{ClassicGroup, State};

@@ -1,5 +1,4 @@
-//! Tests members of the consumer protocol (KIP-848) against the real group coordinator, including the code that loads and writes
-//! its records.
+//! Members of the consumer protocol against the coordinator, through its whole runtime.
 
 use super::group::ConsumerGroup;
 use crate::coordinator::group::rig::Rig;

@@ -1,5 +1,4 @@
-//! The records that each tested client must produce, and the digest of the records that it has consumed. `../README.md` defines
-//! both for all clients.
+//! The rule of `../README.md`: what each producer writes, and the digest of what a consumer read.
 
 use sha2::{Digest as _, Sha256};
 

@@ -1,4 +1,4 @@
-//! Tests members that are late or silent, and clients that disconnect.
+//! Members that are late or silent, and clients that disconnect.
 
 use super::*;
 

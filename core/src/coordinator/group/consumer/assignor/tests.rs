@@ -1,4 +1,4 @@
-//! Tests both assignors with random groups, and with small cases that a person can check by hand.
+//! Both assignors with random groups, and with the cases that a person can check.
 
 use super::*;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Tests running groups that change between the classic protocol and the consumer protocol.
+//! Groups change their protocol while they run.
 
 use super::classic::{Classic, Step};
 use super::*;

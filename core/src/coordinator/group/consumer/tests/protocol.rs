@@ -1,4 +1,4 @@
-//! Tests the guarantees that the consumer protocol (KIP-848) gives to members.
+//! What members may rely on.
 
 use super::*;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, request as commit};

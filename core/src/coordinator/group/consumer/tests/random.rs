@@ -1,4 +1,4 @@
-//! Tests groups with random members of both protocols, while responses get lost, members pause, and the coordinator changes.
+//! Random members of both protocols, lost answers, pauses and new coordinators.
 
 use super::classic::{Classic, Step};
 use super::*;

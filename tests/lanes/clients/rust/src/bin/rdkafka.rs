@@ -1,5 +1,4 @@
-//! Tests Ottla with the Rust client `rdkafka`. It produces and consumes the records that `../../../README.md` prescribes for all
-//! clients.
+//! The crate rdkafka under the rule of `../../../README.md`.
 
 use ottla_clients::{Consume, Digest, Job, Login, PARTITIONS, Produce, RECORDS};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};

@@ -1,5 +1,4 @@
-//! Tests Ottla with the Rust client `rskafka`. It produces and consumes the records that `../../../README.md` prescribes for all
-//! clients.
+//! rskafka under the rule of `../../../README.md`.
 
 use chrono::DateTime;
 use ottla_clients::{Digest, Job, Login, PARTITIONS, Produce, RECORDS};
