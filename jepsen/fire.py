@@ -1,21 +1,11 @@
-#!/usr/bin/env python3
-"""Kills, pauses, disconnects and wipes real brokers under load, then checks what the clients saw.
+"""The load and the checks that the Python lanes beside this file share. It is no lane itself.
 
-Three broker processes, one topic with replication factor 3. Three producer processes send numbered messages with acks=all, a
-fourth process reads them. Meanwhile one broker after the other gets SIGKILL and a restart, gets SIGSTOP for a while, or loses its
-network or its data folder. At the end every acknowledged message must be in the log: once, in order, at the acknowledged offset.
-Every message that the reader saw must still be there, and all replicas must be byte-equal.
-
-    fire.py [--kills 10] [--stops N] [--cuts N] [--wipes N] [--minutes M] [--seed N] [--rate 400] [--partitions 6]
-
-The seed decides which fault hits which broker, when and for how long. Cuts need root: `networks.py` gives each broker a network
-of its own. Needs confluent-kafka.
+Three producer processes send numbered messages with acks=all to one topic, and a fourth process reads them. At the end every
+acknowledged message must be in the log: once, in order, at the acknowledged offset. Every message that the reader saw must still be
+there, and all replicas must be byte-equal. Needs confluent-kafka.
 """
-import argparse
 import json
 import os
-import random
-import shutil
 import signal
 import subprocess
 import sys
@@ -23,12 +13,11 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "tests", "lanes"))
-from brokers import Cluster, LaneFailed, binary, main, say, with_parent  # noqa: E402
+from brokers import LaneFailed, binary, say, with_parent  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition  # noqa: E402
-from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
+from confluent_kafka.admin import NewTopic  # noqa: E402
 from fire_client import login, message_of  # noqa: E402
-from fire_history import check_partition, check_the_check, silence  # noqa: E402
-from networks import WAYS, Networks  # noqa: E402
+from fire_history import check_partition  # noqa: E402
 
 TOPIC = "fire"
 PRODUCERS = 3
@@ -174,10 +163,6 @@ def all_in_sync(admin, brokers, topic=TOPIC):
             raise LaneFailed("partition %d: leader %d, in sync %s of %s" % (p.id, p.leader, sorted(p.isrs), brokers))
 
 
-def led_by(admin, broker):
-    return sum(p.leader == broker for p in admin.list_topics(TOPIC, timeout=5).topics[TOPIC].partitions.values())
-
-
 def reader(bootstrap, isolation):
     return Consumer({"bootstrap.servers": bootstrap, "group.id": "fire-reader", "enable.auto.commit": False, "log_level": 2,
                      "isolation.level": isolation, "enable.partition.eof": True, **login()})
@@ -206,79 +191,6 @@ def consume(bootstrap, partitions, topic=TOPIC, parse=lambda m: message_of(m.val
             raise LaneFailed("read partitions up to offsets %s of %s in 120 s" % (reached, wanted))
     consumer.close()
     return found
-
-
-class Fault:
-    """One fault of one broker, and its repair after a while."""
-
-    def __init__(self, kind, way, dice, brokers, longest):
-        self.kind, self.way, self.broker = kind, way, dice.choice(brokers)
-        self.length = min(longest, dice.uniform(0.0, 4.0) if kind in ("kill", "wipe") else dice.uniform(0.5, 12.0))
-        self.led = self.begin = self.end = 0
-
-    def __str__(self):
-        return "%s%s of broker %d, leader of %d, %.1f s" % (self.kind, " (%s)" % self.way if self.way else "", self.broker.node, self.led, self.length)
-
-    def happen(self, networks):
-        self.begin = time.monotonic() * 1000
-        if self.kind in ("kill", "wipe"):
-            self.broker.kill()
-            if self.kind == "wipe":
-                shutil.rmtree(self.broker.data)
-            time.sleep(self.length)
-            self.broker.start()
-        elif self.kind == "stop":
-            self.broker.process.send_signal(signal.SIGSTOP)
-            time.sleep(self.length)
-            self.broker.process.send_signal(signal.SIGCONT)
-        else:
-            networks.cut(self.broker.node, self.way)
-            time.sleep(self.length)
-            networks.heal(self.broker.node)
-        self.broker.wait_ready()
-        self.end = time.monotonic() * 1000
-
-
-def burn(args, dice, cluster, networks, admin, producers):
-    """Injects all faults, one at a time, evenly spread over `--minutes`."""
-    ways = dice.sample(WAYS, len(WAYS))
-    kinds = [("kill", None)] * args.kills + [("stop", None)] * args.stops + [("cut", ways[n % len(ways)]) for n in range(args.cuts)] + [("wipe", None)] * args.wipes
-    dice.shuffle(kinds)
-    step = args.minutes * 60 / len(kinds) if args.minutes else 0
-    started = time.monotonic()
-    faults = []
-    for n, (kind, way) in enumerate(kinds):
-        fault = Fault(kind, way, dice, cluster.brokers, step / 2 if step else 8)
-        wait = n * step + dice.uniform(0.2, 2.0) - (time.monotonic() - started if step else 0)
-        time.sleep(max(0.0, wait))
-        if kind == "wipe":
-            # A majority must keep every record, so the last wiped broker has to be in sync before the next one loses its data
-            # folder.
-            retry("all replicas in sync before fault %d" % (n + 1), lambda: all_in_sync(admin, [b.node for b in cluster.brokers]))
-        fault.led = retry("leaders before fault %d" % (n + 1), lambda: led_by(admin, fault.broker.node))
-        before = producers.acked_count()
-        fault.happen(networks)
-        now = producers.acked_count()
-        say("%3d: %s; %d messages acknowledged meanwhile, %d in total" % (n + 1, fault, now - before, now))
-        faults.append(fault)
-        # Half of the faults hit a cluster with all replicas in sync, the others hit one that is still catching up.
-        if dice.random() < 0.5 or kind == "wipe":
-            retry("all replicas in sync after fault %d" % (n + 1), lambda: all_in_sync(admin, [b.node for b in cluster.brokers]))
-    rest = args.minutes * 60 - (time.monotonic() - started)
-    time.sleep(max(0.0, rest))
-    return faults
-
-
-def report(faults, producers, read, found):
-    """Prints the longest pause around each kind of fault, and how many messages the clients sent and read."""
-    for kind in ("kill", "stop", "cut", "wipe"):
-        some = [f for f in faults if f.kind == kind]
-        if some:
-            gaps = sorted(max(silence(times, f.begin, f.end + 1000) for times in producers.times) for f in some)
-            say("%s: %d times, %d of them a leader; longest time without an acknowledgement in any partition: median %.1f s, maximum %.1f s"
-                % (kind, len(some), sum(f.led > 0 for f in some), gaps[len(gaps) // 2] / 1000, gaps[-1] / 1000))
-    say("messages: %d sent, %d acknowledged, %d read during the run, %d in the logs at the end; per partition %s" % (
-        sum(sum(s.values()) for s in producers.sent), producers.acked_count(), sum(map(len, read)), sum(map(len, found)), list(map(len, found))))
 
 
 def read_lines(lines, partitions):
@@ -326,62 +238,3 @@ def verify(cluster):
     done = subprocess.run([binary(), "log", "verify"] + [b.data for b in cluster.brokers], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     say(done.stdout.rstrip())
     return ["`ottla log verify` of the data folders ended with status %d" % done.returncode] if done.returncode else []
-
-
-def trial(args, dice, cluster, networks):
-    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 2})
-    ids = [b.node for b in cluster.brokers]
-    retry("create the topic", lambda: create(admin, args.partitions))
-    retry("all replicas in sync", lambda: all_in_sync(admin, ids))
-    producers = Producers(cluster, args.partitions, args.rate)
-    reader = Client(cluster, "read", args.partitions, "reader")
-    try:
-        time.sleep(2)
-        faults = burn(args, dice, cluster, networks, admin, producers)
-        producers.finish()
-        retry("all replicas in sync at the end", lambda: all_in_sync(admin, ids))
-        found = consume(cluster.bootstrap, args.partitions)
-        time.sleep(2)  # the followers get the last commit index, the reader gets the last records
-        reader.finish()
-        seen, errors = read_lines(reader.ended(), args.partitions)
-    finally:
-        for client in producers.clients + [reader]:
-            client.kill()
-    findings = producers.errors + errors + verify(cluster) + judge(cluster, producers, seen, found)
-    report(faults, producers, seen, found)
-    if not any(f.led for f in faults):
-        findings.append("this run proves too little: no fault hit a leader; take another seed")
-    if producers.acked_count() < 100 * len(faults):
-        findings.append("this run proves too little: the brokers acknowledged only %d messages" % producers.acked_count())
-    if sum(map(len, seen)) < producers.acked_count() / 2:
-        findings.append("this run proves too little: the reader got only %d messages" % sum(map(len, seen)))
-    if findings:
-        raise LaneFailed("%d finding(s)\n  %s" % (len(findings), "\n  ".join(findings[:40])))
-
-
-def lane():
-    parser = argparse.ArgumentParser(description="Break real brokers under load and check that no acknowledged message is lost.",
-                                     epilog="example: fire.py --kills 5 --stops 3 --wipes 1")
-    parser.add_argument("--kills", type=int, default=0, help="SIGKILL a broker and start it again, this many times (10 if no fault is asked for)")
-    parser.add_argument("--stops", type=int, default=0, help="pause a broker with SIGSTOP, this many times")
-    parser.add_argument("--cuts", type=int, default=0, help="disconnect a broker, this many times; needs root")
-    parser.add_argument("--wipes", type=int, default=0, help="kill a broker and delete its data folder, this many times")
-    parser.add_argument("--minutes", type=float, default=0, help="spread the faults over this time; the default is one after the other")
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32), help="repeat the faults of an earlier run")
-    parser.add_argument("--rate", type=int, default=400, help="messages per second of all producers")
-    parser.add_argument("--partitions", type=int, default=6, help="partitions of the topic")
-    args = parser.parse_args()
-    if args.kills + args.stops + args.cuts + args.wipes == 0:
-        args.kills = 10
-    check_the_check()
-    networks = None
-    if args.cuts:
-        networks = Networks(3)
-        networks.check()
-    say("seed %d (repeat with --seed %d)" % (args.seed, args.seed))
-    with Cluster(3, networks=networks) as cluster:
-        trial(args, random.Random(args.seed), cluster, networks)
-
-
-if __name__ == "__main__":
-    main(lane)

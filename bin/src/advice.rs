@@ -1,5 +1,5 @@
-//! Suggests Ottla's own flag or command when the user types one that only Kafka's tools have. Clap alone would propose a flag
-//! that only looks similar, such as `--output` for `--group`.
+//! Suggests Ottla's own flag or command when the user types one that only Kafka's tools have. The argument parser (clap) alone
+//! would propose a flag that only looks similar, such as `--output` for `--group`.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 

@@ -1,9 +1,9 @@
 //! [`Background`]: a low-priority thread for work that is not urgent, such as compaction.
 //!
-//! The thread has a low priority, so the broker and its other threads get a processor at once when they need one. A busy machine still
-//! gives it about a tenth of a processor. So it gets on, and logs do not grow without end.
+//! The thread has a low priority, so the broker and its other threads get a processor at once when they need one. A busy machine
+//! still gives it about a tenth of a processor. So compaction makes progress, and compacted logs do not grow without end.
 //!
-//! The thread starts with the first work. Knows nothing of the work.
+//! The thread starts when it gets its first task. It does not know what the tasks do.
 
 use futures_channel::oneshot;
 use rustix::process::{getpriority_process, setpriority_process};

@@ -1,7 +1,7 @@
 //! [`DataFolder`]: the identity, format version and lock of a data folder (`log.dirs`).
 //!
-//! Does not know logs. The first broker writes its identity into an empty folder. Any other broker refuses to start with this folder, because
-//! it would mix the histories of two logs.
+//! The first broker that uses an empty data folder writes its identity into it. Any other broker refuses to start with this
+//! folder, because it would mix up the logs of two brokers. This file does not read the logs themselves.
 //!
 //! ```text
 //! <data folder>/identity.properties   format.version, cluster.id, node.id, directory.id; first.directory.id in a further folder

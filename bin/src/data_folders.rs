@@ -1,7 +1,8 @@
 //! [`DataFolders`]: opens all folders of `log.dirs`, and finds out which of them are new, offline or in the wrong place.
 //!
-//! The first folder lists the further ones (see `disk::links`). A listed folder that is missing or empty is offline, and never
-//! formatted: its disk may just not be mounted. Only [`give_up`] ends that.
+//! The first data folder keeps a list of the other ones (see `disk::links`). If a listed folder is missing or empty, the broker
+//! treats it as offline and never formats it: its disk may just not be mounted. The folder stays offline until it is back, or
+//! until the operator gives it up with [`give_up`].
 
 use crate::configuration::id_text;
 use crate::data_folder::{self, DataFolder, FIRST_ID, IN_USE, identity_of, identity_value};

@@ -1,8 +1,14 @@
 //! `ottla dev`: a cluster of real broker processes on loopback, to try out clients and failures.
 //!
-//! It writes one `.properties` file per broker and runs `ottla serve` with each. When you kill a broker, it prints the command that restarts
-//! the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
+//! `ottla dev` writes one `.properties` file per broker and runs `ottla serve` with each. When you kill a broker, it prints the
+//! command that restarts the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
+//!
+//! With `--plan`, it injects the faults of a plan (`dev/player.rs`), and restarts the brokers that the plan has ended.
 
+mod effects;
+mod player;
+
+use self::player::Player;
 use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAULT, for_clients};
 use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security};
 use crate::configuration::{
@@ -26,6 +32,8 @@ use std::time::{Duration, Instant};
 
 /// The port that the tools use, too, unless `--bootstrap-server` names another one.
 const DEFAULT_PORT: u16 = 9092;
+/// The largest cluster.
+const NODES_MAX: u16 = 9;
 /// Brokers' own ports are this much above their clients' ports.
 const PEER_PORTS: u16 = 100;
 /// The metrics ports are this much above the clients' ports.
@@ -51,7 +59,7 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub struct Dev {
     /// Number of brokers.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
     nodes: u16,
     /// Folder for the brokers' data, configuration files and log output. If you run `ottla dev` again with the same folder, the
     /// brokers keep their data.
@@ -68,6 +76,13 @@ pub struct Dev {
     /// and prints how to connect.
     #[arg(long)]
     secure: bool,
+    /// Break the cluster as this plan says, while your applications use it: kill and pause brokers, cut links, fill disks. The
+    /// plan begins when the cluster is ready, and decides the number of brokers. `ottla docs` has the page "Break your application".
+    #[arg(long, value_name = "FILE", conflicts_with = "nodes")]
+    plan: Option<PathBuf>,
+    /// Run the plan again and again, with five seconds of rest between.
+    #[arg(long, requires = "plan")]
+    repeat: bool,
     /// Format of the brokers' log messages. `ottla dev` saves the format in the brokers' configuration files, so later runs use
     /// it too.
     #[arg(long, value_name = "FORMAT", value_parser = ["human", "json"])]
@@ -83,6 +98,8 @@ struct Running {
     port: u16,
     config: PathBuf,
     log: PathBuf,
+    /// Further options of `ottla serve`.
+    options: Vec<String>,
     child: Child,
     /// The broker stops gracefully when this closes.
     stdin: Option<ChildStdin>,
@@ -91,8 +108,8 @@ struct Running {
 
 impl Dev {
     /// Runs until Ctrl-C.
-    pub fn run(self) -> ExitCode {
-        match self.dev() {
+    pub fn run(mut self) -> ExitCode {
+        match self.read_plan().and_then(|plan| self.dev(plan.as_ref())) {
             Ok(()) => ExitCode::SUCCESS,
             Err(reason) => {
                 eprintln!("{reason}");
@@ -101,7 +118,16 @@ impl Dev {
         }
     }
 
-    fn dev(&self) -> Result<(), String> {
+    /// Reads the plan, if there is one, and takes its number of brokers.
+    fn read_plan(&mut self) -> Result<Option<ottla_plan::Plan>, String> {
+        let Some(file) = &self.plan else { return Ok(None) };
+        let plan = player::read(file)?;
+        let too_many = || format!("The plan has {} brokers, but ottla dev runs at most {NODES_MAX}.", plan.brokers());
+        self.nodes = u16::try_from(plan.brokers()).ok().filter(|nodes| *nodes <= NODES_MAX).ok_or_else(too_many)?;
+        Ok(Some(plan))
+    }
+
+    fn dev(&self, plan: Option<&ottla_plan::Plan>) -> Result<(), String> {
         let data = absolute(&self.data).map_err(|error| format!("{} is no usable path: {error}.", self.data.display()))?;
         self.check_ports()?;
         let console = self.console_port()?;
@@ -109,15 +135,26 @@ impl Dev {
         let folder = SecurityFolder::at(&data.join("security"))?;
         let configs = self.write_configs(&data, &folder, console)?;
         let admin = if self.secure { ClientFile::read(&folder.admin())? } else { ClientFile::default() };
+        let settings = plan.iter().flat_map(|plan| &plan.configs).map(|(name, value)| format!("--set={name}={value}"));
+        let options: Vec<String> = settings.chain(plan.map(|_| "--faults-from-parent".to_string())).collect();
         let mut brokers = Vec::new();
         for (id, config) in (1..).zip(configs) {
-            brokers.push(Running::start(id, self.port + id - 1, config)?);
+            brokers.push(Running::start(id, self.port + id - 1, config, options.clone())?);
         }
-        let began = self.wait_until_ready(&mut brokers, &admin.security, &stops).map(|is_ready| {
-            if is_ready {
-                self.explain(&data, &folder, &brokers, console);
+        let began = self.wait_until_ready(&mut brokers, &admin.security, &stops).and_then(|is_ready| {
+            if !is_ready {
+                return Ok(());
+            }
+            if let Some(plan) = plan {
+                Player::new(plan, &mut brokers, &admin.security).create_topics()?;
+            }
+            self.explain(&data, &folder, &brokers, console);
+            let play = |plan| Player::new(plan, &mut brokers, &admin.security).play(self.repeat, &stops);
+            if plan.map_or(Ok(true), play)? {
                 watch(&mut brokers, &stops);
             }
+            say("\nStopping the brokers.");
+            Ok(())
         });
         stop(&mut brokers);
         began
@@ -153,7 +190,7 @@ impl Dev {
         let failed = |error: io::Error| format!("{} can't be prepared: {error}.", data.display());
         fs::create_dir_all(data).map_err(failed)?;
         let config = |id: u16| data.join(format!("broker-{id}.properties"));
-        let existing = (1..=9).filter(|id| config(*id).exists()).count();
+        let existing = (1..=NODES_MAX).filter(|id| config(*id).exists()).count();
         if existing > 0 && existing != usize::from(self.nodes) {
             return Err(format!(
                 "{} contains a cluster of {existing} brokers. Use --nodes {existing}, or another folder with --data.",
@@ -299,13 +336,13 @@ fn say(line: &str) {
 }
 
 impl Running {
-    fn start(id: u16, port: u16, config: PathBuf) -> Result<Running, String> {
+    fn start(id: u16, port: u16, config: PathBuf, options: Vec<String>) -> Result<Running, String> {
         let failed = |error: io::Error| format!("Broker {id} can't be started: {error}.");
         let log = config.with_extension("log");
         let stderr = File::options().create(true).append(true).open(&log).map_err(failed)?;
         let stdout = stderr.try_clone().map_err(failed)?;
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-        command.arg("serve").arg("--config").arg(&config).arg("--stop-with-parent");
+        command.arg("serve").arg("--config").arg(&config).arg("--stop-with-parent").args(&options);
         command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr);
         // Environment variables would override the files of all brokers.
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(belongs_to_kafka)) {
@@ -315,7 +352,28 @@ impl Running {
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let mut child = command.spawn().map_err(failed)?;
         let stdin = child.stdin.take();
-        Ok(Running { id, port, config, log, child, stdin, ended: None })
+        Ok(Running { id, port, config, log, options, child, stdin, ended: None })
+    }
+
+    /// Starts a new process of a broker that has ended.
+    fn restart(&mut self) -> Result<(), String> {
+        *self = Running::start(self.id, self.port, self.config.clone(), self.options.clone())?;
+        Ok(())
+    }
+
+    /// Sends a signal, unless the process has ended: its id may be another's by now.
+    fn signal(&self, signal: rustix::process::Signal) {
+        if self.ended.is_none() {
+            let _ = rustix::process::kill_process(rustix::process::Pid::from_child(&self.child), signal);
+        }
+    }
+
+    /// Writes a line to the broker's standard input. A broker that has ended, or is paused with a full pipe, misses it.
+    fn tell(&mut self, line: &str) {
+        if let Some(stdin) = &mut self.stdin {
+            let _ = rustix::io::ioctl_fionbio(&*stdin, true);
+            let _ = stdin.write_all(line.as_bytes());
+        }
     }
 
     /// The exit status, at the first call after the end.
@@ -389,7 +447,6 @@ fn watch(brokers: &mut [Running], stops: &Receiver<Signal>) {
             }
         }
     }
-    say("\nStopping the brokers.");
 }
 
 /// Stops all brokers gracefully, and kills those that take longer than [`STOP_MAX`].

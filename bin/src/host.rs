@@ -1,13 +1,14 @@
 //! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime. Each network thread
 //! has a clone, with the same clock.
 //!
-//! Work in the background has a thread of its own with low priority ([`Background`]).
+//! Work that is not urgent, such as compaction, runs on a separate thread with low priority ([`Background`]).
 //!
-//! Does not know the meaning of bytes. Must run inside a [`tokio::task::LocalSet`].
+//! The host only moves bytes, and does not interpret them. It must run inside a [`tokio::task::LocalSet`].
 
 use crate::background::Background;
 use crate::disk::Folders;
 use crate::sockets::{self, Listener, PeerTls, SocketReader, SocketWriter};
+use crate::trouble::{self, Link, TroubledReader, TroubledWriter};
 use ottla_core::time::{Instant, Now, WallTime};
 use ottla_net::Host;
 use ottla_net::limits::WORK_AT_ONCE_MAX;
@@ -53,7 +54,8 @@ impl Host for TokioHost {
     fn now(&self) -> Now {
         let monotonic = u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX);
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
-        Now { monotonic: Instant(monotonic), wall: WallTime(i64::try_from(wall).unwrap_or(i64::MAX)) }
+        let wall = i64::try_from(wall).unwrap_or(i64::MAX).saturating_add(trouble::clock_ms()).max(0);
+        Now { monotonic: Instant(monotonic), wall: WallTime(wall) }
     }
 
     fn sleep_until(&self, at: Instant) -> impl Future<Output = ()> + 'static {
@@ -91,11 +93,18 @@ impl Host for TokioHost {
 
     async fn accept(&self, listener: &mut Listener) -> io::Result<(SocketReader, SocketWriter, String)> {
         let ((reader, writer), from) = listener.accept().await?;
+        if trouble::is_allowed() && listener.is_for_clients() {
+            return Ok((TroubledReader::around(reader), TroubledWriter::around(writer, Link::ToClients), from.to_string()));
+        }
         Ok((reader, writer, from.to_string()))
     }
 
     async fn connect(&self, address: &str) -> io::Result<(SocketReader, SocketWriter)> {
-        sockets::connect(address, self.tls.as_ref()).await
+        let (reader, writer) = sockets::connect(address, self.tls.as_ref()).await?;
+        match address.rsplit(':').next().and_then(|port| port.parse().ok()).filter(|_| trouble::is_allowed()) {
+            Some(port) => Ok((reader, TroubledWriter::around(writer, Link::ToBroker(port)))),
+            None => Ok((reader, writer)),
+        }
     }
 
     async fn resolve(&self, address: &str) -> io::Result<Vec<IpAddr>> {

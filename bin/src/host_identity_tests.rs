@@ -1,4 +1,4 @@
-//! Which process is let in as which broker, over real sockets of loopback.
+//! Tests which process a broker accepts as which other broker, over real sockets on loopback.
 
 use crate::host::TokioHost;
 use crate::host_tests::{book, frames, is_closed, listener, process, run, up};

@@ -1,6 +1,7 @@
-//! The bounds of the links between brokers and of the loop, each with its defined answer, over real sockets of loopback.
+//! Tests what a broker does at each limit of its main loop and of its connections to other brokers, over real sockets on
+//! loopback.
 //!
-//! Times are compared from one side only: a slow machine makes these tests slower and never red.
+//! These tests never assert that something is fast. A slow machine makes them slower, but never makes them fail.
 
 use crate::disk::{Folders, Layout};
 use crate::host::TokioHost;
@@ -198,6 +199,7 @@ pub(crate) async fn node(folder: &Scratch) -> (Node<TokioHost>, Inbox, u16) {
         seed: 1,
         raft: ottla_core::broker::RaftSettings::default(),
         settings: Vec::new(),
+        first_producer_epoch: 0,
         mutant: Mutant::default(),
     };
     let mut recovery = Recovery::new(config, inventory);

@@ -1,4 +1,4 @@
-//! Links between brokers over real sockets of loopback.
+//! Tests the connections between brokers, over real sockets on loopback.
 
 use crate::host::TokioHost;
 use crate::sockets::Listener;

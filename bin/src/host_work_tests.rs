@@ -1,4 +1,5 @@
-//! Recompression and searches run in parallel to the core; a client still gets its responses in the order of its requests.
+//! Tests that a client gets its responses in the order of its requests, although the broker recompresses batches and searches by
+//! timestamp on other threads.
 
 use crate::host_limits_tests::node;
 use crate::host_tests::run;

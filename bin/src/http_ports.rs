@@ -1,6 +1,7 @@
-//! [`HttpPorts`]: binds a broker's HTTP listeners, and gives each its site.
+//! [`HttpPorts`]: binds a broker's HTTP listeners, and decides what each one serves.
 //!
-//! Metrics and health answer while the broker recovers its logs. The console's connections wait in the kernel until the broker runs.
+//! The metrics and health pages answer even while the broker recovers its logs. The console's connections wait in the kernel
+//! until the broker runs.
 
 use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration};
 use crate::console::ROUTES;

@@ -13,6 +13,8 @@ mod data_folder;
 mod data_folders;
 mod datetime;
 mod decode;
+#[cfg(feature = "deliberate-bugs")]
+mod deliberate_bug;
 mod dev;
 mod disk;
 mod docs;
@@ -47,6 +49,7 @@ mod sockets;
 mod systemd;
 mod threads;
 mod tls;
+mod trouble;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
@@ -103,6 +106,8 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    #[cfg(feature = "deliberate-bugs")]
+    deliberate_bug::announce();
     if let Some(call) = kafka::Call::of(std::env::args_os()) {
         return call.run();
     }

@@ -1,6 +1,7 @@
-//! [`Ports`]: binds a broker's listeners, and gives each to the deciding thread or to the network threads.
+//! [`Ports`]: binds a broker's listeners, and assigns each one to the thread of the broker's main loop or to the network threads.
 //!
-//! The first network thread accepts the connections of the shared ports, and deals them to all network threads in turn.
+//! If the network threads serve a listener, the first of them accepts its connections, and hands them to all network threads in
+//! turn.
 
 use crate::configuration::{Address, NodeConfiguration};
 use crate::host::TokioHost;

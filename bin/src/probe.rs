@@ -1,6 +1,6 @@
 //! Asks a local broker which node is the controller and how many brokers the cluster has. `ottla dev` uses the answer.
 //!
-//! Each question is a blocking request on a new connection with a short timeout.
+//! Each probe of the broker is a blocking request on a new connection with a short timeout.
 
 use crate::client::{Failure, Link, Security};
 use ottla_core::protocol::messages::metadata::MetadataRequest;

@@ -1,8 +1,8 @@
 //! `ottla serve`: runs one broker until SIGTERM.
 //!
-//! This file only puts parts together: it reads the configuration, opens the data folder, binds the ports, lets the core recover and runs the
-//! node. If the broker can't start or continue, it prints one sentence on stderr and ends with exit code 1, or with
-//! [`EXIT_UNREGISTERED`]. `kill -9` is a supported stop.
+//! This file only puts parts together: it reads the configuration, opens the data folder, binds the ports, recovers the logs and
+//! runs the broker's main loop. If the broker can't start or continue, it prints one sentence on stderr and ends with exit code
+//! 1, or with [`EXIT_UNREGISTERED`]. `kill -9` is a supported stop.
 
 use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
 use crate::configuration::AUDIT_FILE;
@@ -24,17 +24,17 @@ use crate::ports::Ports;
 use crate::sockets::PeerTls;
 use crate::threads::{self, NetworkThreads, Plan};
 use crate::tls::ListenerCredentials;
+use crate::trouble;
 use clap::Args;
 use ottla_core::config::BrokerSettings;
 use ottla_core::controller::ListenerEndpoint;
 use ottla_core::error::Fatal;
 use ottla_core::input::Input;
-use ottla_core::mutant::Mutant;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
 use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
 use slog::{Logger, error, info, o, warn};
-use std::io::{Read, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
@@ -88,6 +88,9 @@ pub struct Serve {
     /// Stop gracefully when standard input ends: the brokers of `ottla dev` stop when it ends.
     #[arg(long, hide = true)]
     stop_with_parent: bool,
+    /// Take faults from standard input: `ottla dev --plan` writes them.
+    #[arg(long, hide = true, requires = "stop_with_parent")]
+    faults_from_parent: bool,
 }
 
 impl Serve {
@@ -141,6 +144,10 @@ impl Serve {
     fn serve(&self, layers: &Layers, log: &Logger, logs: &Logs) -> Result<(), Failure> {
         let node = configuration(layers, &as_serve(log))?;
         let log = log.new(o!("broker" => node.broker.0));
+        if self.faults_from_parent {
+            warn!(as_serve(&log), "this broker takes faults from the plan of ottla dev");
+            trouble::allow(node.peers.as_ref().map(|address| address.port));
+        }
         let runtime = threads::runtime().map_err(|error| format!("The runtime can't start: {error}."))?;
         let is_quiet = LogSettings::read(&layers.counting()).0.format == LogFormat::Json;
         let (audit, audit_lines) = node.audit_file.as_deref().map(|path| start_audit(path, logs.dropped())).transpose()?.unzip();
@@ -392,7 +399,11 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
         profile: node.profile.clone(),
         upkeep: node.upkeep,
         security: node.security.clone(),
-        mutant: Mutant::default(),
+        first_producer_epoch: 0,
+        #[cfg(not(feature = "deliberate-bugs"))]
+        mutant: ottla_core::mutant::Mutant::default(),
+        #[cfg(feature = "deliberate-bugs")]
+        mutant: crate::deliberate_bug::chosen(),
     }
 }
 
@@ -444,7 +455,7 @@ fn stop_on_signals(inbox: &Inbox, with_parent: bool, log: &Logger) -> Result<(),
     if with_parent {
         let (inbox, log) = (inbox.clone(), log.clone());
         let watch = move || {
-            let _ = std::io::stdin().read_to_end(&mut Vec::new());
+            std::io::stdin().lines().map_while(Result::ok).for_each(|line| trouble::begin(&line));
             info!(log, "the parent process ended: the broker hands over its leaderships and stops");
             inbox.send(Input::Stop);
         };

@@ -1,4 +1,4 @@
-//! [`Slices`]: the bytes that remain of a vectored write.
+//! [`Slices`]: the bytes that a vectored write has not written yet.
 
 use bytes::{Buf, Bytes};
 use ottla_net::limits::WRITE_SLICES;

@@ -5,6 +5,7 @@ use crate::threads::NetworkThreads;
 use crate::tls::Credentials;
 use crate::tls::pump::{self, PumpReader, PumpWriter};
 use crate::tls::stream::{self, TlsReader, TlsWriter};
+use crate::trouble::{self, TroubledReader, TroubledWriter};
 use bytes::{Bytes, BytesMut};
 use core::task::{Context, Poll};
 use ottla_core::security::Identity;
@@ -43,6 +44,8 @@ pub enum SocketReader {
     Tls(TlsReader),
     /// Another thread decrypts.
     Pumped(PumpReader),
+    /// One of the others, in a broker of `ottla dev --plan`.
+    Troubled(Box<TroubledReader>),
 }
 
 /// The writing half of a stream.
@@ -53,6 +56,8 @@ pub enum SocketWriter {
     Tls(TlsWriter),
     /// Another thread encrypts.
     Pumped(PumpWriter),
+    /// One of the others, in a broker of `ottla dev --plan`.
+    Troubled(Box<TroubledWriter>),
 }
 
 impl Listener {
@@ -79,6 +84,15 @@ impl Listener {
                 let _ = arrival.await;
                 Ok(((SocketReader::Pumped(reader), SocketWriter::Pumped(writer)), from))
             }
+        }
+    }
+
+    /// Whether clients connect here, and not other brokers. Only a broker that takes faults knows that.
+    pub fn is_for_clients(&self) -> bool {
+        match self {
+            Listener::Plain(port) => port.local_addr().is_ok_and(|address| !trouble::is_peer_port(address.port())),
+            Listener::Share(..) => true,
+            Listener::Pumped(..) => false,
         }
     }
 
@@ -112,11 +126,16 @@ impl Reader for SocketReader {
             SocketReader::Plain(socket) => pin!(socket.read_buf(buffer)).poll(cx),
             SocketReader::Tls(reader) => reader.poll_read(cx, buffer),
             SocketReader::Pumped(reader) => reader.poll_read(cx, buffer),
+            SocketReader::Troubled(reader) => reader.poll_read(cx, buffer),
         }
     }
 
     fn is_encrypted(&self) -> bool {
-        !matches!(self, SocketReader::Plain(_))
+        match self {
+            SocketReader::Plain(_) => false,
+            SocketReader::Tls(_) | SocketReader::Pumped(_) => true,
+            SocketReader::Troubled(reader) => reader.inner.is_encrypted(),
+        }
     }
 
     async fn handshake(&mut self) -> io::Result<Option<Arc<Identity>>> {
@@ -124,6 +143,7 @@ impl Reader for SocketReader {
             SocketReader::Plain(_) => Ok(None),
             SocketReader::Tls(reader) => reader.handshake().await,
             SocketReader::Pumped(reader) => reader.handshake().await,
+            SocketReader::Troubled(reader) => Box::pin(reader.inner.handshake()).await,
         }
     }
 }
@@ -141,6 +161,7 @@ impl Writer for SocketWriter {
             }
             SocketWriter::Tls(writer) => writer.write_all(slices).await,
             SocketWriter::Pumped(writer) => writer.write_all(slices).await,
+            SocketWriter::Troubled(writer) => writer.write_all(slices).await,
         }
     }
 }

@@ -1,6 +1,7 @@
-//! [`NetworkThreads`]: the threads that move bytes while one other thread decides. Each has a single-threaded runtime of its own.
+//! [`NetworkThreads`]: the threads that read and write sockets, while one other thread runs the broker's logic. Each has a
+//! single-threaded runtime of its own.
 //!
-//! They run until the process ends.
+//! The network threads run until the process ends.
 
 use futures_channel::mpsc;
 use ottla_net::limits::NETWORK_THREADS_MAX;

@@ -18,6 +18,7 @@ mod console_records;
 mod console_rights;
 mod console_server;
 mod controller_log;
+mod dev_plan;
 mod docs;
 mod doctor;
 mod doctor_security;

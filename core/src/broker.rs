@@ -1,17 +1,16 @@
 //! The broker's main loop. In each pass (a *round*), the broker takes inputs such as client requests, decides them, and returns
 //! outputs such as responses and disk writes.
 //!
-//! No business logic lives here. [`crate::api`] decides requests, `broker::events` handles the events of logs, and
-//! `broker::parking` keeps the requests that wait. This file has the order of a round:
+//! This file makes no decisions about requests. [`crate::api`] decides requests, `broker::events` handles the events of logs, and
+//! `broker::parking` keeps the requests that wait. The main loop does these steps in each pass:
 //!
 //! 1. The broker takes every input of the round: [`Broker::step`].
 //! 2. It runs timers that are due.
-//! 3. It looks at requests whose transactions are confirmed, and makes one raft proposal of the batches that each partition
-//!    collected.
-//! 4. It visits every log with work: hands out disk operations and peer frames, and handles the log's events.
-//! 5. It decides requests that came before the registration, starts coordinators whose log it leads, runs the controller, answers
-//!    Metadata requests whose partitions have their first leader, looks at fetches whose partitions have news, and sends the
-//!    markers of transactions that end.
+//! 3. It continues requests whose transactions the coordinator has confirmed. It hands the batches that each partition has
+//!    collected to Raft, as one proposal.
+//! 4. It visits every log with work: it issues disk operations and messages to other brokers, and handles the log's events.
+//! 5. It handles requests that waited for its registration, starts the coordinators of partitions that it leads, and runs the
+//!    controller. It answers Metadata and Fetch requests that need not wait any longer, and sends transaction markers.
 //! 6. It repeats steps 3 to 5 while there is work, at most [`ROUND_PASSES_MAX`] times.
 
 mod acknowledgements;
@@ -99,6 +98,7 @@ use crate::output::Outputs;
 use crate::partition::{Asker, Producers};
 use crate::raft::{RaftGroup, ReadDone};
 use crate::time::{Instant, Now};
+use crate::tracked::Tracked;
 use before_registration::BeforeRegistration;
 use codecs::CodecNews;
 use first_leaders::FirstLeaders;
@@ -119,12 +119,12 @@ pub struct Broker {
     /// Replicas and what this broker knows of the cluster.
     pub(crate) local: Local,
     /// Requests that came before this broker registered with the controller.
-    pub(crate) before_registration: BeforeRegistration,
+    pub(crate) before_registration: Tracked<BeforeRegistration>,
     /// Metadata requests that wait for the first leaders of new partitions.
-    pub(crate) first_leaders: FirstLeaders,
+    pub(crate) first_leaders: Tracked<FirstLeaders>,
     /// Requests that wait.
-    pub(crate) parking: Parking<Work>,
-    pub(crate) sessions: FetchSessions,
+    pub(crate) parking: Tracked<Parking<Work>>,
+    pub(crate) sessions: Tracked<FetchSessions>,
     /// Who waits for each read and search that is under way, by token.
     reads: BTreeMap<u64, Asker>,
     read_next: u64,
@@ -167,11 +167,11 @@ pub struct Broker {
     refused_topic: Option<RefusedTopic>,
     /// Changes of groups and transactions for the operator's log, until the shell takes them.
     coordinator_news: CoordinatorNews,
-    coordinators: coordinators::Coordinators,
+    coordinators: Tracked<coordinators::Coordinators>,
     group_lag: group_lag::GroupLag,
     markers: markers::Markers,
     /// Requests that wait until a transaction is confirmed.
-    pub(crate) verification: Verification,
+    pub(crate) verification: Tracked<Verification>,
     verification_questions: VerificationQuestions,
     security_told: security::SecurityTold,
     throttling: quotas::Throttling,
@@ -223,25 +223,28 @@ impl Broker {
     /// When to send a tick at the latest.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Deadline> {
-        let at = |at, reason| Deadline { at, reason };
-        [
-            self.has_round_work().then(|| at(Instant(0), "work left over from the last round")),
-            self.local.replicas.next_deadline().map(|i| at(i, "a raft tick")),
-            self.local.controller.next_deadline().map(|i| at(i, "the controller")),
-            self.parking.next_deadline().map(|i| at(i, "the patience of a parked request")),
-            self.coordinators.next_deadline().map(|i| at(i, "a timer of a coordinator")),
-            self.group_lag_due().map(|i| at(i, "the lag of consumer groups")),
-            self.markers.next_deadline().map(|i| at(i, "markers that end transactions")),
-            self.verification.next_deadline().map(|i| at(i, "a question about a transaction")),
-            self.local.leaders.has_news().then(|| at(self.spread_at, "leadership news for the other brokers")),
-            self.leader_rebalance_due().map(|i| at(i, "the balance of leaderships")),
-            Some(at(self.compactions.next_deadline(), "a look at compaction")),
-            Some(at(self.retention_at, "a look at retention")),
-            self.stopping.deadline().map(|i| at(i, "leaderships to be taken over before the stop")),
-        ]
-        .into_iter()
-        .flatten()
-        .min_by_key(|deadline| deadline.at)
+        let mut first: Option<Deadline> = None;
+        let mut due = |at: Option<Instant>, reason| {
+            if let Some(at) = at
+                && first.as_ref().is_none_or(|first| at < first.at)
+            {
+                first = Some(Deadline { at, reason });
+            }
+        };
+        due(self.has_round_work().then_some(Instant(0)), "work left over from the last round");
+        due(self.local.replicas.next_deadline(), "a raft tick");
+        due(self.local.controller.next_deadline(), "the controller");
+        due(self.parking.next_deadline(), "the patience of a parked request");
+        due(self.coordinators.next_deadline(), "a timer of a coordinator");
+        due(self.group_lag_due(), "the lag of consumer groups");
+        due(self.markers.next_deadline(), "markers that end transactions");
+        due(self.verification.next_deadline(), "a question about a transaction");
+        due(self.local.leaders.has_news().then_some(self.spread_at), "leadership news for the other brokers");
+        due(self.leader_rebalance_due(), "the balance of leaderships");
+        due(Some(self.compactions.next_deadline()), "a look at compaction");
+        due(Some(self.retention_at), "a look at retention");
+        due(self.stopping.deadline(), "leaderships to be taken over before the stop");
+        first
     }
 
     /// The birth number of the cluster that the data folder belongs to; 0 for an empty folder.
@@ -278,6 +281,11 @@ impl Broker {
         self.local.replicas.group(log_id).map(RaftGroup::members)
     }
 
+    /// Grows whenever a coordinator may have changed.
+    pub(crate) fn coordinators_revision(&self) -> u64 {
+        self.coordinators.revision()
+    }
+
     /// The producers of a log as its committed entries define them, for checkers.
     #[must_use]
     pub fn producers(&self, log_id: LogId) -> Option<&ProducerTable> {
@@ -288,6 +296,12 @@ impl Broker {
     #[must_use]
     pub fn groups(&self, log_id: LogId) -> Option<&Groups> {
         self.coordinators.groups.runtime.state(log_id)
+    }
+
+    /// The leader of a log as this broker knows it, for checkers.
+    #[must_use]
+    pub fn leadership(&self, log_id: LogId) -> Option<&crate::partition::Leadership> {
+        self.local.leaders.get(log_id)
     }
 
     /// The cluster's state as this broker knows it, for checkers.

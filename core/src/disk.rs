@@ -1,6 +1,7 @@
 //! Describes disk I/O as plain data: the broker's files, the operations that the broker requests, and their completions.
 //!
-//! Performs nothing and knows no paths. The host maps a [`FileName`] to a path in its data folder and keeps these promises:
+//! This module does no I/O and knows no paths. The *host* (the server or simulator) maps a [`FileName`] to a path in its data
+//! folder and keeps these promises:
 //! - It performs appends to one file in the order in which the core issued them. All other operations may run in any order and in
 //!   parallel. So the core waits for a completion before it issues an operation that must come later.
 //! - A [`DiskAction::Append`] completes twice. `Written` means that the bytes are in the page cache: they are readable and
@@ -15,8 +16,8 @@
 //!   that the broker stops to append.
 //! - The host reports a failed operation once and performs no further ones. The core then stops. The broker never retries an
 //!   fsync: after a failure, the next one may succeed without writing the bytes.
-//! - If a further data folder fails, the host first reports its logs with [`FolderNews::Offline`]. Then it completes each of their
-//!   open and later operations, usually with `Abandoned`. It still performs `RemoveLog`.
+//! - If a data folder other than the first one fails, the host first reports its logs with [`FolderNews::Offline`]. Then it
+//!   completes each of their open and later operations, usually with `Abandoned`. It still performs `RemoveLog`.
 
 mod folders;
 

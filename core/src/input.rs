@@ -1,9 +1,9 @@
 //! Defines everything that a broker receives from its *host*: the server or simulator that does the network and disk I/O.
 //!
-//! The host promises three orders. Requests of one connection arrive in the order of their numbers. Frames from one peer and one
-//! [`crate::output::PeerClass`] arrive in the order in which the peer sent them; some may be missing, but none is damaged,
-//! because the host checks their checksum. Completions of appends to one file arrive in the order of issue. There are no other
-//! promises.
+//! The server or simulator delivers inputs in order in three cases. Requests of one connection arrive in the order of their
+//! numbers. Frames from one peer and one [`crate::output::PeerClass`] arrive in the order in which the peer sent them; some may
+//! be missing, but none is damaged, because the host checks their checksum. Completions of appends to one file arrive in the
+//! order of issue. There are no other promises.
 
 use crate::api::ClientRequest;
 use crate::disk::{DiskDone, FolderNews};

@@ -1,50 +1,120 @@
 //! Checks the invariants that span several modules. They hold after each pass of the broker's main loop (a *round*).
 //!
-//! The simulator checks them after every round, and so do tests. The checks change nothing, so a run is the same with and without
-//! them. Each module checks its own promises with its `check_*` functions.
+//! The simulator checks these invariants after every pass of the main loop, and so do tests. The checks change nothing, so a run
+//! is the same with and without them. Each module checks its own promises with its `check_*` functions. [`Checked`] repeats a
+//! check only when a value that the check reads may have changed.
 //!
-//! - every log: `log_start ≤ high_watermark ≤ log_end`
-//! - every open transaction of committed records begins below the high watermark, so the last stable offset is not above it (I8)
-//! - askers wait only for logs that this broker leads, in log order, for entries that are in the log
-//! - nobody waits for a committed entry, unless min.insync.replicas demands more replicas than a commit proves
-//! - every unsettled part of a parked produce request waits for exactly one batch, so no request waits for ever
-//! - a partition's fetchers are parked fetches whose answer is not due
-//! - the uncommitted batches of producers are in the log, in order
-//! - everything that `limits` bounds is within its bound (I16): tails, parked and held requests, fetch sessions, producers
-//! - the leader table is never behind this broker's own replicas, and names this broker for the term in which it leads
+//! - In every log, `log_start ≤ high_watermark ≤ log_end`.
+//! - Every open transaction of committed records begins below the high watermark, so the last stable offset is not above it.
+//! - Requests wait only for logs that this broker leads, in log order, and for entries that are in the log.
+//! - No request waits for a committed entry, unless `min.insync.replicas` demands more replicas than a commit proves.
+//! - Every unanswered partition of a waiting Produce request waits for exactly one batch, so no request waits for ever.
+//! - A partition lists only Fetch requests that still wait, and whose response is not due yet.
+//! - The uncommitted batches of idempotent producers are in the log, in order.
+//! - Everything is within its bound in `limits`: entries in memory, waiting requests, fetch sessions, producers.
+//! - The table of leaders is never older than this broker's own replicas, and names this broker for each term in which it leads.
 
 use crate::broker::Broker;
 use crate::broker::work::Work;
 use crate::controller::ControllerRevision;
+use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::limits::{BATCHES_PER_PRODUCER, FETCH_SESSION_PARTITIONS_MAX, PRODUCERS_PER_PARTITION_MAX, REQUESTS_IN_FLIGHT_MAX};
 use crate::partition::{Asker, Partition, Producers};
 use crate::raft::RaftGroup;
 use std::collections::BTreeSet;
 
-/// Every so many rounds the controller is checked even if its revision says that nothing changed.
-const CONTROLLER_ROUNDS_MAX: u32 = 16;
-
 /// What was already checked of one life of a broker.
 #[derive(Debug, Default)]
 pub struct Checked {
     controller: Option<ControllerRevision>,
-    rounds: u32,
+    /// Revisions of the other parts of the broker.
+    requests: Option<[u64; 6]>,
+    partitions: Option<u64>,
+    leaders: Option<u64>,
+    /// All logs, ascending.
+    logs: Vec<LogState>,
+    /// Whether askers waited for a partition. Their checks read more of its log than [`LogState`] has.
+    has_acks: bool,
+}
+
+/// The values of a log that the checks of its producers and of the leader table read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct LogState {
+    log_id: LogId,
+    term: Term,
+    leader: Option<BrokerId>,
+    is_leader: bool,
+    last_index: Index,
+    high_watermark: Offset,
 }
 
 impl Checked {
-    /// Checks all of them. Those of the controller compare its whole state, so they run only when its revision changed, and now
-    /// and then.
+    /// Checks all of them, except those whose values are the same as at the last call.
     ///
     /// # Panics
     /// When one is broken, with the values.
     pub fn check_round(&mut self, broker: &Broker) {
-        let revision = Some(broker.local.controller.revision());
-        self.rounds += 1;
-        if self.controller != revision || self.rounds == CONTROLLER_ROUNDS_MAX {
+        if is_news(&mut self.controller, broker.local.controller.revision()) {
             broker.local.controller.check_invariants();
-            *self = Checked { controller: revision, rounds: 0 };
         }
-        check_between_modules(broker);
+        let has_new_partitions = is_news(&mut self.partitions, broker.local.partitions.revision());
+        let has_new_leaders = is_news(&mut self.leaders, broker.local.leaders.revision());
+        let (mut count, mut has_other_logs) = (0, false);
+        for raft in broker.local.replicas.groups() {
+            check_offsets(raft);
+            raft.log().check_tail();
+            let state = LogState {
+                log_id: raft.id(),
+                term: raft.term(),
+                leader: raft.leader(),
+                is_leader: raft.is_leader(),
+                last_index: raft.log().last_index(),
+                high_watermark: raft.high_watermark(),
+            };
+            let before = self.logs.get(count).copied();
+            let is_changed = before != Some(state);
+            if is_changed || has_new_leaders {
+                check_leader_table(broker, raft);
+            }
+            if (is_changed || has_new_partitions)
+                && let Some(producers) = broker.local.partitions.producers(raft.id())
+            {
+                check_producers(producers, raft);
+            }
+            has_other_logs |= before.is_none_or(|before| before.log_id != state.log_id);
+            match self.logs.get_mut(count) {
+                Some(known) => *known = state,
+                None => self.logs.push(state),
+            }
+            count += 1;
+        }
+        has_other_logs |= count < self.logs.len();
+        self.logs.truncate(count);
+        let requests = [
+            broker.before_registration.revision(),
+            broker.first_leaders.revision(),
+            broker.parking.revision(),
+            broker.sessions.revision(),
+            broker.verification.revision(),
+            broker.coordinators_revision(),
+        ];
+        let has_new_requests = is_news(&mut self.requests, requests);
+        if has_new_requests || has_other_logs {
+            check_requests(broker);
+        }
+        if has_new_requests || has_new_partitions {
+            check_waiting(broker);
+        }
+        if has_new_partitions || self.has_acks {
+            self.has_acks = false;
+            for partition in broker.local.partitions.iter().filter(|partition| !partition.acks.is_empty()) {
+                self.has_acks = true;
+                partition.acks.check_order();
+                if let Some(raft) = broker.local.replicas.group(partition.log_id) {
+                    check_acks(partition, raft);
+                }
+            }
+        }
     }
 }
 
@@ -53,33 +123,33 @@ impl Checked {
 /// # Panics
 /// When one is broken, with the values.
 pub fn check_invariants(broker: &Broker) {
-    broker.local.controller.check_invariants();
-    check_between_modules(broker);
+    Checked::default().check_round(broker);
 }
 
-fn check_between_modules(broker: &Broker) {
+/// Remembers a revision. Returns whether it differs from the last one.
+fn is_news<T: Copy + PartialEq>(known: &mut Option<T>, revision: T) -> bool {
+    known.replace(revision) != Some(revision)
+}
+
+fn check_requests(broker: &Broker) {
     broker.before_registration.check_invariants();
     broker.first_leaders.check_invariants(&broker.parking);
     broker.parking.check_invariants();
-    broker.local.partitions.check_invariants();
     broker.sessions.check_invariants();
     broker.verification.check_invariants();
     check_bounds(broker);
-    for raft in broker.local.replicas.groups() {
-        check_offsets(raft);
-        check_leader_table(broker, raft);
-        raft.log().check_tail();
-        if let Some(producers) = broker.local.partitions.producers(raft.id()) {
-            check_producers(producers, raft);
-        }
-    }
+    broker.check_coordinators();
+}
+
+/// The partitions and the parked requests agree on who waits.
+fn check_waiting(broker: &Broker) {
+    broker.local.partitions.check_invariants();
     let mut waiting = BTreeSet::new();
     for partition in broker.local.partitions.iter() {
-        partition.acks.check_order();
-        if let Some(raft) = broker.local.replicas.group(partition.log_id) {
-            check_acks(partition, raft);
-        }
         check_fetchers(broker, partition);
+        if !partition.has_askers() {
+            continue;
+        }
         for asker in partition.askers() {
             // A transaction has a marker in each of its partitions.
             let is_marker = matches!(asker, Asker::Marker { .. });
@@ -87,7 +157,6 @@ fn check_between_modules(broker: &Broker) {
         }
     }
     check_parked(broker, &waiting);
-    broker.check_coordinators();
 }
 
 fn check_bounds(broker: &Broker) {
@@ -130,9 +199,6 @@ fn check_producers(producers: &Producers, raft: &RaftGroup) {
 }
 
 fn check_acks(partition: &Partition, raft: &RaftGroup) {
-    if partition.acks.is_empty() {
-        return;
-    }
     let commit = raft.view().commit;
     for appended in partition.acks.iter() {
         assert!(raft.is_leader(), "{:?}: {appended:?} waits for a broker that does not lead", partition.log_id);
@@ -171,19 +237,20 @@ fn check_parked(broker: &Broker, waiting: &BTreeSet<Asker>) {
 
 #[cfg(test)]
 mod tests {
-    //! Each relation is broken once on purpose: a check that can't fire proves nothing.
+    //! Each relation is broken once on purpose: a check that can't fire proves nothing. The checks have seen the intact
+    //! broker before, so they must also notice the change.
 
     use super::*;
     use crate::broker::rig::Rig;
-    use crate::ids::{Index, LogId, Offset, Term};
     use crate::partition::{Appended, Leadership, Tell};
 
-    fn rig() -> (Rig, LogId) {
+    fn rig() -> (Rig, LogId, Checked) {
         let mut rig = Rig::new();
         rig.topic("orders", 1, &[]);
         let log_id = rig.broker.local.partitions.iter().next().expect("one partition").log_id;
-        check_invariants(&rig.broker);
-        (rig, log_id)
+        let mut checked = Checked::default();
+        checked.check_round(&rig.broker);
+        (rig, log_id, checked)
     }
 
     fn appended(index: u64, term: Term) -> Appended {
@@ -199,44 +266,44 @@ mod tests {
     #[test]
     #[should_panic(expected = "is not in the log")]
     fn an_asker_for_an_entry_that_is_not_there() {
-        let (mut rig, log_id) = rig();
+        let (mut rig, log_id, mut checked) = rig();
         let term = rig.broker.local.replicas.group(log_id).expect("a replica").term();
         rig.broker.local.partitions.get_mut(log_id).expect("a partition").acks.wait_committed(appended(1000, term));
-        check_invariants(&rig.broker);
+        checked.check_round(&rig.broker);
     }
 
     #[test]
     #[should_panic(expected = "is of another leadership")]
     fn an_asker_of_an_earlier_leadership() {
-        let (mut rig, log_id) = rig();
+        let (mut rig, log_id, mut checked) = rig();
         rig.broker.local.partitions.get_mut(log_id).expect("a partition").acks.wait_committed(appended(2, Term(1)));
-        check_invariants(&rig.broker);
+        checked.check_round(&rig.broker);
     }
 
     #[test]
     #[should_panic(expected = "is committed")]
     fn an_asker_that_was_forgotten() {
-        let (mut rig, log_id) = rig();
+        let (mut rig, log_id, mut checked) = rig();
         let term = rig.broker.local.replicas.group(log_id).expect("a replica").term();
         rig.broker.local.partitions.get_mut(log_id).expect("a partition").acks.wait_committed(appended(2, term));
-        check_invariants(&rig.broker);
+        checked.check_round(&rig.broker);
     }
 
     #[test]
     #[should_panic(expected = "a fetcher is parked")]
     fn a_fetcher_that_is_gone() {
-        let (mut rig, log_id) = rig();
+        let (mut rig, log_id, mut checked) = rig();
         rig.broker.local.partitions.get_mut(log_id).expect("a partition").fetchers.insert(99);
-        check_invariants(&rig.broker);
+        checked.check_round(&rig.broker);
     }
 
     #[test]
     #[should_panic(expected = "this broker leads")]
     fn a_leader_table_that_names_another() {
-        let (mut rig, log_id) = rig();
+        let (mut rig, log_id, mut checked) = rig();
         let term = rig.broker.local.replicas.group(log_id).expect("a replica").term();
         let wrong = Leadership { term, leader: None, in_sync: Vec::new() };
         rig.broker.local.leaders.observe(log_id, wrong, Tell::Nobody);
-        check_invariants(&rig.broker);
+        checked.check_round(&rig.broker);
     }
 }

@@ -5,8 +5,8 @@
 //! of entropy. It never waits, and never retries a disk operation. It does not know whether it runs on a real machine or in a
 //! simulator. Two runs with the same configuration and the same inputs give the same outputs, byte for byte.
 //!
-//! The interface, then the modules from the top down. A module imports only from lines below its own; `tests/src/tidy/layers.rs`
-//! has the exact order:
+//! The table lists the interface of this crate, and then its modules from the top layer down. A module imports only from lines
+//! below its own; `tests/src/tidy/layers.rs` has the exact order:
 //!
 //! | module | what |
 //! |---|---|
@@ -48,6 +48,7 @@ pub mod random;
 pub mod record;
 pub mod security;
 pub mod time;
+mod tracked;
 
 /// The wire protocol: a package of its own (`core/protocol`), below all modules.
 pub use ottla_protocol as protocol;

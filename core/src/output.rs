@@ -1,9 +1,9 @@
 //! Defines everything that a broker asks its *host* to do. The host is the server or simulator that does the network and disk
 //! I/O.
 //!
-//! The host may perform outputs in any order, in parallel or late. Only two orders matter: appends to one file, and replies of
-//! one connection, which sorts them by request number. If an output depends on another one, the core holds it back until that one
-//! is complete. The simulator shuffles outputs to prove it.
+//! The server or simulator may perform the broker's outputs in any order, in parallel or late. Only two orders matter: appends to
+//! one file, and replies of one connection, which sorts them by request number. If an output depends on another one, the broker
+//! holds it back until that one is complete. The simulator shuffles outputs to prove it.
 
 use crate::disk::{DiskOp, FolderOrder};
 use crate::error::Fatal;

@@ -1,7 +1,7 @@
 //! Generates random numbers from a seed. Callers use a numbered stream, or draw by key if the order of their draws may change.
 //!
-//! Reduces numbers to a range with its own code, so that an updated dependency does not change what old seeds do. New streams get
-//! new numbers; old ones keep theirs.
+//! The generator reduces numbers to a range with its own code, so that an updated dependency does not change what a seed does. A
+//! new stream of random numbers gets a new stream number, and old streams keep theirs.
 
 use crate::protocol::Uuid;
 use rand_chacha::ChaCha8Rng;

@@ -1,4 +1,4 @@
-//! Time in the core is an argument of every call. The core never reads a clock.
+//! The broker's state machine never reads a clock. Every call passes it the current time.
 //!
 //! There are two clocks, because they fail differently. [`Instant`] only moves forward while the process runs, and drives all
 //! timeouts. [`WallTime`] may jump in both directions. It is used only for record timestamps and for times that users see.

@@ -1,9 +1,9 @@
 //! [`Arrivals`]: the quotas of new connections, for the broker, for each listener, and for each client address.
 //!
-//! A quota of R lets R connections in at once, and then one every 1/R seconds.
+//! A quota of R connections per second lets R connections in at once, and then one every 1/R seconds.
 //! - Above the quota of the broker or a listener, the listener accepts more slowly. It closes no connection.
-//! - Above the quota of its address, a connection waits up to [`ARRIVAL_DELAY_MS_MAX`]. If its turn has not come by then, the broker
-//!   closes it. Other addresses do not wait for it.
+//! - Above the quota of its address, a connection waits up to [`ARRIVAL_DELAY_MS_MAX`]. If its turn has not come by then, the
+//!   broker closes it. Other addresses do not wait for it.
 //!
 //! Source: KIP-612; Kafka `ConnectionQuotas`. Kafka measures over ten seconds, so it allows ten times the burst.
 

@@ -1,4 +1,4 @@
-//! Writes the core's events to the audit log.
+//! Writes the authorizer's decisions to the audit log.
 
 use ottla_core::security::AuditEvents;
 use ottla_core::security::{AuditEvent, Audited};

@@ -1,9 +1,9 @@
-//! [`Chronicle`]: makes [`Event`]s of the changes of a broker: registration, fencing, the active controller, leaders, replicas, the
-//! disk, changes by clients, the steps of a shutdown.
+//! [`Chronicle`]: turns the changes of a broker into [`Event`]s for the log and the console's timeline. It covers registration,
+//! fencing, the active controller, leaders, replicas, the disk, changes by clients, and the steps of a shutdown.
 //!
-//! After each round it compares the broker's state with the one before. It writes each event to the log, and keeps those of the
-//! timeline until its owner takes them. It only watches: the broker decides the same without it. The log has at most one line
-//! about leaders per second, and single partitions at debug level only.
+//! After each pass of the broker's main loop, the chronicle compares the broker's state with the one before. It logs each event,
+//! and keeps the events for the console's timeline until its owner takes them. It only watches: the broker decides the same
+//! without it. The log has at most one line about leaders per second, and single partitions at debug level only.
 
 mod changes;
 mod disk_probe;

@@ -1,15 +1,18 @@
 //! Runs the tasks of client connections. One task accepts connections, and one closes idle and abusive connections. Each
 //! connection has one task that reads and one that writes.
 //!
-//! [`Connection`] knows the meaning of bytes, and the core that of requests. The connection's task decodes a request and checks its records
-//! before the node sees it. For a topic with `compression.type`, [`Host::work`] recompresses the batches; only this connection waits.
-//! Each thread that serves clients has one [`Clients`] registry (`shards.rs`). The bounds hold for all of them together (`census.rs`).
-//! - Open connections ≤ `connections_max`. At the bound, a new connection replaces the oldest one that has not sent a request; if there is
-//!   none, the new one is closed. So is a connection above `connections_per_address_max`.
-//! - Bytes of requests ≤ `queued_bytes_max` + one frame. At the bound, connections finish the frames that they have started and read no more.
-//! - A closed connection keeps its seat and its queued bytes until the node has taken its last input.
-//! - A frame arrives within [`FRAME_MS_MAX`] (or `idle_ms_max`, if that is shorter) plus one millisecond for every 64 bytes. A write ends
-//!   within [`WRITE_MS_MAX`]. A client without open requests sends one within `idle_ms_max`. Otherwise the connection is closed.
+//! A connection's task decodes each request with [`Connection`], and checks its records, before the broker's main loop (the
+//! *node*) sees it. For a topic with `compression.type`, [`Host::work`] recompresses the batches; only this connection waits.
+//! Each thread that serves clients has one [`Clients`] registry (`shards.rs`). The bounds hold for all of them together
+//! (`census.rs`).
+//! - At most `connections_max` connections are open. At the bound, a new connection replaces the oldest one that has not sent a
+//!   request; if there is none, the new one is closed. So is a connection above `connections_per_address_max`.
+//! - Queued requests take at most `queued_bytes_max` bytes, plus one request. At the bound, connections finish the frames that
+//!   they have started and read no more.
+//! - A closed connection counts against both limits until the node has taken its last input.
+//! - A frame arrives within [`FRAME_MS_MAX`] (or `idle_ms_max`, if that is shorter) plus one millisecond for every 64 bytes. A
+//!   write ends within [`WRITE_MS_MAX`]. A client without open requests sends one within `idle_ms_max`. Otherwise the connection
+//!   is closed.
 
 mod admission;
 mod census;

@@ -1,6 +1,7 @@
 //! [`ClientCounters`] and [`Asked`]: count the requests of clients and measure their latencies.
 //!
-//! A client may send any version of ApiVersions. All unsupported versions share one label, so that the labels stay bounded.
+//! A client may send ApiVersions in any version. The metrics count all unsupported versions under one label, so that the number
+//! of labels stays bounded.
 
 use crate::metrics::ClientMetrics;
 use crate::timing::Timing;

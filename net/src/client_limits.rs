@@ -1,6 +1,6 @@
 //! [`ClientLimits`]: the limits of client connections, with Kafka's settings and defaults. A change needs a restart.
 //!
-//! [`crate::connection`] enforces the limits of frames, and `client` those of connections.
+//! [`crate::connection`] enforces the limits on the size of requests, and `client` enforces the limits on connections.
 //!
 //! Source: Kafka `SocketServer` and its `ConnectionQuotas`, `SimpleMemoryPool` (KIP-72), `Selector.IdleExpiryManager`. Differences: a request
 //! must fit into [`REQUEST_BYTES_MAX`], and at most [`CONNECTIONS_MAX`] connections are open, whatever the settings say. Kafka makes a connection

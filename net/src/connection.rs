@@ -1,15 +1,16 @@
 //! [`Connection`]: the state of one client connection, without I/O. It turns bytes into numbered requests, and returns the
 //! responses in request order.
 //!
-//! Sans-IO: knows no socket, no task and no clock. The caller reads into [`Connection::space`], takes requests out, puts replies in and writes
-//! the result. Both the shell and the simulator do so.
+//! A connection's state knows no socket, no task and no clock. The caller reads into [`Connection::space`], takes requests out,
+//! puts replies in and writes the result. Both the server and the simulator do so.
 //! - Request numbers start at 0 without gaps. Replies leave in the order of the numbers.
-//! - The connection closes after it has written the replies to all requests before the fault. It answers no later request.
-//! - Requests in the core ≤ [`REQUESTS_IN_FLIGHT_MAX`], and their bytes ≤ [`REQUEST_BYTES_IN_FLIGHT_MAX`] + one frame. At the bound,
-//!   [`Connection::wants_bytes`] is false.
-//! - Bytes of waiting and expected replies ≤ [`ANSWER_BYTES_IN_FLIGHT_MAX`], or those of a single request. At the bound, the next request
-//!   waits here.
-//! - On a listener with SASL, only ApiVersions leaves before the login (`connection/login.rs`).
+//! - After an invalid request, the connection writes the replies to all earlier requests, and then closes. It answers no later
+//!   request.
+//! - The broker works on at most [`REQUESTS_IN_FLIGHT_MAX`] requests of a connection. They take at most
+//!   [`REQUEST_BYTES_IN_FLIGHT_MAX`] bytes, plus one request. At the bound, [`Connection::wants_bytes`] is false.
+//! - Waiting and expected replies take at most [`ANSWER_BYTES_IN_FLIGHT_MAX`] bytes, unless they answer a single request. At the
+//!   bound, the next request waits here.
+//! - On a listener with SASL, only ApiVersions reaches the broker before the login (`connection/login.rs`).
 //!
 //! Source: Kafka protocol guide, "Network". Kafka's `SocketServer` handles one request after the other; a client sees no difference.
 

@@ -1,7 +1,8 @@
 //! [`CoordinatorChronicle`]: logs why consumer groups rebalance, when they are stable, and which groups this broker coordinates. Also
 //! logs transactions that the broker aborts.
 //!
-//! It logs at most [`LINES_MAX`] changes a second. One more line counts the rest, as soon as that second is over.
+//! The broker logs at most [`LINES_MAX`] changes of groups and transactions per second. When that second is over, one more line
+//! says how many it left out.
 
 use ottla_core::broker::{CoordinatorChange, CoordinatorNews, MemberName, Why};
 use ottla_core::time::Instant;

@@ -1,9 +1,11 @@
 //! [`Event`]: something that happened to a broker, as a value. One table has each event's kind, level, fields and sentence.
 //!
-//! The log, the timeline and the book's table of events all come from this table. It knows no clock and no file.
+//! The log, the timeline and the book's table of events are all generated from this one table of events. This file reads no clock
+//! and writes no file.
 //!
-//! Names of fields have one meaning everywhere. `peer` is the broker that an event is about, if it is not the one that reports
-//! it. The console checks `topic` and `group` against the reader's ACLs. Only `detail` may have further names in its text.
+//! A field name has the same meaning in all events. `peer` is the broker that an event is about, if it is not the one that
+//! reports it. The console checks `topic` and `group` against its user's ACLs. Only the text in `detail` may name further topics
+//! or groups.
 
 use core::fmt;
 use slog::{Level, Logger};

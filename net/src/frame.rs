@@ -1,10 +1,12 @@
 //! [`FrameBuffer`]: splits a byte stream into frames: a four-byte size, then that many bytes.
 //!
-//! Does not know the content of a frame. Sans-IO: the caller reads into [`FrameBuffer::space`] and takes frames out.
+//! The buffer does no I/O, and does not look into frames. The caller reads into [`FrameBuffer::space`] and takes frames out.
 //! - The buffer of a large frame grows as bytes arrive. A size field alone allocates nothing.
-//! - Every frame is the only owner of its memory, so that the core can patch records in place.
-//! - Frames of equal size are not copied: the buffer expects the next frame to be as large as the last one, and reads it into its own memory.
-//! - Memory ≤ 2 × (received bytes in the buffer) + [`FRAME_BYTES_FIRST`] + [`READ_BYTES`], and 0 after [`FrameBuffer::rest`] between frames.
+//! - Every frame is the only owner of its memory, so that the leader can write offsets into the records in place.
+//! - Frames of equal size are not copied: the buffer expects the next frame to be as large as the last one, and reads it into its
+//!   own memory.
+//! - The buffer takes at most twice the bytes that it has received, plus [`FRAME_BYTES_FIRST`] and [`READ_BYTES`]. It takes no
+//!   memory after [`FrameBuffer::rest`] between frames.
 //!
 //! ```text
 //! | 0..4 size, signed, big-endian (Kafka) or little-endian (peers) | 4..4+size the frame |

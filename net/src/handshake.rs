@@ -8,11 +8,12 @@
 //!                                             <-         verdict, proof over both hellos
 //! ```
 //!
-//! A stranger can record the first proof and replay it. That proof only keeps strangers from taking the places of brokers. The later proofs
-//! cover the random values of both sides, so that a replay fails. The dialling broker proves first: a stranger who dials learns nothing that
+//! In the handshake, each broker proves that it knows the cluster's secret. An attacker can record the first proof and replay it,
+//! so that proof only keeps others from using up the places for brokers' connections. The later proofs cover random values of
+//! both sides, so a replay fails. The connecting broker proves itself first, so an attacker who connects learns nothing that
 //! helps to guess the secret. Without a secret, the broker checks addresses instead (`voter_addresses.rs`).
 //!
-//! A verdict is one byte: 0 accepts, any other value is a [`Refusal`].
+//! A broker gives its verdict on the other side in one byte: 0 accepts the connection, and any other value is a [`Refusal`].
 
 use crate::frame::{FrameBuffer, SizeOrder};
 use crate::hello::{Hello, decode_frame, encode_frame};

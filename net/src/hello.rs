@@ -1,6 +1,6 @@
 //! [`Hello`]: the first message on a connection between brokers. This file also defines how brokers frame all their messages.
 //!
-//! Knows neither sockets nor the content of later frames. All numbers are little-endian.
+//! This file knows neither sockets nor the content of the messages after the hello. All numbers are little-endian.
 //!
 //! ```text
 //! frame   | 0..4 size of the rest | 4..8 CRC-32C of the payload | 8.. payload, empty for a heartbeat |
@@ -11,9 +11,10 @@
 //!         | from version 4 on: length u16, address of the sender | fields of later versions |
 //! ```
 //!
-//! Both brokers use the highest version that both speak. A later version may add fields at the end of the hello and must not change those
-//! before. The hello of version 2 has one version number; brokers of version 2 and 3 refuse each other with a clear message.
-//! Version 4 belongs to level 1 of the cluster. When that is finalized, a broker no longer speaks version 3.
+//! Two brokers use the highest protocol version that both speak. A later version may add fields at the end of the hello and must
+//! not change those before. The hello of version 2 has one version number; brokers of version 2 and 3 refuse each other with a
+//! clear message. Version 4 belongs to feature level 1. When the cluster has finalized that level, a broker no longer speaks
+//! version 3.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crc_fast::{CrcAlgorithm, Digest, checksum};

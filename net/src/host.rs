@@ -1,6 +1,7 @@
 //! [`Host`]: the trait through which a broker uses the network, tasks, clocks and disks.
 //!
-//! The trait is small, because tokio and the simulator each implement it. Futures need not be `Send`: each stays on the thread that made it.
+//! The trait `Host` is small, because tokio and the simulator each implement it. Futures need not be `Send`: each stays on the
+//! thread that made it.
 //!
 //! A host guarantees: the monotonic part of [`Host::now`] never goes back; a task given to [`Host::spawn`] runs until it ends or the host is
 //! gone; a dropped [`Writer`] closes its direction of the stream.

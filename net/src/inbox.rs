@@ -1,10 +1,13 @@
 //! [`Inbox`]: the only input queue of a broker. Clients, other brokers, the disk and signals add events, and the main loop takes
 //! them out.
 //!
-//! The queue has no bound of its own, because its sources have one. Requests: [`crate::limits::CONNECTIONS_MAX`] times the in-flight bounds of
-//! a connection, which keeps its seat until the node has taken its last input, and [`crate::limits::CLOSED_BYTES_MAX`].
-//! Frames of peers: [`crate::limits::PEER_UNREAD_BYTES_MAX`]. Disk completions: the operations that the core issued. Requests for
-//! metrics: each reader waits for its answer.
+//! The queue has no limit of its own, because each of its sources has one:
+//! - Requests: at most [`crate::limits::CONNECTIONS_MAX`] connections, each with limited requests in flight. A closed connection
+//!   counts until the main loop has taken its last input. [`crate::limits::CLOSED_BYTES_MAX`] limits the requests of closed
+//!   connections.
+//! - Messages from other brokers: [`crate::limits::PEER_UNREAD_BYTES_MAX`].
+//! - Disk completions: only those of operations that the broker has issued.
+//! - Requests for metrics: each reader waits for its answer.
 
 use crate::metrics::{Glance, Look, NodeMetrics};
 use futures_channel::{mpsc, oneshot};

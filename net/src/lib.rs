@@ -1,9 +1,10 @@
 //! The broker's network layer: connections to clients and other brokers, and the main loop that runs the broker's state machine
 //! (the core).
 //!
-//! The shell decides nothing about records, leadership or offsets. It knows neither an async runtime nor the simulator: the [`Host`] trait is
-//! its only access to network, clock and disk. So the same [`Node`] runs in the binary (tokio) and in the simulator. One thread decides.
-//! Client connections run on it, or on network threads that each serve a [`Shard`]. Other threads (disk completions, signals) send through [`Inbox`].
+//! The network layer decides nothing about records, leadership or offsets. It knows neither an async runtime nor the simulator:
+//! the [`Host`] trait is its only access to network, clock and disk. So the same [`Node`] runs in the binary (tokio) and in the
+//! simulator. One thread runs the broker's state machine. Client connections run on that thread, or on network threads that each
+//! serve a [`Shard`]. Other threads (disk completions, signals) send through [`Inbox`].
 //!
 //! Reading order: [`host`], [`frame`], [`connection`], `client`, [`peer`], [`node`].
 

@@ -1,6 +1,6 @@
 //! [`NodeMetrics`]: the current metric values of a running broker, from its state machine and its network layer.
 //!
-//! The shell counts connections and bytes, and measures all times. `bin/src/metrics/` formats them for Prometheus.
+//! The network layer counts connections and bytes, and measures all times. `bin/src/metrics/` formats them for Prometheus.
 
 use crate::timing::Timing;
 use futures_channel::oneshot;

@@ -1,8 +1,8 @@
 //! [`Node`]: the main loop of a broker. Each pass (a round) gives the inputs to the broker's state machine (the core), and
 //! carries out its outputs.
 //!
-//! It decides nothing and knows no runtime: the binary and the simulator run it over different [`Host`]s. A round takes all waiting inputs up
-//! to a bound. So batches grow under load, and an idle broker answers at once.
+//! The main loop makes no decisions itself, and knows no async runtime: the binary and the simulator run it over different
+//! [`Host`]s. Each pass takes all waiting inputs up to a bound. So batches grow under load, and an idle broker answers at once.
 
 mod gateway;
 mod look;

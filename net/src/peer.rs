@@ -1,17 +1,22 @@
 //! [`Peers`]: the connections to the other brokers (peers). A broker opens two to each peer: one for control messages and one for
 //! data.
 //!
-//! Each broker connects to every other one and sends on its own connections. On accepted ones it receives, and sends heartbeats only. This
-//! module does not know the content of frames. The transport may lose frames; it never damages them or reorders them within a class.
-//! - A connection carries frames only after both brokers have authenticated (`handshake.rs`): right cluster, right broker, known version.
-//! - A new accepted connection of a peer and class replaces the earlier one, so that frames of an earlier process never follow those of a
-//!   later one.
-//! - If two processes have the same broker id, the one at the address in `controller.quorum.voters` is the broker. The other one is refused.
-//! - The core receives `PeerUp` when both classes are connected, and `PeerDown` when one breaks. Then this broker reconnects both.
-//! - Waiting frames of a peer and class ≤ [`PEER_OUTBOX_BYTES_MAX`](crate::limits::PEER_OUTBOX_BYTES_MAX). Beyond that, the outbox drops
-//!   frames. Once it is empty, the core receives `PeerDown` and `PeerUp`, so that raft probes for the missing entries.
+//! Each broker connects to every other one and sends on its own connections. On accepted ones it receives, and sends heartbeats
+//! only. This module does not know the content of frames. The transport may lose frames; it never damages them or reorders them
+//! within a *class* (control or data).
+//! - A connection carries frames only after both brokers have authenticated (`handshake.rs`): right cluster, right broker, known
+//!   version.
+//! - A new accepted connection of a peer and class replaces the earlier one, so that frames of an earlier process never follow
+//!   those of a later one.
+//! - If two processes have the same broker id, the one at the address in `controller.quorum.voters` is the broker. The other one
+//!   is refused.
+//! - The broker's state machine receives `PeerUp` when both classes are connected, and `PeerDown` when one breaks. Then this
+//!   broker reconnects both.
+//! - At most [`PEER_OUTBOX_BYTES_MAX`](crate::limits::PEER_OUTBOX_BYTES_MAX) bytes wait for each connection. Beyond that, its
+//!   queue drops frames. Once the queue is empty, the state machine receives `PeerDown` and `PeerUp`, so that raft probes for the
+//!   missing entries.
 //!
-//! Source: replication design, peer transport. TCP alone detects a network partition after minutes, hence the heartbeats.
+//! Brokers send heartbeats on these connections, because TCP alone would take minutes to detect a network partition.
 
 mod accepting;
 mod directory;

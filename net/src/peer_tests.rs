@@ -1,4 +1,4 @@
-//! Connections between brokers, without a network.
+//! Tests the connections between brokers, without a real network.
 
 use super::accepting::let_in;
 use super::*;

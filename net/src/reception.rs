@@ -1,7 +1,7 @@
 //! [`Reception`]: the things that all threads with client connections share to let clients in: SASL settings, credentials, quotas of
 //! new connections, and the logs of logins.
 //!
-//! A thread comes here only while a connection opens or logs in. Requests never do.
+//! A network thread uses this shared state only while a connection opens or logs in. Other requests never need it.
 
 mod passwords;
 

@@ -1,7 +1,7 @@
 //! [`Secret`]: the secret of a cluster (`ottla.cluster.secret`), and proofs that a broker knows it.
 //!
-//! A proof is an HMAC-SHA-256 over a purpose and some bytes. The purpose keeps a stranger from using one kind of message as another kind.
-//! `Debug` and `Display` hide the secret.
+//! A broker proves that it knows the secret with an HMAC-SHA-256 over some bytes and a label for their purpose. The label keeps
+//! an attacker from using one kind of message as another kind. `Debug` and `Display` hide the secret.
 
 use core::fmt;
 use hmac::{Hmac, KeyInit, Mac};

@@ -1,7 +1,8 @@
 //! [`Strangers`]: a bounded set of connections that have not authenticated yet. When the set is full, the broker closes the
 //! oldest.
 //!
-//! A broker sends its hello at once, and a silent stranger soon is the oldest one. So silent connections can't lock out a broker.
+//! A real broker sends its first message at once. A connection that stays silent soon becomes the oldest one, and is closed
+//! first. So silent connections can't lock out a broker.
 
 use crate::bell::Bell;
 use core::cell::{Cell, RefCell};

@@ -1,9 +1,9 @@
 //! [`Timing`]: keeps a histogram of durations since the broker started, and quantiles for the last one to two minutes.
 //!
-//! Buckets grow by a quarter of a power of two, so a quantile is at most a quarter too high. Fixed size, no allocation after the first.
-//! Knows no clock: callers pass the time.
+//! The histogram has four buckets for each power of two, so a quantile is at most 25 % too high. It has a fixed size, and
+//! allocates memory only once. It reads no clock: callers pass the time.
 //!
-//! Source: the idea of HdrHistogram; Kafka's meters weigh recent values more as well, by an exponential decay.
+//! The buckets follow the idea of HdrHistogram. Kafka's metrics also prefer recent values, but by an exponential decay.
 
 /// Buckets per power of two.
 const STEPS: usize = 4;

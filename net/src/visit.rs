@@ -1,11 +1,13 @@
-//! [`Visit`]: the first message on a gateway connection, after the handshake of brokers. It names the user for whom a broker acts.
+//! [`Visit`]: the first message after the handshake, when one broker's console connects to another broker. It names the console's
+//! user, for whom the connecting broker acts.
 //!
 //! ```text
 //! | 0 errand: 0 Kafka requests, 1 questions | 1 proof: 0 none, 1 certificate, 2 SASL, 3 delegation token
 //! | texts, each a length u16 and UTF-8: the user's IP address, the listener, the principal, then each group |
 //! ```
 //!
-//! Source: KIP-590. Kafka's Envelope carries principal and address with each request; a visit names them once for its connection.
+//! Source: KIP-590. Kafka's Envelope carries principal and address with each request. Ottla names them once for the whole
+//! connection.
 
 use bytes::{Buf, BufMut, Bytes};
 use core::net::IpAddr;

@@ -1,7 +1,8 @@
 //! [`VoterAddresses`]: the IP addresses from which a broker accepts connections of other brokers when `ottla.cluster.secret` is
-//! not set. With a secret, connections from these addresses do not compete with those of others.
+//! not set. With a secret, connections from other addresses can't crowd out connections from these.
 //!
-//! A connection from an unknown address makes the broker resolve all names again, because a restarted container may have a new address.
+//! A connection from an unknown address makes the broker resolve the host names of all brokers again, because a restarted
+//! container may have a new address.
 
 use crate::host::Host;
 use core::cell::{Cell, RefCell};

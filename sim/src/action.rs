@@ -1,6 +1,6 @@
 //! The actions that a simulated client asks of its host, and their results. The client itself does no I/O.
 //!
-//! Knows neither the content of requests nor how frames travel.
+//! These actions treat a request as plain bytes, and do not say how the bytes travel.
 
 use crate::check::promises::Note;
 use bytes::Bytes;

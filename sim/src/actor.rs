@@ -1,52 +1,99 @@
-//! The simulated programs that use the cluster: plain clients, members of consumer groups, transactional producers and
-//! `read_committed` consumers. A host performs their actions.
+//! The simulated programs that use the cluster: plain clients, idempotent and transactional producers, members of consumer groups,
+//! `read_committed` consumers, and the inspector. A host performs their actions.
 
 use crate::action::{Action, Outcome};
+use crate::agenda::Agenda;
+use crate::cast::{INSPECTOR, Role};
 use crate::check::breach::Breach;
-use crate::client::{Client, Shared};
+use crate::client::{self, Client, Shared};
 use crate::committed::Committed;
-use crate::member::Member;
+use crate::idempotent::Idempotent;
+use crate::member::{self, Member};
 use crate::plan::Plan;
-use crate::transactional::Transactional;
+use crate::transactional::{self, Transactional};
+use ottla_plan::ClientKind;
 
 /// One program.
 #[derive(Debug)]
 pub(crate) enum Actor {
     Client(Box<Client>),
+    Idempotent(Box<Idempotent>),
     Member(Box<Member>),
     Transactional(Box<Transactional>),
     Committed(Box<Committed>),
+    /// The plain client of the final checks, and the consumer of committed records that follows it.
+    Inspector(Box<Client>, Box<Committed>),
 }
 
 impl Actor {
-    /// All programs of a run, the clients first.
-    pub(crate) fn all(seed: u64, plan: &Plan) -> Vec<Actor> {
-        let brokers = plan.shape.brokers;
-        let clients = (0..plan.clients).map(|id| Actor::Client(Box::new(Client::new(seed, id, brokers, plan.workload))));
-        let places = plan.groups.iter().flat_map(|group| (0..group.members).map(move |number| (group, number)));
-        let members = (plan.clients..).zip(places);
-        let members = members.map(|(id, (group, number))| Actor::Member(Box::new(Member::new(seed, id, plan, group, number))));
-        let producers = plan.transactional.producers;
-        let first = plan.shape.clients - plan.transactional.programs();
-        let transactional = (0..producers).map(|n| Actor::Transactional(Box::new(Transactional::new(seed, first + n, plan, n))));
-        let reader = (producers > 0).then(|| Actor::Committed(Box::new(Committed::new(seed, first + producers, plan))));
-        clients.chain(members).chain(transactional).chain(reader).collect()
+    /// The programs of a run that use the network, each with the number of its client. The inspector is the last one.
+    pub(crate) fn all(seed: u64, plan: &Plan) -> Vec<(usize, Actor)> {
+        let (brokers, cast) = (plan.shape.brokers, &plan.cast);
+        let mut all: Vec<_> = cast.roles.iter().filter_map(|role| Some((role.id, Actor::of(seed, plan, role)?))).collect();
+        let agenda = || Agenda::new(seed, INSPECTOR, Vec::new());
+        let is_by_name = cast.roles.iter().any(|role| matches!(role.kind, ClientKind::Plain { has_epochs_by_name: true, .. }));
+        let client = Client::inspector(INSPECTOR, brokers, agenda(), is_by_name && plan.shape.raft.pre_vote);
+        let consumer = Committed::last(INSPECTOR, brokers, agenda(), cast.topics_of_transactions());
+        all.push((INSPECTOR, Actor::Inspector(Box::new(client), Box::new(consumer))));
+        all
+    }
+
+    fn of(seed: u64, plan: &Plan, role: &Role) -> Option<Actor> {
+        let (id, brokers, agenda, is_last) = (role.id, plan.shape.brokers, role.agenda(seed), plan.cast.is_last(role));
+        Some(match role.kind.clone() {
+            ClientKind::Plain { timeout_us, has_sessions, has_epochs_by_name } => {
+                // Without pre-vote, more elections may raise the epochs than the controller allows for.
+                let has_epochs_by_name = has_epochs_by_name && plan.shape.raft.pre_vote;
+                let options = client::Options { timeout_us, has_sessions, has_epochs_by_name };
+                Actor::Client(Box::new(Client::new(id, brokers, options, agenda)))
+            }
+            ClientKind::Idempotent { timeout_us, sequence } => {
+                let sequence = i32::try_from(sequence).expect("the plan is checked");
+                Actor::Idempotent(Box::new(Idempotent::new(id, brokers, timeout_us, sequence, agenda)))
+            }
+            ClientKind::Member { group, topics, sharing, is_static, session_us, rebalance_us } => {
+                let topics = (0..plan.topics.len()).filter(|topic| topics.contains(&plan.topics[*topic].name)).collect();
+                let options = member::Options { group, sharing, is_static, session_us, rebalance_us, topics, is_last };
+                Actor::Member(Box::new(Member::new(id, brokers, options, agenda)))
+            }
+            ClientKind::Transactional { id: name, timeout_us, has_old_protocol } => {
+                let options = transactional::Options {
+                    id: name,
+                    timeout_us,
+                    is_second_protocol: !has_old_protocol,
+                    home: role.operations.first()?.kind.place()?.0,
+                    is_last,
+                    can_expire: plan.shape.settings.iter().any(|(name, _)| name == "offsets.retention.minutes"),
+                };
+                Actor::Transactional(Box::new(Transactional::new(id, brokers, options, agenda)))
+            }
+            ClientKind::ReadCommitted {} => Actor::Committed(Box::new(Committed::new(id, brokers, agenda))),
+            ClientKind::Admin {} | ClientKind::Tally {} => return None,
+        })
     }
 
     /// Takes the result of the last action and returns the next one.
     pub(crate) fn next(&mut self, shared: &mut Shared, outcome: Outcome) -> Result<Action, Breach> {
         match self {
             Actor::Client(client) => client.next(shared, outcome),
+            Actor::Idempotent(producer) => producer.next(shared, outcome),
             Actor::Member(member) => member.next(shared, outcome),
             Actor::Transactional(producer) => producer.next(shared, outcome),
             Actor::Committed(consumer) => consumer.next(shared, outcome),
+            Actor::Inspector(_, consumer) if shared.is_read => consumer.next(shared, outcome),
+            Actor::Inspector(client, consumer) => {
+                let action = client.next(shared, outcome)?;
+                if shared.is_read { consumer.next(shared, Outcome::Ready) } else { Ok(action) }
+            }
         }
     }
 
     /// Why the program is not done, for the report of a failure.
-    pub(crate) fn trouble(&self) -> String {
+    pub(crate) fn trouble(&self, shared: &Shared) -> String {
         match self {
-            Actor::Client(client) => client.trouble(),
+            Actor::Inspector(_, consumer) if shared.is_read => consumer.trouble(),
+            Actor::Client(client) | Actor::Inspector(client, _) => client.trouble(),
+            Actor::Idempotent(producer) => producer.trouble(),
             Actor::Member(member) => member.trouble(),
             Actor::Transactional(producer) => producer.trouble(),
             Actor::Committed(consumer) => consumer.trouble(),

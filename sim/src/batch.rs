@@ -1,9 +1,9 @@
 //! Writes and reads Kafka v2 record batches for the simulated clients. This code is separate from the broker's on purpose: a
 //! wrong reading of the format in one of them shows up as a difference.
 //!
-//! One record per value, null keys, no headers. In a compacted topic, records have one of a few keys, and some are tombstones,
-//! whose header has the value. Batches are uncompressed, except on the way to topics where the broker
-//! decompresses them. Source: Kafka protocol, record batch layout; RFC 3720 for CRC-32C.
+//! The simulated clients write one record per value, with a null key and no headers. In a compacted topic, records have one of a
+//! few keys, and some are tombstones, whose header has the value. Batches are uncompressed, except on the way to topics where the
+//! broker decompresses them. Source: Kafka protocol, record batch layout; RFC 3720 for CRC-32C.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_core::record::{BatchHeader, Codec, compress};
@@ -42,8 +42,8 @@ static TABLES: [[u32; 256]; 8] = tables();
 /// CRC-32C (Castagnoli), eight bytes at a time.
 pub(crate) fn crc32c(data: &[u8]) -> u32 {
     let mut crc = !0_u32;
-    let mut words = data.chunks_exact(8);
-    for word in &mut words {
+    let (words, rest) = data.as_chunks::<8>();
+    for word in words {
         let low = (u32::from_le_bytes([word[0], word[1], word[2], word[3]]) ^ crc).to_le_bytes();
         crc = TABLES[7][usize::from(low[0])]
             ^ TABLES[6][usize::from(low[1])]
@@ -54,7 +54,7 @@ pub(crate) fn crc32c(data: &[u8]) -> u32 {
             ^ TABLES[1][usize::from(word[6])]
             ^ TABLES[0][usize::from(word[7])];
     }
-    for byte in words.remainder() {
+    for byte in rest {
         crc = TABLES[0][usize::from(crc.to_le_bytes()[0] ^ byte)] ^ (crc >> 8);
     }
     !crc

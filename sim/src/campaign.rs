@@ -1,27 +1,28 @@
 //! Runs many seeds on several workers. The result does not depend on the number of workers.
 //!
-//! Each worker takes the next seed from a counter, and the campaign adds up the reports in the order of the seeds. It stops early
-//! only after `failures_max` failures, and then reports the first ones in the order of the seeds.
+//! Each worker takes the next seed from a counter. The whole run over all seeds (the *campaign*) adds up their reports in the
+//! order of the seeds. It stops early only after `failures_max` failures, and then reports the first ones in the order of the
+//! seeds.
 
 use crate::report::{Counters, Failure, FailureKind, Report};
-use crate::run::{Options, run_heap};
+use crate::{Options, draw_around, draw_plan, run_plan, run_plan_on_madsim};
 use ottla_core::mutant::Mutant;
+use ottla_plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
-/// Deliberate bugs that a campaign does not find in time. Tests of the core catch them.
-/// - 61 and 62 need two leaders in a row that reach only the same follower, and the first one must lead again before that
-///   follower's disk is done (`core/src/raft/tests/truncating.rs`).
-/// - 29 needs an offset that expires while a transaction has a newer one (`core/src/coordinator/group/pending_tests.rs`).
-/// - 92 and 99 need a marker or an answer that is a second late (`partition/producers_tests.rs`, `broker/markers_tests.rs`).
-/// - 94 needs a transaction that stays open over two compactions (`log/compaction/tests.rs`).
-/// - 96 needs a transactional id that no producer uses again (`coordinator/transaction/tests.rs`).
-pub const MUTANTS_NOT_CAUGHT: [u32; 7] = [29, 61, 62, 92, 94, 96, 99];
-
-/// A deliberate bug has survived if no check fails in this many seeds.
-pub const MUTANT_SEEDS: u64 = 6_000;
+/// The deliberate bug with this number; 0 is none.
+///
+/// # Errors
+/// No bug has this number.
+pub fn mutant_of(number: u64) -> Result<Mutant, String> {
+    let found = Mutant::ALL.into_iter().chain([(0, Mutant::None)]).find(|(other, _)| u64::from(*other) == number);
+    found
+        .map(|(_, mutant)| mutant)
+        .ok_or_else(|| format!("there is no deliberate bug {number}; `cargo sim mutants --list` lists them"))
+}
 
 /// Whether only a second run of the same seed shows this deliberate bug.
 #[must_use]
@@ -49,14 +50,38 @@ pub struct Campaign {
 }
 
 impl Campaign {
-    fn run_one(&self, seed: u64) -> Report {
-        if self.is_madsim { crate::run_madsim(seed, &self.options) } else { run_heap(seed, &self.options) }
+    fn run_one(&self, plan: &Plan) -> Report {
+        let report = if self.is_madsim { run_plan_on_madsim(plan, &self.options) } else { run_plan(plan, &self.options) };
+        report.unwrap_or_else(|error| Report {
+            seed: plan.seed,
+            hash: 0,
+            simulated_us: 0,
+            counters: Counters::default(),
+            moments: Default::default(),
+            failure: Some(Failure {
+                kind: FailureKind::Harness,
+                check: "harness".into(),
+                what: format!("The simulator can run each plan that it draws, but it refuses this one: {error}"),
+                at: 0,
+                faults: "none".into(),
+            }),
+        })
     }
 
-    /// Runs a seed again, on its own thread. Returns whether the run differs from the first one, and notes that in the first
+    /// Runs a plan in the way of this campaign: once or twice, on the event heap or over madsim.
+    #[must_use]
+    pub fn judge(&self, plan: &Plan) -> Report {
+        let mut report = self.run_one(plan);
+        if self.is_checked_twice {
+            self.differs(plan, &mut report);
+        }
+        report
+    }
+
+    /// Runs a plan again, on its own thread. Returns whether the run differs from the first one, and notes that in the first
     /// report.
-    fn differs(&self, seed: u64, report: &mut Report) -> bool {
-        let again = std::thread::scope(|scope| scope.spawn(|| self.run_one(seed)).join()).expect("a run doesn't panic");
+    fn differs(&self, plan: &Plan, report: &mut Report) -> bool {
+        let again = std::thread::scope(|scope| scope.spawn(|| self.run_one(plan)).join()).expect("a run doesn't panic");
         let is_mismatch = again != *report;
         if is_mismatch && report.failure.is_none() {
             report.failure = Some(Failure {
@@ -85,6 +110,8 @@ pub struct Summary {
     pub mismatches: u64,
     /// Counters of all seeds together.
     pub counters: Counters,
+    /// The moments that aimed faults have hit.
+    pub coverage: crate::aim::Coverage,
     /// Simulated microseconds.
     pub simulated_us: u64,
     /// Wall microseconds spent by all workers together.
@@ -141,7 +168,15 @@ struct Done {
 /// # Panics
 /// A worker panicked, which is a bug of the simulator.
 pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary {
-    let next = AtomicU64::new(0);
+    run_around(campaign, None, on_failure)
+}
+
+/// The same, but each seed keeps the lines of `given`, and draws only the others.
+///
+/// # Panics
+/// As for [`run`].
+pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn(&Report) + Sync) -> Summary {
+    let (next, failed) = (AtomicU64::new(0), AtomicUsize::new(0));
     let done: Mutex<BTreeMap<u64, Done>> = Mutex::new(BTreeMap::new());
     std::thread::scope(|scope| {
         for _ in 0..campaign.workers.max(1) {
@@ -151,18 +186,20 @@ pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary 
                     if n >= campaign.seeds {
                         return;
                     }
-                    let seed = campaign.base + n;
+                    let seed = campaign.base.wrapping_add(n);
                     let start = Instant::now();
-                    let mut report = campaign.run_one(seed);
+                    let plan = given.map_or_else(|| draw_plan(seed), |given| draw_around(given, seed));
+                    let mut report = campaign.run_one(&plan);
                     let wall_us = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
-                    let is_mismatch = campaign.is_checked_twice && campaign.differs(seed, &mut report);
+                    let is_mismatch = campaign.is_checked_twice && campaign.differs(&plan, &mut report);
                     if report.failure.is_some() {
                         on_failure(&report);
                     }
-                    let mut done = done.lock().expect("no worker panics while it holds the lock");
-                    done.insert(n, Done { report, is_mismatch, wall_us });
-                    let failed = done.values().filter(|d| d.report.failure.is_some()).count();
-                    if failed >= campaign.failures_max {
+                    let is_failed = usize::from(report.failure.is_some());
+                    done.lock()
+                        .expect("no worker panics while it holds the lock")
+                        .insert(n, Done { report, is_mismatch, wall_us });
+                    if failed.fetch_add(is_failed, Ordering::Relaxed) + is_failed >= campaign.failures_max {
                         // Workers finish their present seeds. All earlier seeds are taken, so the first failure is known.
                         next.fetch_max(campaign.seeds, Ordering::Relaxed);
                     }
@@ -176,6 +213,7 @@ pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary 
         summary.simulated_us += one.report.simulated_us;
         summary.worker_us += one.wall_us;
         summary.counters.add(&one.report.counters);
+        summary.coverage.add(&one.report.moments);
         summary.mismatches += u64::from(one.is_mismatch);
         summary.hash = (summary.hash.rotate_left(17) ^ one.report.hash).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         if one.report.failure.is_some() && summary.failures.len() < campaign.failures_max {

@@ -1,32 +1,32 @@
-//! A simulated client. It sends one encoded request at a time and records all answers in the [`History`].
+//! A plain client. It sends one encoded request at a time and records all answers in the [`History`].
 //!
-//! Does no I/O itself: the event heap or a madsim task calls [`Client::next`] with the result of the last [`Action`], and
-//! performs the next one. The client learns leaders from Metadata and polls from its own positions. After an unknown outcome it
-//! may send the same batch again, so a value may be in the log twice.
+//! The client does no I/O itself. The simulator's event loop or a madsim task calls [`Client::next`] with the result of the last
+//! [`Action`], and performs the next one. The client learns leaders from Metadata and polls from its own positions. After an
+//! unknown outcome it may send the same batch again, so a value may be in the log twice.
 
+mod inspector;
 mod offsets;
 mod replies;
 mod session;
 mod shorten;
 
 use crate::action::{Action, Outcome};
+use crate::agenda::{Agenda, LOOK_US, Purpose};
 use crate::batch;
 use crate::check::breach::{Breach, breach};
 use crate::check::group_log::GroupHistory;
 use crate::check::history::{History, Key};
 use crate::check::promises::{Asked, Note};
 use crate::check::transactions::Transactions;
-use crate::dice::{Choices, Stream, draw};
-use crate::idempotent::Idempotent;
 use crate::leaders::Leaders;
 use crate::lives::Lives;
 use crate::plan::Plan;
 use crate::report::Counters;
 use crate::wire::{self, FetchAnswer, FetchPart, ProducePart, SessionAsk};
-use crate::workload::{TRANSACTIONAL, TopicPlan, Workload};
+use crate::workload::TopicPlan;
 use bytes::Bytes;
-use offsets::Place;
-use ottla_core::random::{Random, keyed};
+use ottla_core::random::keyed;
+use ottla_plan::{Acks, OperationKind, Which};
 use session::FetchSession;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -41,9 +41,11 @@ pub(crate) struct Shared {
     pub(crate) created: Vec<bool>,
     /// The lives of these topics.
     pub(crate) lives: Lives,
-    /// Whether the faults are over. Clients then write once to each partition and read everything.
+    /// Whether the faults are over. The inspector then writes once to each partition and reads everything.
     pub(crate) is_final: bool,
-    /// Number of clients that still send requests. The first client waits for the others before its final reads.
+    /// The time when the faults end.
+    pub(crate) heal_at: u64,
+    /// Number of producers that still send requests. The inspector waits for them before its final reads.
     pub(crate) active: usize,
     /// How often interesting things happened to clients.
     pub(crate) counters: Counters,
@@ -51,9 +53,9 @@ pub(crate) struct Shared {
     pub(crate) transactions: Transactions,
     /// The requests of members of consumer groups, and the answers that they got.
     pub(crate) groups: GroupHistory,
-    /// Whether the first client has read everything. No client writes after that.
+    /// Whether the inspector has read everything. No client writes after that.
     pub(crate) is_read: bool,
-    /// Number of groups whose last member has not read everything. The consumer of committed records counts like a group.
+    /// Number of groups whose last member has not read everything.
     pub(crate) readers: usize,
     /// Simulated microseconds.
     pub(crate) now: u64,
@@ -74,12 +76,13 @@ impl Shared {
             lives: Lives::default(),
             topics: plan.topics.clone(),
             is_final: false,
-            active: plan.clients + plan.transactional.producers,
+            heal_at: plan.heal_at,
+            active: plan.cast.producers(),
             counters: Counters::default(),
             transactions: Transactions::default(),
             groups: GroupHistory::new(&plan.shape.settings),
             is_read: false,
-            readers: plan.groups.len() + usize::from(plan.transactional.producers > 0),
+            readers: plan.cast.groups(),
             now: 0,
             elections: 0,
         }
@@ -105,6 +108,7 @@ impl Shared {
                 ),
             );
         }
+        self.history.witness.polled(who, key, position, records, None);
         self.transactions.in_log(records.iter().copied())?;
         let next = self.history.read(who, key, position, records)?;
         Ok(if self.plan(key).is_compacted() { next.max(answer.end) } else { next })
@@ -122,24 +126,36 @@ impl Shared {
     pub(crate) fn plan(&self, key: Key) -> &TopicPlan {
         &self.topics[self.lives.get(key.life).topic]
     }
+
+    /// The place of a topic in the plan's list.
+    pub(crate) fn topic(&self, name: &str) -> Option<usize> {
+        self.topics.iter().position(|plan| plan.name == name)
+    }
+
+    /// Whether a topic exists as far as clients know. Until then, they need not ask for its leaders.
+    pub(crate) fn is_created(&self, name: &str) -> bool {
+        self.topic(name).is_some_and(|topic| self.created[topic])
+    }
 }
 
-/// Whether programs or checks can do nothing before this topic exists.
-fn is_awaited(plan: &TopicPlan) -> bool {
-    plan.name == TRANSACTIONAL || plan.is_compacted()
+/// The options of its `client` line.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Options {
+    pub(crate) timeout_us: u64,
+    pub(crate) has_sessions: bool,
+    pub(crate) has_epochs_by_name: bool,
 }
 
-/// The next topic to create.
-fn next_topic(shared: &Shared) -> Option<usize> {
-    let missing = || (0..shared.topics.len()).filter(|topic| !shared.created[*topic]);
-    let awaited = missing().find(|topic| *topic == 0 || is_awaited(&shared.topics[*topic]));
-    awaited.or_else(|| missing().next())
+/// The values of a `produce` line.
+#[derive(Clone, Copy, Debug)]
+struct Produce {
+    acks: Acks,
+    batches: u64,
+    records: u64,
+    bytes: u64,
+    others: u64,
+    retries: u64,
 }
-
-/// Key of the draw that decides whether clients use newer features. With this key, most pinned seeds keep their run.
-const MODERN: u64 = 29;
-/// Key of the draw that decides whether clients identify topics by name.
-const BY_NAME: u64 = 30;
 
 #[derive(Clone, Debug)]
 struct Batch {
@@ -147,6 +163,8 @@ struct Batch {
     values: Vec<u64>,
     bytes: Bytes,
     acks: i16,
+    /// The client sends it again so often after an unknown outcome.
+    retries: u64,
 }
 
 #[derive(Debug)]
@@ -158,7 +176,7 @@ enum Doing {
     Produce { batches: Vec<Batch>, acks: i16, version: i16 },
     Fetch { keys: Vec<(Key, i64)>, version: i16, broker: usize, session: Option<FetchSession> },
     DeleteRecords { key: Key, offset: i64, version: i16 },
-    Offsets { key: Key, version: i16, place: Place, epoch: i32, told: usize },
+    Offsets { key: Key, version: i16, which: Which, epoch: i32, told: usize },
     EpochEnd { key: Key, version: i16 },
 }
 
@@ -167,16 +185,20 @@ enum Doing {
 pub(crate) struct Client {
     id: usize,
     brokers: usize,
-    random: Random,
-    workload: Workload,
+    agenda: Agenda,
+    options: Options,
     correlation: i32,
     leaders: Leaders,
-    /// Whether it behaves like a newer client: it uses fetch sessions, and asks more about offsets.
-    is_modern: bool,
     sessions: BTreeMap<usize, FetchSession>,
     is_stale: bool,
     doing: Doing,
+    /// It waits for so long before it does anything else.
+    pause_us: Option<u64>,
+    /// The present operation, with the number of batches that are left.
+    producing: Option<(Key, Produce)>,
     again: VecDeque<Batch>,
+    /// A topic that it has to create.
+    creating: Option<usize>,
     /// A topic that it asked to delete, without an answer so far.
     deleting: Option<usize>,
     positions: BTreeMap<Key, i64>,
@@ -187,42 +209,38 @@ pub(crate) struct Client {
     to_read: BTreeMap<Key, i64>,
     /// The last failed request, for the report of a liveness failure.
     last_trouble: String,
-    /// If set, this client is an idempotent producer and does nothing else.
-    idempotent: Option<Idempotent>,
+    /// Whether it creates the topics at the start and makes the final checks.
+    is_inspector: bool,
 }
 
 impl Client {
-    pub(crate) fn new(seed: u64, id: usize, brokers: usize, workload: Workload) -> Client {
-        let mut random = Random::stream(seed, 1000 + u64::try_from(id).expect("few clients"));
-        let is_idempotent = (1..=workload.idempotent).contains(&id);
-        let is_by_name = workload.has_pre_vote && draw(seed, Stream::Swarm, &[BY_NAME]).below(2) == 0;
+    pub(crate) fn new(id: usize, brokers: usize, options: Options, agenda: Agenda) -> Client {
         Client {
             id,
             brokers,
-            idempotent: is_idempotent.then(|| Idempotent::new(id, brokers, &mut random)),
-            random,
-            workload,
+            agenda,
+            options,
             correlation: 0,
-            leaders: Leaders::new(is_by_name),
-            is_modern: draw(seed, Stream::Swarm, &[MODERN]).below(2) == 0,
+            leaders: Leaders::new(options.has_epochs_by_name),
             sessions: BTreeMap::new(),
             is_stale: true,
             doing: Doing::Nothing,
+            pause_us: None,
+            producing: None,
             again: VecDeque::new(),
+            creating: None,
             deleting: None,
             positions: BTreeMap::new(),
             to_restart: Vec::new(),
             to_prove: None,
             to_read: BTreeMap::new(),
             last_trouble: String::new(),
+            is_inspector: false,
         }
     }
 
     /// Why the client is not done, for the report of a failure.
     pub(crate) fn trouble(&self) -> String {
-        if let Some(idempotent) = &self.idempotent {
-            return idempotent.trouble();
-        }
         format!(
             "client {} still has to write to {:?} and to read {:?}; its last problem was: {}",
             self.id,
@@ -239,9 +257,6 @@ impl Client {
 
     /// Takes the result of the last action and returns the next one.
     pub(crate) fn next(&mut self, shared: &mut Shared, outcome: Outcome) -> Result<Action, Breach> {
-        if let Some(idempotent) = &mut self.idempotent {
-            return idempotent.next(shared, &mut self.random, &self.workload, outcome);
-        }
         let doing = std::mem::replace(&mut self.doing, Doing::Nothing);
         match outcome {
             Outcome::Ready => {}
@@ -254,108 +269,98 @@ impl Client {
     // ---- what next ----
 
     fn choose(&mut self, shared: &mut Shared) -> Action {
+        if let Some(us) = self.pause_us.take() {
+            return Action::Sleep { us };
+        }
         if let Some(life) = self.deleting {
             return self.delete(shared, life);
         }
-        if let Some(topic) = (self.id == 0).then(|| next_topic(shared)).flatten() {
-            let is_first = topic == 0 || shared.is_final || is_awaited(&shared.topics[topic]);
-            if is_first || self.random.chance(1, 12) || !shared.created[0] {
-                return self.create(shared, topic);
-            }
-        }
-        if self.is_stale || self.random.chance(1, 64) {
-            return self.ask_metadata();
-        }
-        if let Some(action) = self.restart(shared) {
-            return action;
+        if self.is_inspector {
+            return self.inspect(shared);
         }
         if shared.is_final {
-            return self.choose_final(shared);
-        }
-        if let Some(life) = self.mortal(shared) {
-            shared.lives.doom(life);
-            self.deleting = Some(life);
-            return self.delete(shared, life);
-        }
-        if let Some(action) = self.shorten(shared) {
-            return action;
-        }
-        if !self.random.chance(self.workload.busy_percent, 100) {
-            return Action::Sleep { us: self.random.between(1_000, self.workload.think_us_max) };
-        }
-        let keys: Vec<Key> = self.leaders.iter().map(|(key, _)| key).collect();
-        if keys.is_empty() {
-            self.is_stale = true;
-            return Action::Sleep { us: 50_000 };
-        }
-        let key = keys[self.random.index(keys.len())];
-        let dice = self.random.below(100);
-        if dice < self.workload.produce_percent {
-            self.produce(shared, key)
-        } else if dice < self.workload.produce_percent + self.workload.fetch_percent {
-            self.fetch(shared, key)
-        } else {
-            self.offsets(shared, key)
-        }
-    }
-
-    fn choose_final(&mut self, shared: &mut Shared) -> Action {
-        if self.id != 0 {
             shared.active -= 1;
             return Action::Done;
         }
-        if shared.active > 1 {
-            return Action::Sleep { us: 20_000 };
-        }
-        if self.to_prove.is_none() {
-            let lives: Option<Vec<usize>> = (0..shared.topics.len()).map(|topic| shared.lives.current(topic)).collect();
-            let Some(lives) = lives else {
-                self.last_trouble = "a topic that was created is not in Metadata".into();
-                self.is_stale = true;
-                if self.random.chance(1, 30) {
-                    shared.created.clone_from(&shared.lives.are_there(shared.topics.len()));
-                }
-                return Action::Sleep { us: 20_000 };
-            };
-            let all: Vec<Key> = lives
-                .into_iter()
-                .zip(&shared.topics)
-                .flat_map(|(life, plan)| (0..plan.partitions).map(move |partition| Key { life, partition }))
-                .collect();
-            self.to_read = all.iter().map(|key| (*key, 0)).collect();
-            self.to_prove = Some(all);
-            self.again.clear();
-        }
-        let next = self.to_prove.iter().flatten().chain(self.to_read.keys()).next().copied();
-        let Some(key) = next else {
-            shared.is_read = true;
-            return Action::Done;
-        };
-        let topic = shared.lives.get(key.life).topic;
-        if shared.lives.current(topic) != Some(key.life) {
-            // An old request has deleted the topic. The client writes to its next life instead.
-            self.to_prove = None;
-            return Action::Sleep { us: 20_000 };
-        }
-        if self.leaders.get(key).is_none() {
-            self.is_stale = true;
-            if shared.topics[topic].is_mortal && self.random.chance(1, 30) {
-                shared.created[topic] = false;
+        loop {
+            if let Some(action) = self.go_on(shared) {
+                return action;
             }
-            return Action::Sleep { us: 20_000 };
+            let Some(operation) = self.agenda.due(shared.now).cloned() else { return self.agenda.sleep(shared, u64::MAX) };
+            if let Some(action) = self.perform(shared, &operation) {
+                return action;
+            }
         }
-        if self.to_prove.as_ref().is_some_and(|list| !list.is_empty()) {
-            let batch = self.batch(shared, key, 1, -1);
-            return self.produce_batches(shared, vec![batch], -1);
+    }
+
+    /// The next request of the present operation, unless it is complete.
+    fn go_on(&mut self, shared: &mut Shared) -> Option<Action> {
+        if let Some(topic) = self.creating {
+            return Some(self.create(shared, topic));
         }
-        let position = self.to_read[&key];
-        self.fetch_from(shared, vec![(key, position)], 1 << 20)
+        self.producing.take_if(|(_, produce)| produce.batches == 0);
+        if self.is_stale && (self.producing.is_some() || !self.again.is_empty() || !self.to_restart.is_empty()) {
+            return Some(self.ask_metadata());
+        }
+        if let Some(batch) = self.again.pop_front() {
+            shared.counters.retries += 1;
+            let acks = batch.acks;
+            return Some(self.produce_batches(shared, vec![batch], acks));
+        }
+        self.restart(shared).or_else(|| self.produce(shared))
+    }
+
+    /// Begins an operation, or waits for its partition. Returns `None` if the client has nothing to send yet.
+    fn perform(&mut self, shared: &mut Shared, operation: &OperationKind) -> Option<Action> {
+        let (topic, partition) = operation.place().unwrap_or_default();
+        if let OperationKind::CreateTopic { .. } = operation {
+            self.agenda.begin();
+            self.creating = shared.topic(&topic);
+            return None;
+        }
+        if self.is_stale && shared.is_created(&topic) {
+            return Some(self.ask_metadata());
+        }
+        let Some(key) = self.leaders.find(shared, &topic, partition) else {
+            self.is_stale = true;
+            if !self.agenda.is_overdue(shared.now) {
+                return Some(Action::Sleep { us: LOOK_US });
+            }
+            self.agenda.begin();
+            return None;
+        };
+        self.agenda.begin();
+        // Metadata gets old.
+        self.is_stale |= self.agenda.dice.chance(1, 32);
+        if let &OperationKind::Produce { acks, batches, records, bytes, others, retries, .. } = operation {
+            self.producing = Some((key, Produce { acks, batches, records, bytes, others, retries }));
+            None
+        } else if let &OperationKind::Fetch { bytes, others, rewinds, .. } = operation {
+            if rewinds {
+                self.positions.remove(&key);
+            }
+            Some(self.fetch(shared, key, bytes, others))
+        } else if let &OperationKind::ListOffsets { which, .. } = operation {
+            Some(self.ask_offsets(shared, key, which))
+        } else if let &OperationKind::EpochEnd { back, .. } = operation {
+            Some(self.ask_epoch_end(shared, key, back))
+        } else if let &OperationKind::DeleteRecords { percent, .. } = operation {
+            Some(self.shorten(shared, key, percent))
+        } else if let OperationKind::RecreateTopic { .. } = operation {
+            let topic = shared.lives.get(key.life).topic;
+            let life = shared.lives.current(topic)?;
+            shared.lives.doom(life);
+            (self.deleting, self.creating) = (Some(life), Some(topic));
+            Some(self.delete(shared, life))
+        } else {
+            None
+        }
     }
 
     fn broker_of(&mut self, key: Key) -> usize {
         self.leaders.broker(key).filter(|b| *b < self.brokers).unwrap_or_else(|| {
             self.is_stale = true;
-            self.random.index(self.brokers)
+            self.agenda.dice.index(self.brokers)
         })
     }
 
@@ -365,36 +370,23 @@ impl Client {
     }
 
     fn ask_metadata(&mut self) -> Action {
-        let version = self.random.version(10, 13);
+        let mut dice = self.agenda.background(Purpose::Metadata);
+        let version = dice.version(10, 13);
         let correlation = self.correlation();
         self.doing = Doing::Metadata { version };
-        Action::Ask {
-            broker: self.random.index(self.brokers),
-            frame: wire::metadata(version, correlation),
-            note: Note::Other,
-            wait_us: 1_500_000,
-        }
+        let frame = wire::metadata(version, correlation);
+        Action::Ask { broker: dice.index(self.brokers), frame, note: Note::Other, wait_us: 1_500_000 }
     }
 
     fn create(&mut self, shared: &mut Shared, topic: usize) -> Action {
-        let version = self.random.version(2, 7);
+        let version = self.agenda.dice.version(2, 7);
         let correlation = self.correlation();
         let plan = &shared.topics[topic];
         let replicas = i16::try_from(plan.replicas).expect("few");
         let frame = wire::create_topic(&plan.name, plan.partitions, replicas, &plan.configs, version, correlation);
         self.doing = Doing::Create { topic, version };
         self.last_trouble = format!("no answer to CreateTopics of {}", shared.topics[topic].name);
-        Action::Ask { broker: self.random.index(self.brokers), frame, note: Note::Other, wait_us: 3_000_000 }
-    }
-
-    /// Now and then, the first client deletes a topic that the plan allows it to delete.
-    fn mortal(&mut self, shared: &Shared) -> Option<usize> {
-        if self.id != 0 || !shared.topics.iter().any(|plan| plan.is_mortal) || !self.random.chance(1, 40) {
-            return None;
-        }
-        let topics = (0..shared.topics.len()).filter(|topic| shared.topics[*topic].is_mortal && shared.created[*topic]);
-        let lives: Vec<usize> = topics.filter_map(|topic| shared.lives.current(topic)).collect();
-        lives.get(self.random.index(lives.len())).copied()
+        Action::Ask { broker: self.agenda.dice.index(self.brokers), frame, note: Note::Other, wait_us: 3_000_000 }
     }
 
     fn delete(&mut self, shared: &Shared, life: usize) -> Action {
@@ -402,12 +394,12 @@ impl Client {
         let frame = wire::delete_topic(shared.lives.get(life).id, correlation);
         self.doing = Doing::Delete { life };
         self.last_trouble = format!("no answer to DeleteTopics of life {life}");
-        Action::Ask { broker: self.random.index(self.brokers), frame, note: Note::Other, wait_us: 3_000_000 }
+        Action::Ask { broker: self.agenda.dice.index(self.brokers), frame, note: Note::Other, wait_us: 3_000_000 }
     }
 
-    fn batch(&mut self, shared: &mut Shared, key: Key, count: u64, acks: i16) -> Batch {
-        let values: Vec<u64> = (0..count).map(|_| shared.history.new_value(key)).collect();
-        let size = usize::try_from(self.random.between(8, self.workload.value_bytes_max)).expect("small");
+    fn batch(&mut self, shared: &mut Shared, key: Key, produce: &Produce) -> Batch {
+        let values = self.agenda.values(shared, key, produce.records);
+        let size = usize::try_from(produce.bytes).expect("small");
         // Timestamps within one minute, in random order.
         let scattered = keyed(values.first().copied().unwrap_or(0), &[]) % 60_000;
         let timestamp = 1_767_225_600_000 + i64::try_from(scattered).expect("small");
@@ -419,45 +411,38 @@ impl Client {
         } else {
             batch::build(&values, timestamp, size)
         };
-        Batch { key, values, bytes, acks }
+        let acks = match produce.acks {
+            Acks::None => 0,
+            Acks::Leader => 1,
+            Acks::All => -1,
+        };
+        Batch { key, values, bytes, acks, retries: produce.retries }
     }
 
-    fn produce(&mut self, shared: &mut Shared, key: Key) -> Action {
-        if let Some(batch) = self.again.pop_front() {
-            shared.counters.retries += 1;
-            let acks = batch.acks;
-            return self.produce_batches(shared, vec![batch], acks);
-        }
-        let acks = match self.random.below(100) {
-            dice if dice < self.workload.acks_none_percent => 0,
-            dice if dice < self.workload.acks_none_percent + self.workload.acks_leader_percent => 1,
-            _ => -1,
-        };
-        let leader = self.broker_of(key);
-        let mut keys = vec![key];
-        if self.random.chance(1, 3) {
-            let same: Vec<Key> = self
-                .leaders
-                .iter()
-                .filter(|(k, seen)| *k != key && usize::try_from(seen.leader) == Ok(leader))
-                .map(|(k, _)| k)
-                .take(2)
-                .collect();
-            keys.extend(same);
-        }
-        let mut batches = Vec::new();
-        for key in keys {
-            let count = self.random.between(1, self.workload.batch_values_max);
-            batches.push(self.batch(shared, key, count, acks));
-        }
-        self.produce_batches(shared, batches, acks)
+    /// A partition, and up to `others` more with the same leader.
+    fn with_others(&self, key: Key, others: u64) -> Vec<Key> {
+        let leader = self.leaders.broker(key);
+        let same =
+            self.leaders.iter().map(|(other, _)| other).filter(|other| *other != key && self.leaders.broker(*other) == leader);
+        std::iter::once(key).chain(same.take(usize::try_from(others).expect("few"))).collect()
+    }
+
+    /// The next request of the present `produce`.
+    fn produce(&mut self, shared: &mut Shared) -> Option<Action> {
+        let (key, mut produce) = self.producing.take()?;
+        let keys = self.with_others(key, produce.others);
+        let batches: Vec<Batch> = keys.into_iter().map(|key| self.batch(shared, key, &produce)).collect();
+        produce.batches -= 1;
+        self.producing = Some((key, produce));
+        let acks = batches[0].acks;
+        Some(self.produce_batches(shared, batches, acks))
     }
 
     fn produce_batches(&mut self, shared: &mut Shared, batches: Vec<Batch>, acks: i16) -> Action {
         let broker = self.broker_of(batches[0].key);
         // A request by name would reach any life of the topic, so use topic ids (version 13).
         let is_mortal = batches.iter().any(|batch| shared.plan(batch.key).is_mortal);
-        let version = if is_mortal { 13 } else { self.random.version(3, 13) };
+        let version = if is_mortal { 13 } else { self.agenda.dice.version(3, 13) };
         let correlation = self.correlation();
         let mut asked = Vec::new();
         let mut parts = Vec::new();
@@ -488,27 +473,21 @@ impl Client {
         }
         let note = if acks == -1 { Note::ProduceAll { version, asked } } else { Note::Other };
         self.doing = Doing::Produce { batches, acks, version };
-        Action::Ask { broker, frame, note, wait_us: self.workload.patience_us }
+        Action::Ask { broker, frame, note, wait_us: self.options.timeout_us }
     }
 
-    fn fetch(&mut self, shared: &Shared, key: Key) -> Action {
-        let position = self.positions.get(&key).copied().unwrap_or(0);
-        let leader = self.leaders.get(key).map(|seen| seen.leader);
-        let mut keys = vec![(key, position)];
-        if self.random.chance(1, 3) {
-            let other = self.leaders.iter().find(|(k, seen)| *k != key && Some(seen.leader) == leader).map(|(k, _)| k);
-            keys.extend(other.map(|k| (k, self.positions.get(&k).copied().unwrap_or(0))));
-        }
-        let bytes = i32::try_from(self.random.between(100, 20_000)).expect("small");
-        self.fetch_from(shared, keys, bytes)
+    fn fetch(&mut self, shared: &Shared, key: Key, bytes: u64, others: u64) -> Action {
+        let with_position = |key: Key| (key, self.positions.get(&key).copied().unwrap_or(0));
+        let keys = self.with_others(key, others).into_iter().map(with_position).collect();
+        self.fetch_from(shared, keys, i32::try_from(bytes).expect("small"))
     }
 
     fn fetch_from(&mut self, shared: &Shared, keys: Vec<(Key, i64)>, bytes_max: i32) -> Action {
         let broker = self.broker_of(keys[0].0);
         let is_mortal = keys.iter().any(|(key, _)| shared.plan(*key).is_mortal);
-        let version = if is_mortal { self.random.version(13, 17) } else { self.random.version(4, 17) };
+        let version = if is_mortal { self.agenda.dice.version(13, 17) } else { self.agenda.dice.version(4, 17) };
         let correlation = self.correlation();
-        let has_epoch = version >= 9 && self.random.chance(1, 2);
+        let has_epoch = version >= 9 && self.agenda.dice.chance(1, 2);
         let mut parts = Vec::new();
         for (key, offset) in &keys {
             let Some(seen) = self.leaders.get(*key) else { continue };
@@ -521,8 +500,8 @@ impl Client {
                 bytes_max,
             });
         }
-        let wait_ms = i32::try_from(self.random.below(300)).expect("small");
-        let mut session = (self.is_modern && version >= 7 && parts.len() == keys.len())
+        let wait_ms = i32::try_from(self.agenda.dice.below(300)).expect("small");
+        let mut session = (self.options.has_sessions && version >= 7 && parts.len() == keys.len())
             .then(|| self.sessions.remove(&broker).unwrap_or_default());
         let named: Vec<Key> = keys.iter().map(|(key, _)| *key).collect();
         let asked = session.as_mut().map_or_else(SessionAsk::none, |session| session.ask(&named, &mut parts, version >= 13));

@@ -1,6 +1,6 @@
 //! The two clocks of a broker: a monotonic clock that drifts and restarts with the process, and a wall clock that may be wrong.
 //!
-//! Knows simulated time only as an argument. Invariant: the monotonic clock never goes back while the process runs.
+//! The clocks get the simulated time as an argument. Invariant: the monotonic clock never goes back while the process runs.
 
 use crate::dice::{Stream, draw};
 use ottla_core::time::{Instant, Now, WallTime};

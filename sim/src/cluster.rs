@@ -1,13 +1,15 @@
-//! Simulates brokers, their disks and clocks, the network and client connections. One event heap orders all their events by time.
+//! Simulates brokers, their disks and clocks, the network and client connections. One priority queue (the *event heap*) orders
+//! all their events by time.
 //!
-//! Events are ordered by (time, number). All inputs of a broker at one instant form one round: the cluster passes each input to
-//! the broker, ends the round and performs the outputs in a shuffled order, because the core's contract allows any order. Only
-//! appends to the same file keep theirs. A crash may end a round between two outputs. The checks of `check` follow every round.
+//! Events run in the order of their time, and then of their creation. All inputs of a broker at one instant form one round: the
+//! cluster passes each input to the broker, ends the round and performs the outputs in a shuffled order, because the broker must
+//! work with any order. Only appends to the same file keep theirs. A crash may end a round between two outputs. The checks of
+//! `check` follow every round.
 //!
-//! Knows neither plans nor workloads. Those call [`Cluster::step`] and the methods that inject faults. There is one thread, and
-//! no other clock or order, so the same calls give the same run.
+//! The simulated cluster knows neither plans nor workloads. The code that runs them calls [`Cluster::step`] and the methods that
+//! inject faults. There is one thread, and no other clock or order, so the same calls give the same run.
 
-mod brief;
+mod aim;
 mod damage;
 mod effects;
 mod event;
@@ -15,16 +17,21 @@ mod folders;
 mod groups;
 mod life;
 mod links;
+mod looking;
 mod rebuild;
 mod round;
 mod shuffle;
+mod steps;
 mod streams;
+
+pub(crate) use aim::Aim;
 
 use crate::check::breach::Breach;
 use crate::check::group_log::GroupLog;
 use crate::check::watch::Watch;
 use crate::clock::Clock;
 use crate::disk::{CrashKind, SimDisk};
+use crate::look::Recorder;
 use crate::network::{End, Network};
 use crate::report::{Counters, Failure, FailureKind};
 use crate::shape::Shape;
@@ -39,6 +46,8 @@ use ottla_core::input::Input;
 use ottla_core::invariants::Checked;
 use ottla_core::output::Outputs;
 use ottla_core::record::Codecs;
+use ottla_core::time::Instant;
+use shuffle::Shuffler;
 use std::collections::BTreeMap;
 use streams::Link;
 
@@ -83,12 +92,15 @@ struct Node {
     tally_inbox: Vec<(ConnectionId, tally::Ask)>,
     is_round_due: bool,
     paused_until: u64,
+    aimed: aim::Aimed,
     /// Its disk is nearly full until this time.
     full_until: u64,
     /// Microseconds until the process restarts, if it is stopping.
     stop_down_us: Option<u64>,
     timer_number: u64,
     timer_at: u64,
+    /// The deadline on the broker's clock for which the timer is set.
+    timer_for: Instant,
     /// The life of each peer to which this broker believes to be connected; 0 for none.
     sessions: Vec<u64>,
     /// Whether it runs the present release from its next start on, although the cluster began with the previous one.
@@ -115,6 +127,7 @@ pub(crate) struct Cluster {
     links: BTreeMap<ConnectionId, Link>,
     next_connection: u64,
     outputs: Outputs,
+    shuffler: Shuffler,
     pub(crate) watch: Watch,
     pub(crate) trace: Trace,
     pub(crate) counters: Counters,
@@ -123,6 +136,7 @@ pub(crate) struct Cluster {
     /// For each client, the draw for a bit flip in its next batch with acks=all.
     flip_next: Vec<Option<u64>>,
     is_buggy: bool,
+    pub(crate) aims: aim::Aims,
     views: Vec<LogSeen>,
     /// Answers of the tally that its clients have not taken yet.
     pub(crate) tally_replies: Vec<(ConnectionId, Bytes)>,
@@ -146,17 +160,19 @@ impl Cluster {
                 tally_inbox: Vec::new(),
                 is_round_due: false,
                 paused_until: 0,
+                aimed: aim::Aimed::default(),
                 full_until: 0,
                 stop_down_us: None,
                 timer_number: 0,
                 timer_at: u64::MAX,
+                timer_for: Instant(0),
                 checked: Checked::default(),
                 is_upgraded: false,
                 is_replaced: false,
                 sessions: vec![0; shape.brokers],
             })
             .collect();
-        Cluster {
+        let mut cluster = Cluster {
             seed,
             now: 0,
             agenda: Agenda::default(),
@@ -165,18 +181,24 @@ impl Cluster {
             links: BTreeMap::new(),
             next_connection: 0,
             outputs: Outputs::default(),
+            shuffler: Shuffler::default(),
             watch: Watch::new(shape.brokers),
             trace: Trace::new(is_printing),
             counters: Counters::default(),
             drop_reply: vec![false; shape.clients + 1],
             flip_next: vec![None; shape.clients],
             is_buggy: true,
+            aims: aim::Aims::default(),
             views: Vec::new(),
             tally_replies: Vec::new(),
             group_logs: Vec::new(),
             failure: None,
             shape,
+        };
+        if is_printing {
+            cluster.record(Recorder::printing());
         }
+        cluster
     }
 
     /// The first broken promise, if any.
@@ -188,7 +210,7 @@ impl Cluster {
     pub(crate) fn fail(&mut self, kind: FailureKind, check: &str, what: String) {
         if self.failure.is_none() {
             let failure = Failure { kind, check: check.to_string(), what, at: self.now, faults: self.trace.recent_faults() };
-            self.trace.line(self.now, "X", &format!("{check}: {}", failure.what));
+            self.tell(|recorder| recorder.broken(check, &failure.what));
             self.failure = Some(failure);
         }
     }
@@ -220,6 +242,7 @@ impl Cluster {
     // ---- time ----
 
     fn schedule(&mut self, at: u64, event: Event) {
+        let event = self.with_cause(event);
         self.agenda.push(at.max(self.now), event);
     }
 
@@ -227,6 +250,7 @@ impl Cluster {
     pub(crate) fn ask_tally(&mut self, node: usize, connection: ConnectionId, ask: tally::Ask) {
         if self.nodes[node].broker.is_some() {
             self.trace_input(node, 49, &connection.0.to_le_bytes());
+            self.tell(|recorder| recorder.tally_asked(node));
             self.nodes[node].tally_inbox.push((connection, ask));
             self.round_soon(node);
         }
@@ -251,7 +275,12 @@ impl Cluster {
     pub(crate) fn step(&mut self) -> Option<Happening> {
         let (at, event) = self.agenda.pop()?;
         self.now = at;
+        if self.trace.recorder.is_some() { self.happen_recorded(event) } else { self.happen(event) }
+    }
+
+    fn happen(&mut self, event: Event) -> Option<Happening> {
         match event {
+            Event::Caused { event, .. } => self.happen(*event),
             Event::Round { node, life } => {
                 if self.nodes[node].life == life && self.nodes[node].broker.is_some() {
                     self.round(node);
@@ -285,7 +314,8 @@ impl Cluster {
                 None
             }
             Event::Peer { from, to, life, frame } => {
-                let is_cut = self.net.is_cut(End::Broker(from), End::Broker(to), self.now);
+                let is_cut = self.net.is_cut(End::Broker(from), End::Broker(to), self.now)
+                    && self.now > self.nodes[from].aimed.spared_until;
                 if !is_cut && (self.nodes[to].life == life || life == ANY_LIFE) && self.nodes[to].broker.is_some() {
                     self.trace_input(to, 2 + n64(from), &frame);
                     self.take_in(to, Input::Peer { from: broker_id(from), frame });

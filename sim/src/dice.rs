@@ -1,10 +1,11 @@
 //! Derives all random numbers of a run from one seed. A number comes from a numbered stream, or is computed from a key.
 //!
-//! The fate of the n-th message of a link, or of the n-th operation of a disk, depends only on (seed, link or disk, n). So a plan
-//! with one fault less leaves the rest of the run nearly unchanged. Append new streams at the end and never renumber them: that
-//! would change the run of every pinned seed.
+//! The delay or loss of the n-th message of a link, or of the n-th operation of a disk, depends only on the seed, the link or
+//! disk, and n. It never depends on a time, or on the position of a line in the plan. So a plan with one fault less leaves the
+//! rest of the run nearly unchanged. Append new streams at the end and never renumber them: that would change the run of every
+//! plan in `sim/plans`.
 
-use ottla_core::random::{Random, keyed};
+use ottla_core::random::keyed;
 
 /// The purpose of a draw.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +28,12 @@ pub(crate) enum Stream {
     Broker = 9,
     /// When expensive checks run.
     Checks = 10,
+    /// The clients of a seed and their operations.
+    Workload = 11,
+    /// The draws of one operation. Its dice take the place of the seed.
+    Operation = 12,
+    /// The draws of client libraries.
+    Clients = 13,
 }
 
 impl Stream {
@@ -42,26 +49,10 @@ impl Stream {
             Stream::Buggify => 8,
             Stream::Broker => 9,
             Stream::Checks => 10,
+            Stream::Workload => 11,
+            Stream::Operation => 12,
+            Stream::Clients => 13,
         }
-    }
-}
-
-/// Choices that simulated clients make.
-pub(crate) trait Choices {
-    /// The place of one of `count` elements; 0 if there are none.
-    fn index(&mut self, count: usize) -> usize;
-    /// The version of a request, both ends included.
-    fn version(&mut self, low: i16, high: i16) -> i16;
-}
-
-impl Choices for Random {
-    fn index(&mut self, count: usize) -> usize {
-        usize::try_from(self.below(u64::try_from(count).expect("few"))).expect("below a usize")
-    }
-
-    fn version(&mut self, low: i16, high: i16) -> i16 {
-        let span = u64::try_from(high - low + 1).expect("ordered");
-        low + i16::try_from(self.below(span)).expect("small")
     }
 }
 
@@ -90,6 +81,18 @@ impl Draw {
     /// Uniform in `low..=high`.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high.saturating_sub(low) + 1)
+    }
+    /// True in `numerator` of `denominator` draws.
+    pub(crate) fn chance(&mut self, numerator: u64, denominator: u64) -> bool {
+        self.below(denominator) < numerator
+    }
+    /// The place of one of `count` elements; 0 if there are none.
+    pub(crate) fn index(&mut self, count: usize) -> usize {
+        usize::try_from(self.below(u64::try_from(count).expect("few"))).expect("below a usize")
+    }
+    /// The version of a request, both ends included.
+    pub(crate) fn version(&mut self, low: i16, high: i16) -> i16 {
+        low + i16::try_from(self.below(u64::try_from(high - low + 1).expect("ordered"))).expect("small")
     }
     /// True in `ppm` of a million draws.
     pub(crate) fn ppm(&mut self, ppm: u64) -> bool {

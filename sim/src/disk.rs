@@ -1,13 +1,13 @@
 //! A simulated disk that guarantees only fsynced data. A power cut may lose any combination of the other writes.
 //!
-//! Each file has one page-cache image and the ranges of it that are not on the disk yet (`file`). Appends to one file complete in
-//! order, all other operations at their own time. A power cut keeps, loses or tears each unsynced write (in sectors of 512
-//! bytes), independently of the writes beside it, so a later write may survive an earlier one. Files and folders may vanish if
-//! nothing synced their names. `kill -9` loses only what had not reached the page cache. Before a broker starts, the host fsyncs
-//! all files, as the real one does; this does not save bytes after a failed fsync. After a failed sync of a name or a length, the
-//! file system stops until the next mount.
+//! For each file, the simulated disk keeps the content of the page cache, and which parts of it are not on the disk yet (see
+//! `file`). Appends to one file complete in order, all other operations at their own time. A power cut keeps, loses or tears each
+//! unsynced write (in sectors of 512 bytes), independently of the writes beside it, so a later write may survive an earlier one.
+//! Files and folders may vanish if nothing synced their names. `kill -9` loses only what had not reached the page cache. Before a
+//! broker starts, the host fsyncs all files, as the real one does; this does not save bytes after a failed fsync. After a failed
+//! sync of a name or a length, the file system stops until the next mount.
 //!
-//! Does not know the meaning of the bytes. Source: POSIX, and the fault list of ALICE (Pillai et al., OSDI 2014).
+//! The simulated disk does not interpret the bytes. Source: POSIX, and the fault list of ALICE (Pillai et al., OSDI 2014).
 
 mod change;
 mod crash;

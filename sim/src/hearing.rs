@@ -112,6 +112,7 @@ impl Hearing {
             if is_taken {
                 self.present.acked_at = Some(cluster.now);
                 self.due_at = cluster.now + self.present.consumers.iter().map(|c| c.late_us_max).max().unwrap_or(0);
+                self.hurry(cluster.now);
             } else {
                 self.next(cluster);
             }
@@ -125,6 +126,14 @@ impl Hearing {
         } else {
             // The leader has changed.
             self.present.consumers.remove(place);
+        }
+        self.hurry(cluster.now);
+    }
+
+    /// The check does not wait for its deadline when the producer and all consumers have their answers.
+    fn hurry(&mut self, now: u64) {
+        if self.present.acked_at.is_some() && self.present.consumers.iter().all(|consumer| consumer.heard_at.is_some()) {
+            self.due_at = now;
         }
     }
 

@@ -1,6 +1,6 @@
 //! The leaders of partitions, as a client learns them from Metadata. The client never goes back to a smaller leader epoch.
 //!
-//! Java's client remembers the highest epoch by topic id, librdkafka by topic name.
+//! Java's client remembers the highest leader epoch by topic id, and librdkafka does so by topic name.
 
 use crate::check::breach::Breach;
 use crate::check::history::Key;
@@ -39,6 +39,17 @@ impl Leaders {
     /// The broker that leads a partition.
     pub(crate) fn broker(&self, key: Key) -> Option<usize> {
         self.known.get(&key).and_then(|seen| usize::try_from(seen.leader).ok())
+    }
+
+    /// A partition of a planned topic, in the newest life that the client knows.
+    pub(crate) fn find(&self, shared: &Shared, topic: &str, partition: i32) -> Option<Key> {
+        self.known.keys().rev().copied().find(|key| key.partition == partition && shared.plan(*key).name == topic)
+    }
+
+    /// All partitions of a planned topic, once the client knows them all.
+    pub(crate) fn find_all(&self, shared: &Shared, topic: &str) -> Option<Vec<Key>> {
+        let partitions = shared.topics[shared.topic(topic)?].partitions;
+        (0..partitions).map(|partition| self.find(shared, topic, partition)).collect()
     }
 
     /// All known partitions.

@@ -2,8 +2,9 @@
 //! in all of them.
 //!
 //! Read in this order: `shape` and `plan` (the cluster and the faults of a seed), `cluster` (the event heap), `disk`, `network`
-//! and `clock` (the world of a broker), `client`, `idempotent` and `workload` (the clients), `check` (the checks), `run` (one
-//! seed from start to verdict), `story` (the same world without random faults, for stories in `tests/scenarios`).
+//! and `clock` (the world of a broker), `cast`, `agenda` and `actor` (the clients), `check` (the checks), `run` (one
+//! seed from start to verdict), `story` (the same world without random faults, for stories in `tests/scenarios`), `look` (a
+//! run as numbered events with their causes, for people).
 //!
 //! Source of the design: the simulators of FoundationDB and TigerBeetle, and Jepsen's checkers.
 
@@ -11,20 +12,25 @@
 
 mod action;
 mod actor;
+mod agenda;
+pub mod aim;
 mod batch;
 pub mod campaign;
+mod cast;
 mod check;
 mod client;
 mod clock;
 mod cluster;
 mod committed;
+pub mod corpus;
 mod dice;
 pub mod disk;
-mod groups;
+pub mod files;
 mod hearing;
 mod idempotent;
 mod leaders;
 mod lives;
+mod look;
 mod madsim_host;
 mod member;
 mod network;
@@ -33,6 +39,7 @@ mod plan;
 pub mod report;
 mod run;
 pub mod shape;
+pub mod shrink;
 pub mod story;
 mod tally;
 mod timeline;
@@ -40,10 +47,13 @@ mod trace;
 mod transactional;
 mod views;
 mod wire;
+pub mod workers;
 mod workload;
 
-pub use madsim_host::run_madsim;
+pub use look::{Stop, page, until, why};
+pub use madsim_host::{run_madsim, run_plan_on_madsim};
 pub use network::NetSettings;
+pub use plan::{check_plan, draw_around, draw_plan};
 pub use report::{Counters, Failure, FailureKind, Report};
-pub use run::{Options, RECOVERY_US, run_heap, run_with_timeline};
+pub use run::{Options, RECOVERY_US, run_heap, run_plan, run_plan_until, run_with_history, run_with_timeline};
 pub use shape::Shape;

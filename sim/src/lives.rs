@@ -1,10 +1,10 @@
 //! Tracks the lives of each topic name. When a client deletes a topic and creates it again, a new life begins: another topic,
 //! with another id and no old records.
 //!
-//! Brokers tell the ids in Metadata. Invariants: at most one life of a name is neither deleted nor about to be; a topic gets a
-//! new life only after a client asked to delete the last one (`lost-topic`).
+//! Clients learn the topic ids from Metadata responses. Invariants: at most one topic of a name exists and is not being deleted.
+//! A name gets a new topic only after a client has asked to delete the previous one. Otherwise the check `lost-topic` fails.
 //!
-//! Source: KIP-516.
+//! The behaviour follows KIP-516.
 
 use crate::check::breach::{Breach, breach};
 use ottla_core::ids::TopicId;

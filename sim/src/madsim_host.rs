@@ -1,12 +1,14 @@
-//! Runs the real network shell (`ottla_net::Node` with its connections and peer links) on madsim's sockets and clock. This is the
-//! simulator's second host; the first is the event heap.
+//! Runs the broker's real network layer (`ottla_net::Node` with its connections and peer links) on madsim's sockets and clock.
+//! madsim is a deterministic async runtime. The simulator's usual mode uses its own event queue instead (the *event heap*).
 //!
-//! Plan, workload, disk and checks are those of the event heap. The differences: frames travel in TCP streams that break and
-//! reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs inside the
-//! node's loop, so the checks see disks and replies but no terms: I2, I3 (truncations), I8, I9 and, when a reply reaches its
-//! client, I7.
+//! A run on madsim has the same plan, workload, disk and checks as a usual simulation. But messages travel in TCP streams that
+//! break and reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs
+//! inside its real main loop, so the checks see disks and replies, but no Raft terms. Only these checks apply: I2, I3
+//! (truncations), I8, I9 and, when a reply reaches its client, I7. These checks could not follow changing voters, so such a run
+//! leaves out the operations of `admin` clients, and those for the test coordinator (the *tally*), which has no port.
 //!
-//! Each run has a new thread, because std's hash keys are per thread. Source: madsim 0.2.34, `simulation.md` section 1.
+//! Each run on madsim gets a new thread, because the keys of the standard library's hash maps are per thread. Source: madsim
+//! 0.2.34.
 
 mod broker;
 mod client;
@@ -15,28 +17,39 @@ mod disk;
 mod io;
 mod world;
 
-use crate::plan::Plan;
+use crate::plan::{Plan, draw_plan};
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::run::Options;
 use madsim::runtime::Runtime;
 use std::time::Duration;
 
-/// Maximum duration of a run in simulated seconds.
+/// A run ends at most so many simulated seconds after its healing.
 const TIME_MAX_S: u64 = 120;
 
-/// Runs a seed with the real shell over madsim, on its own thread.
+/// Runs the plan of a seed with the real shell over madsim.
+///
+/// # Panics
+/// The simulator refuses the plan that it has drawn, which is a bug of the simulator.
 #[must_use]
 pub fn run_madsim(seed: u64, options: &Options) -> Report {
+    run_plan_on_madsim(&draw_plan(seed), options).unwrap_or_else(|error| panic!("the plan of seed {seed} can't run: {error}"))
+}
+
+/// Runs a plan with the real shell over madsim, on its own thread.
+///
+/// # Errors
+/// The simulator can't run the plan, or brokers don't promise to survive it.
+pub fn run_plan_on_madsim(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, ottla_plan::Error> {
+    let plan = Plan::new(plan, options.mutant)?;
+    let seed = plan.seed;
     let options = *options;
     let worker = std::thread::Builder::new().name(format!("madsim seed {seed}")).spawn(move || {
         crate::panics::catch(move || {
-            let mut plan = Plan::of(seed);
-            plan.shape.mutant = options.mutant;
             let mut config = madsim::Config::default();
-            config.net.send_latency =
-                Duration::from_micros(plan.shape.net.delay_us_min)..Duration::from_micros(plan.shape.net.delay_us_max.max(1_000));
+            config.net.send_latency = Duration::from_micros(plan.shape.net.delay_us_min)
+                ..Duration::from_micros(plan.shape.net.delay_us_max.max(1_000) + 1);
             let mut runtime = Runtime::with_seed_and_config(seed, config);
-            runtime.set_time_limit(Duration::from_secs(TIME_MAX_S));
+            runtime.set_time_limit(Duration::from_micros(plan.heal_at) + Duration::from_secs(TIME_MAX_S));
             runtime.block_on(world::go(seed, plan, options.is_traced))
         })
     });
@@ -45,11 +58,12 @@ pub fn run_madsim(seed: u64, options: &Options) -> Report {
         Ok(Err(_)) => Err("the thread of the run ended without a result".to_string()),
         Err(error) => Err(format!("no thread: {error}")),
     };
-    outcome.unwrap_or_else(|what| Report {
+    Ok(outcome.unwrap_or_else(|what| Report {
         seed,
         hash: 0,
         simulated_us: 0,
         counters: Counters::default(),
+        moments: Default::default(),
         failure: Some(Failure {
             kind: FailureKind::Safety,
             check: "panic".into(),
@@ -57,5 +71,5 @@ pub fn run_madsim(seed: u64, options: &Options) -> Report {
             at: 0,
             faults: "see the replay with --madsim".into(),
         }),
-    })
+    }))
 }

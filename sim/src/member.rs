@@ -1,10 +1,11 @@
 //! A simulated consumer in a group. It joins, reads its partitions, and commits the offsets of what it has read.
 //!
-//! It also does what consumers do by accident: it crashes, pauses for longer than its session, and then commits as if nothing had
-//! happened. After the faults end, the last member of each group starts as a new consumer, reads from the committed offsets to
-//! the end of each partition, and commits.
+//! A plan's operations also make the consumer do what consumers do by accident: it crashes, pauses for longer than its session,
+//! and then commits as if nothing had happened. After the faults end, the first member of each group starts as a new consumer,
+//! reads from the committed offsets to the end of each partition, and commits.
 //!
-//! It does no I/O, like [`crate::client::Client`]. Source: Kafka's `ConsumerCoordinator` and `AbstractCoordinator`.
+//! The simulated consumer does no I/O, like [`crate::client::Client`]. Source: Kafka's `ConsumerCoordinator` and
+//! `AbstractCoordinator`.
 
 pub(crate) mod assignor;
 mod classic;
@@ -14,26 +15,40 @@ mod reading;
 mod session;
 
 use crate::action::{Action, Outcome};
+use crate::agenda::{Agenda, LOOK_US, Purpose};
 use crate::check::breach::{Breach, without_request};
 use crate::check::history::Key;
 use crate::check::promises::Note;
 use crate::client::Shared;
-use crate::dice::Choices;
-use crate::groups::{GroupPlan, Sharing};
 use crate::leaders::Leaders;
-use crate::plan::Plan;
 use crate::wire::groups::{Committer, Named, OffsetToCommit};
 use crate::wire::{self, groups};
 use bytes::Bytes;
 use classic::{Asked, Classic};
 use consumer::Consumer;
 use ottla_core::protocol::Text;
-use ottla_core::random::Random;
+use ottla_plan::{OperationKind, Sharing};
 use session::Heard;
 use std::collections::BTreeMap;
 
 /// Timeout of a request that the broker answers at once.
 const PATIENCE_US: u64 = 1_000_000;
+/// The member asks for Metadata again after so many microseconds, or sooner while it lacks one of its topics.
+const METADATA_AGE_US: u64 = 5_000_000;
+
+/// The options of its `client` line.
+#[derive(Clone, Debug)]
+pub(crate) struct Options {
+    pub(crate) group: String,
+    pub(crate) sharing: Sharing,
+    pub(crate) is_static: bool,
+    pub(crate) session_us: u64,
+    pub(crate) rebalance_us: u64,
+    /// The topics that it consumes, by their places in the plan's list of topics.
+    pub(crate) topics: Vec<usize>,
+    /// Whether it is the one that reads the rest after the faults end.
+    pub(crate) is_last: bool,
+}
 
 /// The place of the member in a partition.
 #[derive(Clone, Copy, Debug)]
@@ -90,14 +105,18 @@ enum Doing {
 #[derive(Debug)]
 pub(crate) struct Member {
     who: usize,
-    plan: GroupPlan,
-    /// Whether it is the one that reads the rest after the faults end.
-    is_last: bool,
+    plan: Options,
+    /// Whether its process runs: from `join` until `leave` or `crash`.
+    is_running: bool,
+    /// The partitions that the present `poll` has not fetched yet.
+    to_poll: Vec<Key>,
     brokers: usize,
-    random: Random,
+    agenda: Agenda,
     correlation: i32,
     leaders: Leaders,
     is_stale: bool,
+    /// When it last got Metadata.
+    refreshed_at: u64,
     coordinator: Option<usize>,
     last_coordinator: Option<usize>,
     /// Its place in the group by the classic protocol, or by the consumer protocol. Without either, it assigns itself all
@@ -125,24 +144,25 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// Member `number` of a group.
-    pub(crate) fn new(seed: u64, who: usize, whole: &Plan, plan: &GroupPlan, number: usize) -> Member {
-        let random = Random::stream(seed, 1000 + u64::try_from(who).expect("few clients"));
-        let instance: Option<Text> = (number < plan.statics).then(|| format!("{}-{number}", plan.id).into());
+    /// A member that has not joined yet.
+    pub(crate) fn new(who: usize, brokers: usize, plan: Options, agenda: Agenda) -> Member {
+        let instance: Option<Text> = plan.is_static.then(|| format!("{}-{who}", plan.group).into());
         let (classic, consumer) = match plan.sharing {
             Sharing::Alone => (None, None),
-            Sharing::Eager | Sharing::Cooperative => (Some(Classic::new(plan, instance)), None),
+            Sharing::Eager | Sharing::Cooperative => (Some(Classic::new(plan.sharing, instance)), None),
             Sharing::Assigned => (None, Some(Consumer::new(instance))),
         };
         Member {
             who,
-            plan: plan.clone(),
-            is_last: number == 0,
-            brokers: whole.shape.brokers,
-            random,
+            plan,
+            is_running: false,
+            to_poll: Vec::new(),
+            brokers,
+            agenda,
             correlation: 0,
             leaders: Leaders::new(false),
             is_stale: true,
+            refreshed_at: 0,
             coordinator: None,
             last_coordinator: None,
             classic,
@@ -164,7 +184,7 @@ impl Member {
     pub(crate) fn trouble(&self) -> String {
         format!(
             "member {} of group {} does not get to the end of its partitions {:?}; its place in the group is {:?} {:?}, its last problem was: {}",
-            self.who, self.plan.id, self.positions, self.classic, self.consumer, self.last_trouble
+            self.who, self.plan.group, self.positions, self.classic, self.consumer, self.last_trouble
         )
     }
 
@@ -176,7 +196,7 @@ impl Member {
             Outcome::Lost => {
                 self.last_trouble = format!("no answer to {doing:?}");
                 (self.is_stale, self.coordinator, self.troubled_at) = (true, None, shared.now);
-                self.pause_us = Some(self.random.between(20_000, 200_000));
+                self.back_off(20_000, 200_000);
             }
             Outcome::Reply(frame) => self.replied(shared, doing, frame)?,
         }
@@ -186,16 +206,26 @@ impl Member {
     // ---- what next ----
 
     fn choose(&mut self, shared: &mut Shared) -> Result<Action, Breach> {
-        if shared.is_final && !self.is_final {
-            if !self.is_last {
-                return Ok(Action::Done);
-            }
-            self.is_final = true;
+        if !self.is_running {
+            // Whatever the answer to its last request was, the process has ended.
             self.restart(shared);
         }
+        if shared.is_final && !self.is_final {
+            if !self.plan.is_last {
+                return Ok(Action::Done);
+            }
+            (self.is_final, self.is_running) = (true, true);
+            self.restart(shared);
+        }
+        self.start_or_stop(shared);
         if let Some(us) = self.pause_us.take() {
             return Ok(Action::Sleep { us });
         }
+        if !self.is_running {
+            return Ok(self.agenda.sleep(shared, u64::MAX));
+        }
+        let lacks_topic = self.lacks_topic(shared);
+        self.is_stale |= shared.now >= self.refreshed_at + if lacks_topic { 3 * LOOK_US } else { METADATA_AGE_US };
         if self.is_stale {
             return Ok(self.ask_metadata());
         }
@@ -203,7 +233,7 @@ impl Member {
             return Ok(self.find_coordinator());
         }
         if std::mem::take(&mut self.commits_first)
-            && let Some(action) = self.commit(shared)
+            && let Some(action) = self.commit(shared, Some(Purpose::Offsets))
         {
             return Ok(action);
         }
@@ -221,22 +251,77 @@ impl Member {
         if self.is_final {
             return self.choose_final(shared);
         }
-        if let Some(action) = self.have_accident(shared) {
-            return Ok(action);
+        Ok(self.work(shared))
+    }
+
+    /// Performs the operations that need no place in the group, and drops those that have waited for one for too long.
+    fn start_or_stop(&mut self, shared: &mut Shared) {
+        while self.pause_us.is_none() && !self.is_final {
+            let is_overdue = self.agenda.is_overdue(shared.now);
+            match self.agenda.due(shared.now) {
+                None => return,
+                Some(OperationKind::Join {}) => self.is_running = true,
+                Some(_) if !self.is_running => {}
+                Some(&OperationKind::Pause { us }) => {
+                    self.remember_late();
+                    self.commits_first = true;
+                    self.pause_us = Some(us.min(shared.heal_at.saturating_sub(shared.now)));
+                }
+                Some(OperationKind::Leave {}) if !is_overdue => return,
+                Some(OperationKind::Crash {} | OperationKind::Leave {}) => {
+                    self.is_running = false;
+                    self.restart(shared);
+                }
+                Some(_) if !is_overdue => return,
+                Some(_) => {}
+            }
+            self.agenda.begin();
         }
-        self.is_stale = self.random.chance(1, 64);
-        let action = match self.random.below(100) {
-            0..25 => self.fetch(shared),
-            25..35 => self.commit(shared),
-            _ => None,
+    }
+
+    /// The member has its place in the group and its positions. It performs the next operation, or rests.
+    fn work(&mut self, shared: &mut Shared) -> Action {
+        if let Some(action) = self.poll(shared) {
+            return action;
+        }
+        let action = match self.agenda.due(shared.now) {
+            None => {
+                let classic = self.classic.as_ref().map(|classic| classic.heartbeat_at);
+                let heartbeat_at = classic.or(self.consumer.as_ref().map(|consumer| consumer.heartbeat_at));
+                Some(self.agenda.sleep(shared, heartbeat_at.unwrap_or(u64::MAX)))
+            }
+            Some(OperationKind::Poll {}) if self.positions.is_empty() && self.lacks_topic(shared) => {
+                Some(Action::Sleep { us: LOOK_US })
+            }
+            Some(OperationKind::Poll {}) => {
+                self.agenda.begin();
+                self.to_poll = self.positions.values().flatten().map(|position| position.key).collect();
+                self.poll(shared)
+            }
+            Some(OperationKind::Commit {}) => {
+                self.agenda.begin();
+                self.commit(shared, None)
+            }
+            Some(OperationKind::CommitStale {}) => {
+                self.agenda.begin();
+                self.late.take().map(|(who, offsets)| self.commit_as(shared, &who, &offsets, true, None))
+            }
+            Some(OperationKind::Leave {}) => {
+                self.agenda.begin();
+                self.is_running = false;
+                self.leave(shared).or_else(|| self.leave_by_heartbeat(shared))
+            }
+            // `start_or_stop` performs the others.
+            Some(_) => None,
         };
-        Ok(action.unwrap_or_else(|| self.rest()))
+        action.unwrap_or(Action::Sleep { us: 1 })
     }
 
     /// Reads to the end of all partitions, commits, and is done.
     fn choose_final(&mut self, shared: &mut Shared) -> Result<Action, Breach> {
+        self.agenda.begin_unplanned(Purpose::Checks);
         let is_read = self.is_at_end(shared);
-        if let Some(action) = if is_read { self.commit(shared) } else { self.fetch(shared) } {
+        if let Some(action) = if is_read { self.commit(shared, None) } else { self.fetch_rest(shared) } {
             return Ok(action);
         }
         if !is_read || !shared.is_read {
@@ -244,40 +329,16 @@ impl Member {
         }
         for position in self.positions.values().flatten() {
             if !shared.history.is_frail(position.key) {
-                shared.groups.delivery.check(&self.plan.id, position.key, shared.history.known_end(position.key))?;
+                shared.groups.delivery.check(&self.plan.group, position.key, shared.history.known_end(position.key))?;
             }
         }
         shared.readers -= 1;
         Ok(Action::Done)
     }
 
-    /// Pauses until the next heartbeat is nearly due.
-    fn rest(&mut self) -> Action {
-        let heartbeat_us = self.plan.session_ms * 1_000 / 3;
-        Action::Sleep { us: self.random.between(heartbeat_us / 4, heartbeat_us) }
-    }
-
-    /// Now and then, the consumer crashes, pauses for too long, or leaves.
-    fn have_accident(&mut self, shared: &mut Shared) -> Option<Action> {
-        if let Some((who, offsets)) = self.late.take_if(|_| self.random.chance(1, 2)) {
-            return Some(self.commit_as(shared, &who, &offsets, true));
-        }
-        if !self.random.chance(1, 40) {
-            return None;
-        }
-        let session_us = self.plan.session_ms * 1_000;
-        match self.random.below(3) {
-            0 => {
-                self.restart(shared);
-                Some(Action::Sleep { us: self.random.between(1_000, 2 * session_us) })
-            }
-            1 => {
-                self.remember_late();
-                self.commits_first = true;
-                Some(Action::Sleep { us: self.random.between(session_us, 3 * session_us) })
-            }
-            _ => self.leave(shared).or_else(|| self.leave_by_heartbeat(shared)),
-        }
+    /// The member pauses before its next request.
+    fn back_off(&mut self, low_us: u64, high_us: u64) {
+        self.pause_us = Some(self.agenda.background(Purpose::Backoff).between(low_us, high_us));
     }
 
     /// The process crashed. The next one knows nothing.
@@ -294,6 +355,7 @@ impl Member {
     fn lose_partitions(&mut self, shared: &mut Shared) {
         self.remember_late();
         self.positions.clear();
+        self.to_poll.clear();
         self.join_again();
         self.forget_assigned(shared, false);
     }
@@ -324,14 +386,15 @@ impl Member {
 
     fn ask_metadata(&mut self) -> Action {
         let (version, correlation) = (12, self.correlation());
-        let broker = self.random.index(self.brokers);
+        let broker = self.agenda.background(Purpose::Metadata).index(self.brokers);
         self.ask(broker, wire::metadata(version, correlation), Doing::Metadata { version })
     }
 
     fn find_coordinator(&mut self) -> Action {
-        let (version, correlation) = (self.random.version(0, 6), self.correlation());
-        let broker = self.random.index(self.brokers);
-        let frame = groups::find_coordinator(&self.plan.id, 0, version, correlation);
+        let mut dice = self.agenda.background(Purpose::FindCoordinator);
+        let (version, correlation) = (dice.version(0, 6), self.correlation());
+        let broker = dice.index(self.brokers);
+        let frame = groups::find_coordinator(&self.plan.group, 0, version, correlation);
         self.ask(broker, frame, Doing::FindCoordinator { version })
     }
 
@@ -346,7 +409,7 @@ impl Member {
         match doing {
             Doing::Nothing => without_request(),
             Doing::Metadata { version } => {
-                self.is_stale = false;
+                (self.is_stale, self.refreshed_at) = (false, shared.now);
                 if let Some(trouble) = self.leaders.learn(shared, wire::metadata_answer(frame, version)?)? {
                     self.last_trouble = trouble;
                 }
@@ -362,7 +425,7 @@ impl Member {
                     }
                     Err(code) => {
                         self.last_trouble = format!("FindCoordinator answered error {code}");
-                        self.pause_us = Some(self.random.between(20_000, 200_000));
+                        self.back_off(20_000, 200_000);
                     }
                 }
                 Ok(())

@@ -1,43 +1,26 @@
-//! The network: delay, loss, duplication and cuts. The fate of a message depends only on (seed, link, number of the message).
+//! Simulates the network: it delays, loses and duplicates messages, and cuts links. The delay or loss of a message depends only
+//! on the seed, the link, and the message's number on that link.
 //!
-//! Keeps the one promise of the real shell: frames of one class between two brokers arrive in order, though some may be lost.
-//! Replays are the exception: a frame arrives a second time much later. The real shell never does that, but raft must survive it.
-//! Frames of different classes may overtake each other. Links to clients are cut separately from links between brokers. For a
-//! while, a single link may lose more frames than others or have little bandwidth. Does not know the content of messages.
+//! Like the real network layer, the simulated network keeps the order of control messages between two brokers, and that of data
+//! messages, though it may lose some. Replays are the exception: a message arrives a second time much later. The real network
+//! layer never does that, but raft must survive it. Control messages and data messages may overtake each other. Links to clients
+//! are cut separately from links between brokers. For a while, a single link may lose more frames than others or have little
+//! bandwidth.
 
 mod narrow;
 
 pub(crate) use narrow::Narrow;
+pub(crate) use ottla_plan::End;
 
 use crate::dice::{Draw, Stream, draw};
 use narrow::Queues;
 use std::collections::BTreeMap;
-use std::fmt;
 
-/// One end of a link.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum End {
-    /// A broker, by its place.
-    Broker(usize),
-    /// A client, by its place.
-    Client(usize),
-}
-
-impl End {
-    fn key(self) -> u64 {
-        match self {
-            End::Broker(n) => 2 * u64::try_from(n).expect("few brokers"),
-            End::Client(n) => 2 * u64::try_from(n).expect("few clients") + 1,
-        }
-    }
-}
-
-impl fmt::Display for End {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            End::Broker(n) => write!(f, "broker {n}"),
-            End::Client(n) => write!(f, "client {n}"),
-        }
+/// The part of a draw's key that names one end of a link.
+fn key(end: End) -> u64 {
+    match end {
+        End::Broker(n) => 2 * n64(n),
+        End::Client(n) => 2 * n64(n) + 1,
     }
 }
 
@@ -203,7 +186,7 @@ impl Network {
             return Fate::default();
         }
         if let Some((_, ppm)) = self.lossy.get(&(from, to)).filter(|(until, _)| now < *until)
-            && draw(self.seed, Stream::Net, &[lane.0.key(), lane.1.key(), u64::from(class), sent.count, 11]).ppm(*ppm)
+            && draw(self.seed, Stream::Net, &[key(lane.0), key(lane.1), u64::from(class), sent.count, 11]).ppm(*ppm)
         {
             self.lost_on_link += 1;
             return Fate::default();
@@ -247,7 +230,7 @@ impl Sent {
     /// Arrival time of the next message if it is not lost, and the rest of its draw.
     fn arrival(&mut self, seed: u64, settings: &NetSettings, now: u64, lane: Lane) -> (u64, Draw) {
         self.count += 1;
-        let mut dice = draw(seed, Stream::Net, &[lane.0.key(), lane.1.key(), u64::from(lane.2), self.count]);
+        let mut dice = draw(seed, Stream::Net, &[key(lane.0), key(lane.1), u64::from(lane.2), self.count]);
         let mut delay = if settings.is_exponential {
             settings.delay_us_min + dice.exponential(settings.delay_us_max.saturating_sub(settings.delay_us_min) / 4)
         } else {

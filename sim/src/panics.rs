@@ -1,4 +1,4 @@
-//! Turns a panic of the core into a value: a failed assertion in a simulated broker is a finding, and the simulator goes on.
+//! Turns a panic of a broker into a value: a failed assertion in a simulated broker is a finding, and the simulator goes on.
 //!
 //! The panic hook is set once. It is silent only for a thread inside [`catch`]; other panics print as usual.
 

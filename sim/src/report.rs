@@ -77,6 +77,8 @@ counters! {
     crashes,
     /// Crashes between two outputs of one round.
     crashes_in_round,
+    /// Aimed faults that came to their moment.
+    aimed,
     /// Processes that stopped on their own after a disk failure.
     halts,
     /// Pauses of a process.
@@ -276,26 +278,26 @@ pub struct Report {
     pub simulated_us: u64,
     /// How often each interesting event happened.
     pub counters: Counters,
+    /// The moments between two steps of a broker that occurred, and the aimed faults that hit them.
+    pub moments: crate::aim::Moments,
     /// The first broken promise, if any.
     pub failure: Option<Failure>,
 }
 
-/// The report for people, with the command that replays the run.
+/// The report for people.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.failure {
             None => write!(f, "seed {} passed: hash {:016x}", self.seed, self.hash),
             Some(failure) => write!(
                 f,
-                "Check {} failed. {} Seed {}, simulated time {}, trace hash {:016x}. Last faults: {}.\n\
-                 replay: cargo sim replay {} --trace",
+                "Check {} failed. {} Seed {}, simulated time {}, trace hash {:016x}. Last faults: {}.",
                 failure.check,
                 failure.what,
                 self.seed,
                 crate::trace::clock(failure.at).trim_start(),
                 self.hash,
                 failure.faults,
-                self.seed,
             ),
         }
     }

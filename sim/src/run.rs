@@ -1,4 +1,4 @@
-//! Runs one seed on the event heap, from the plan to the verdict.
+//! Runs one plan on the event heap, up to the verdict.
 //!
 //! 1. Faults and clients run until the plan heals the cluster.
 //! 2. All replicas must become equal while no client writes (`run/quiet.rs`).
@@ -8,39 +8,46 @@
 
 mod archives;
 mod faults;
+mod leaders;
 mod operator;
 mod quiet;
+pub(crate) mod recorded;
 mod verdict;
 
 pub(crate) use self::verdict::log_difference;
 
+use self::operator::Operator;
 use self::quiet::Quiet;
 use crate::action::{Action, Outcome};
 use crate::actor::Actor;
+use crate::agenda::Agenda;
+use crate::cast::INSPECTOR;
 use crate::check::breach::Breach;
 use crate::check::promises::Note;
+use crate::check::witness::Witness;
 use crate::client::Shared;
 use crate::cluster::{Cluster, Happening};
 use crate::dice::{Stream, draw};
 use crate::hearing::{Hearing, Place};
 use crate::network::HEALED_DELAY_US_MAX;
-use crate::plan::{Fault, Plan};
+use crate::plan::{Fault, Plan, draw_plan};
 use crate::report::{FailureKind, Report};
 use crate::tally::Tallies;
 use crate::timeline::Timeline;
-use crate::trace::clock;
 use crate::wire;
 use bytes::Bytes;
 use ottla_core::ids::ConnectionId;
 use ottla_core::mutant::Mutant;
+use ottla_plan::Error;
 use std::collections::BTreeMap;
 
 /// A healed cluster must recover within so many simulated microseconds.
 pub const RECOVERY_US: u64 = 30_000_000;
-/// Maximum number of events in a run. A run with more of them is in an endless loop.
+/// A run has at most so many events for each [`EVENTS_US`] of its plan. A run with more of them is in an endless loop.
 const EVENTS_MAX: u64 = 3_000_000;
+const EVENTS_US: u64 = 15_000_000;
 
-/// How to run a seed.
+/// How to run a plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// The deliberate bug in the brokers.
@@ -57,10 +64,13 @@ enum Waiting {
     Done,
 }
 
+/// The place of one client number.
 struct Host {
-    actor: Actor,
+    actor: Option<Actor>,
     waiting: Waiting,
     connections: BTreeMap<usize, ConnectionId>,
+    /// For each broker, the connections that broke since its last reply.
+    broken: BTreeMap<usize, u32>,
 }
 
 struct Run {
@@ -74,10 +84,16 @@ struct Run {
     /// Requests of idempotent producers, for replays: client, broker and frame.
     volleys: Vec<(usize, usize, Bytes)>,
     asks_fresh_leaders: bool,
+    awaits_leaders: bool,
+    /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
+    forgetting: Option<(usize, u64)>,
+    /// The run ends at this time, even if its checks are not complete.
+    until_us: u64,
     hearing: Option<Hearing>,
     /// Set while no client may write.
     quiet: Option<Quiet>,
     tallies: Option<Tallies>,
+    operator: Operator,
 }
 
 /// Maximum number of requests to keep for replays.
@@ -93,41 +109,72 @@ const QUIET_TOKEN: u64 = FAULT_TOKENS - 4;
 const TALLY_TOKEN: u64 = FAULT_TOKENS - 6;
 const OPERATOR_TOKEN: u64 = FAULT_TOKENS - 7;
 
-/// Runs a seed on the event heap.
+/// Runs the plan of a seed on the event heap.
+///
+/// # Panics
+/// The simulator refuses the plan that it has drawn, which is a bug of the simulator.
 #[must_use]
 pub fn run_heap(seed: u64, options: &Options) -> Report {
-    let mut run = Run::new(seed, options);
-    run.go();
-    run.report()
+    run_plan(&draw_plan(seed), options).unwrap_or_else(|error| panic!("the plan of seed {seed} can't run: {error}"))
 }
 
-/// The same, and returns the text of its timeline, which the console opens.
-#[must_use]
-pub fn run_with_timeline(seed: u64, options: &Options) -> (Report, String) {
-    let mut run = Run::new(seed, options);
+/// Runs a plan on the event heap. The options choose the deliberate bug, not the plan's `bug` line.
+///
+/// # Errors
+/// The simulator can't run the plan, or brokers don't promise to survive it.
+pub fn run_plan(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, Error> {
+    run_plan_until(plan, options, u64::MAX)
+}
+
+/// The same, but the run ends without its final checks before the first event at `until_us` or later.
+///
+/// # Errors
+/// As for [`run_plan`].
+pub fn run_plan_until(plan: &ottla_plan::Plan, options: &Options, until_us: u64) -> Result<Report, Error> {
+    let mut run = Run::new(plan, options)?;
+    run.until_us = until_us;
+    run.go();
+    Ok(run.report())
+}
+
+/// Runs a plan, and returns the text of its timeline, which the console opens.
+///
+/// # Errors
+/// As for [`run_plan`].
+pub fn run_with_timeline(plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, String), Error> {
+    let mut run = Run::new(plan, options)?;
     run.cluster.trace.timeline = Some(Box::new(Timeline::new(run.cluster.shape.brokers)));
     run.go();
     let report = run.report();
     let text = run.cluster.trace.timeline.take().expect("it was set above").into_text(&report);
-    (report, text)
+    Ok((report, text))
+}
+
+/// Runs a plan, and returns the history of its clients in the form of Jepsen's Kafka workload.
+///
+/// # Errors
+/// As for [`run_plan`].
+pub fn run_with_history(plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, ottla_history::History), Error> {
+    let mut run = Run::new(plan, options)?;
+    run.go();
+    Ok((run.report(), Witness::history(&run.shared)))
 }
 
 impl Run {
-    fn new(seed: u64, &Options { mutant, is_traced }: &Options) -> Run {
-        let mut plan = Plan::of(seed);
-        plan.shape.mutant = mutant;
-        if is_traced {
-            println!("seed {seed}: {:#?}\n{:#?}\n{:?}", plan.shape, plan.topics, plan.workload);
-            for fault in &plan.faults {
-                println!("planned {} {}", clock(fault.at), fault.kind);
-            }
-            println!("planned {} heal", clock(plan.heal_at));
+    fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
+        let plan = Plan::new(plan, mutant)?;
+        let seed = plan.seed;
+        let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: BTreeMap::new(), broken: BTreeMap::new() };
+        let mut hosts: Vec<Host> = (0..plan.shape.clients).map(vacant).collect();
+        for (id, actor) in Actor::all(seed, &plan) {
+            hosts[id].actor = Some(actor);
         }
-        let host = |actor| Host { actor, waiting: Waiting::Nothing, connections: BTreeMap::new() };
-        let hosts = Actor::all(seed, &plan).into_iter().map(host).collect();
-        Run {
-            shared: Shared::new(&plan),
-            cluster: Cluster::new(seed, plan.shape, is_traced),
+        let shared = Shared::new(&plan);
+        let mut cluster = Cluster::new(seed, plan.shape, is_traced);
+        cluster.watch.fronts.guard(&plan.topics);
+        Ok(Run {
+            shared,
+            cluster,
             hosts,
             faults: plan.faults,
             heal_at: plan.heal_at,
@@ -135,10 +182,14 @@ impl Run {
             owners: BTreeMap::new(),
             volleys: Vec::new(),
             quiet: None,
-            tallies: Tallies::of(seed),
-            asks_fresh_leaders: draw(seed, Stream::Swarm, &[6]).below(4) == 0,
+            tallies: Tallies::of(plan.cast.tallies(seed), Agenda::new(seed, INSPECTOR + 1, Vec::new())),
+            operator: Operator::new(plan.cast.operator(seed)),
+            asks_fresh_leaders: plan.asks_fresh_leaders,
+            awaits_leaders: plan.awaits_leaders,
+            forgetting: plan.forgetting,
+            until_us: u64::MAX,
             hearing: None,
-        }
+        })
     }
 
     fn go(&mut self) {
@@ -149,14 +200,15 @@ impl Run {
             self.cluster.wake_at(fault.at, u64::try_from(n).expect("few"));
         }
         self.cluster.wake_at(self.heal_at, HEAL_TOKEN);
-        self.cluster.wake_at(500_000, OPERATOR_TOKEN);
+        self.cluster.wake_at(0, OPERATOR_TOKEN);
         if self.tallies.is_some() {
             self.cluster.wake_at(0, TALLY_TOKEN);
         }
         for id in 0..self.hosts.len() {
             self.drive(id, Outcome::Ready);
         }
-        while self.cluster.failure().is_none() {
+        let events_max = EVENTS_MAX * (1 + self.heal_at / EVENTS_US);
+        while !self.cluster.is_over() && self.cluster.next_at().is_none_or(|at| at < self.until_us) {
             let happening = self.cluster.step();
             if !self.cluster.watch.fresh.is_empty() {
                 self.ask_fresh_leaders();
@@ -169,8 +221,8 @@ impl Run {
                         "The event heap is empty before the end of the run.".into(),
                     );
                 }
-                if self.cluster.trace.events > EVENTS_MAX {
-                    let what = format!("A cluster at rest is quiet, but this run took {EVENTS_MAX} events.");
+                if self.cluster.trace.events > events_max {
+                    let what = format!("A cluster at rest is quiet, but this run took {events_max} events.");
                     self.cluster.fail(FailureKind::Liveness, "quiet", what);
                 }
                 continue;
@@ -184,9 +236,10 @@ impl Run {
                 }
                 Happening::Closed { client, .. } if client == self.hosts.len() => {}
                 Happening::Reply { client, connection, frame } => {
-                    if let Waiting::Reply { connection: awaited, .. } = self.hosts[client].waiting
+                    if let Waiting::Reply { connection: awaited, broker, .. } = self.hosts[client].waiting
                         && awaited == connection
                     {
+                        self.hosts[client].broken.remove(&broker);
                         self.drive(client, Outcome::Reply(frame));
                     }
                 }
@@ -227,26 +280,17 @@ impl Run {
 
     fn drive(&mut self, id: usize, outcome: Outcome) {
         let Some(outcome) = self.hold(id, outcome) else { return };
-        self.hosts[id].waiting = Waiting::Nothing;
+        let Host { actor: Some(actor), waiting, .. } = &mut self.hosts[id] else { return };
+        *waiting = Waiting::Nothing;
         (self.shared.now, self.shared.elections) = (self.cluster.now, self.cluster.watch.counters.elections);
-        let action = match self.hosts[id].actor.next(&mut self.shared, outcome) {
+        self.shared.history.witness.now = self.cluster.now;
+        let action = match actor.next(&mut self.shared, outcome) {
             Ok(action) => action,
             Err(Breach { check, what }) => {
                 self.cluster.fail(FailureKind::Safety, check, what);
                 return;
             }
         };
-        if self.cluster.trace.is_printing() {
-            let what = match &action {
-                Action::Ask { broker, frame, .. } => format!("asks b{broker} {} bytes", frame.len()),
-                Action::Volley { broker, frames, .. } => format!("asks b{broker} {} times", frames.len()),
-                Action::Listen { broker, .. } => format!("listens to b{broker}"),
-                Action::Tell { broker, frame } => format!("tells b{broker} {} bytes", frame.len()),
-                Action::Sleep { us } => format!("sleeps {us} us"),
-                Action::Done => "is done".into(),
-            };
-            self.cluster.trace.line(self.cluster.now, &format!("c{id}"), &what);
-        }
         match action {
             Action::Ask { broker, frame, note, wait_us } => {
                 let connection = self.connection(id, broker);
@@ -270,7 +314,7 @@ impl Run {
                     let token = self.timer(id, wait_us);
                     self.hosts[id].waiting = Waiting::Reply { broker, connection, token };
                 }
-                None => self.drive_later(id),
+                None => self.drive_later(id, broker),
             },
             Action::Tell { broker, frame } => {
                 let connection = self.connection(id, broker);
@@ -284,7 +328,7 @@ impl Run {
             }
             Action::Done => {
                 self.hosts[id].waiting = Waiting::Done;
-                if id == 0 {
+                if id == INSPECTOR {
                     self.cluster.wake_at(self.cluster.now, EQUAL_TOKEN);
                 }
             }
@@ -318,16 +362,19 @@ impl Run {
 
     fn closed(&mut self, id: usize, connection: ConnectionId) {
         self.hosts[id].connections.retain(|_, c| *c != connection);
-        if let Waiting::Reply { connection: awaited, .. } = self.hosts[id].waiting
+        if let Waiting::Reply { connection: awaited, broker, .. } = self.hosts[id].waiting
             && awaited == connection
         {
-            self.drive_later(id);
+            self.drive_later(id, broker);
         }
     }
 
-    /// The client reconnects after a pause. Otherwise it would ask a dead broker again and again.
-    fn drive_later(&mut self, id: usize) {
-        let token = self.timer(id, 5_000);
+    /// The client reconnects after a pause that doubles from 5 to 160 ms, as with `reconnect.backoff.ms`.
+    fn drive_later(&mut self, id: usize, broker: usize) {
+        let broken = self.hosts[id].broken.entry(broker).or_default();
+        let us = 5_000 << *broken;
+        *broken = (*broken + 1).min(5);
+        let token = self.timer(id, us);
         self.hosts[id].waiting = Waiting::Reply { broker: usize::MAX, connection: ConnectionId(0), token };
     }
 
@@ -359,8 +406,7 @@ impl Run {
             if !self.shared.topics.iter().any(|plan| plan.name == topic && !plan.is_mortal) {
                 continue;
             }
-            self.tokens += 1;
-            let mut dice = draw(self.cluster.seed, Stream::Checks, &[self.tokens]);
+            let mut dice = draw(self.cluster.seed, Stream::Checks, &[u64::try_from(node).expect("few"), log_id.0, 6]);
             let version = 4;
             let frame = wire::list_offsets(topic, partition, -1, -1, version, 1);
             let delay_us = dice.log_between(1, 20_000);

@@ -1,9 +1,10 @@
-//! The shape of a simulated cluster: the number of brokers and clients, and their settings. No faults.
+//! The shape of a simulated cluster: the number of brokers and clients, and their settings. The faults are not part of it.
 
 use crate::disk::DiskSettings;
 use crate::network::NetSettings;
-use ottla_core::broker::RaftSettings;
+use ottla_core::broker::{RaftSettings, Upkeep};
 use ottla_core::mutant::Mutant;
+use ottla_plan::{Plan, Setting};
 
 /// A cluster without faults in its plan.
 #[derive(Clone, Debug)]
@@ -15,7 +16,7 @@ pub struct Shape {
     /// Whether the brokers begin with the previous release.
     pub is_outdated: bool,
     /// How the cluster looks after its replicas.
-    pub upkeep: ottla_core::broker::Upkeep,
+    pub upkeep: Upkeep,
     /// Number of clients.
     pub clients: usize,
     /// Timing and sizes of raft.
@@ -41,11 +42,67 @@ pub struct Shape {
     pub crash_at_promise_ppm: u64,
     /// Minimum and maximum microseconds until a broker restarts after a crash within a round.
     pub restart_us: (u64, u64),
+    /// The epoch in which a new transactional id begins.
+    pub first_producer_epoch: i16,
     /// The deliberate bug in the brokers.
     pub mutant: Mutant,
 }
 
 impl Shape {
+    /// The cluster that the `set` and `config` lines of a plan describe, without clients.
+    pub(crate) fn of(plan: &Plan) -> Shape {
+        Shape {
+            founders: plan.count(Setting::Founders).min(plan.brokers()),
+            is_outdated: plan.is(Setting::Outdated),
+            upkeep: Upkeep { shrinks: plan.is(Setting::ShrinksIsr), ..Upkeep::default() },
+            raft: RaftSettings {
+                tick_ms: plan.get(Setting::RaftTickMs),
+                tick_phases: plan.get(Setting::RaftTickPhases),
+                election_ticks: plan.count(Setting::RaftElectionTicks),
+                heartbeat_ticks: plan.count(Setting::RaftHeartbeatTicks),
+                pre_vote: plan.is(Setting::RaftPreVote),
+                check_quorum: plan.is(Setting::RaftCheckQuorum),
+                inflight_max: plan.count(Setting::RaftInflightMax),
+                message_bytes_max: plan.count(Setting::RaftMessageBytesMax),
+                tail_bytes_max: plan.count(Setting::RaftTailBytesMax),
+                meta_bytes_max: plan.get(Setting::MetaBytesMax),
+                segment_bytes_cap: plan.get(Setting::SegmentBytesCap),
+                controller_segment_bytes_min: plan.get(Setting::ControllerSegmentBytesMin),
+            },
+            settings: plan.configs.clone().into_iter().collect(),
+            net: NetSettings {
+                delay_us_min: plan.get(Setting::NetDelayMin),
+                delay_us_max: plan.get(Setting::NetDelayMax),
+                is_exponential: plan.is(Setting::NetExponential),
+                late_ppm: plan.get(Setting::NetLatePpm),
+                late_us_max: plan.get(Setting::NetLateMax),
+                loss_ppm: plan.get(Setting::NetLossPpm),
+                duplicate_ppm: plan.get(Setting::NetDuplicatePpm),
+                replay_ppm: plan.get(Setting::NetReplayPpm),
+                replay_us_max: plan.get(Setting::NetReplayMax),
+                flip_ppm: plan.get(Setting::NetFlipPpm),
+            },
+            disk: DiskSettings {
+                write_us_min: plan.get(Setting::DiskWriteMin),
+                write_us_max: plan.get(Setting::DiskWriteMax),
+                sync_us_min: plan.get(Setting::DiskSyncMin),
+                sync_us_max: plan.get(Setting::DiskSyncMax),
+                stall_ppm: plan.get(Setting::DiskStallPpm),
+                stall_us_max: plan.get(Setting::DiskStallMax),
+                sync_failure_ppm: plan.get(Setting::DiskSyncFailurePpm),
+                failure_cut_ppm: plan.get(Setting::DiskFailureCutPpm),
+                eviction_ppm: plan.get(Setting::DiskEvictionPpm),
+            },
+            has_exact_clocks: !plan.is(Setting::ClocksDrift),
+            round_us_max: plan.get(Setting::RoundMax),
+            crash_in_round_ppm: plan.get(Setting::CrashInRoundPpm),
+            crash_at_promise_ppm: plan.get(Setting::CrashAtPromisePpm),
+            restart_us: (plan.get(Setting::RestartMin), plan.get(Setting::RestartMax)),
+            first_producer_epoch: i16::try_from(plan.get(Setting::FirstProducerEpoch)).expect("the plan is checked"),
+            ..Shape::calm(plan.brokers(), 0)
+        }
+    }
+
     /// A cluster without faults.
     #[must_use]
     pub fn calm(brokers: usize, clients: usize) -> Shape {
@@ -66,6 +123,7 @@ impl Shape {
             crash_in_round_ppm: 0,
             crash_at_promise_ppm: 0,
             restart_us: (1_000, 10_000),
+            first_producer_epoch: 0,
             mutant: Mutant::None,
         }
     }

@@ -385,6 +385,7 @@ impl World {
                 hash: self.cluster.trace.hash(),
                 simulated_us: self.cluster.now,
                 counters: self.cluster.counters(),
+                moments: Default::default(),
                 failure: Some(failure.clone()),
             };
             panic!("{report}");

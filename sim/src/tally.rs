@@ -5,27 +5,28 @@
 //! network. Two checks apply: no two additions get the same count, and a request sees at least the counts that were answered
 //! before it. After the faults end, a last read must find every answered addition.
 
+use crate::agenda::{Agenda, Purpose};
 use crate::check::breach::{Breach, breach};
 use crate::cluster::Cluster;
-use crate::dice::{Draw, Stream, draw};
+use crate::dice::Draw;
 use crate::wire;
 use bytes::Bytes;
 use ottla_core::coordinator::tally::{Ask, TOPIC, decode_answer};
 use ottla_core::ids::{ConnectionId, LogId};
+use ottla_plan::{Counting, OperationKind};
 use std::collections::BTreeSet;
 
 /// Connections from this id on belong to these clients. The network does not know them.
 pub(crate) const CONNECTIONS: u64 = 1 << 48;
-/// Number of clients. Each has one open request at a time.
-const CLIENTS: usize = 3;
 /// Timeout of a request in microseconds. The broker may still perform it later.
 const PATIENCE_US: u64 = 3_000_000;
 /// Name of the count.
 const NAME: &[u8] = b"a";
 
-/// One client.
-#[derive(Debug, Default)]
+/// One client. It has one open request at a time.
+#[derive(Debug)]
 struct Client {
+    agenda: Agenda,
     asked: Option<Asked>,
     /// Time of its next request.
     due_at: u64,
@@ -47,6 +48,8 @@ pub(crate) struct Tallies {
     /// The log of the only partition, once it exists.
     log_id: Option<LogId>,
     clients: Vec<Client>,
+    /// The dice of the topic's creation, and of the moments at which the clients look for answers.
+    agenda: Agenda,
     connections: u64,
     /// Counts in answers to additions.
     added: BTreeSet<u64>,
@@ -60,11 +63,12 @@ pub(crate) struct Tallies {
 }
 
 impl Tallies {
-    /// The clients of a run. Only one run in eight has any.
-    pub(crate) fn of(seed: u64) -> Option<Tallies> {
-        (draw(seed, Stream::Swarm, &[72]).below(8) == 0).then(|| Tallies {
+    /// The clients with these agendas, if there are any. `agenda` has no operations.
+    pub(crate) fn of(agendas: Vec<Agenda>, agenda: Agenda) -> Option<Tallies> {
+        (!agendas.is_empty()).then(|| Tallies {
             log_id: None,
-            clients: (0..CLIENTS).map(|_| Client::default()).collect(),
+            clients: agendas.into_iter().map(|agenda| Client { agenda, asked: None, due_at: 0 }).collect(),
+            agenda,
             connections: CONNECTIONS,
             added: BTreeSet::new(),
             tried: 0,
@@ -89,7 +93,7 @@ impl Tallies {
 
     /// Takes answers, sends the next requests, and returns the time for the next call.
     pub(crate) fn look(&mut self, cluster: &mut Cluster) -> Result<u64, Breach> {
-        let mut dice = draw(cluster.seed, Stream::Schedule, &[cluster.now, 73]);
+        let mut dice = self.agenda.background(Purpose::Backoff);
         self.log_id = self.log_id.or_else(|| cluster.log_of(&format!("{TOPIC}-0")));
         let Some(log_id) = self.log_id else {
             create(cluster, &mut dice);
@@ -107,12 +111,21 @@ impl Tallies {
             if client.asked.is_some() || client.due_at > cluster.now || self.is_done {
                 continue;
             }
-            let any = usize::try_from(dice.below(u64::try_from(cluster.shape.brokers).expect("few"))).expect("an index");
-            let node = leader.filter(|_| dice.below(10) > 0).unwrap_or(any);
-            let ask = match dice.below(10) {
-                0..7 if !self.is_final => Ask::Add(NAME.to_vec()),
-                7 if !self.is_final => Ask::Await(NAME.to_vec(), self.greatest + 1),
-                _ => Ask::Read(NAME.to_vec()),
+            let how = if self.is_final {
+                client.agenda.begin_unplanned(Purpose::Checks);
+                Counting::Read
+            } else if let Some(&OperationKind::Count { how }) = client.agenda.due(cluster.now) {
+                client.agenda.begin();
+                how
+            } else {
+                continue;
+            };
+            let any = client.agenda.dice.index(cluster.shape.brokers);
+            let node = leader.filter(|_| client.agenda.dice.below(10) > 0).unwrap_or(any);
+            let ask = match how {
+                Counting::Add => Ask::Add(NAME.to_vec()),
+                Counting::Await => Ask::Await(NAME.to_vec(), self.greatest + 1),
+                Counting::Read => Ask::Read(NAME.to_vec()),
             };
             self.tried += u64::from(matches!(ask, Ask::Add(_)));
             self.connections += 1;
@@ -166,7 +179,7 @@ impl Tallies {
 /// Asks a random broker to create the topic, and ignores the answer.
 fn create(cluster: &mut Cluster, dice: &mut Draw) {
     let brokers = cluster.shape.brokers;
-    let node = usize::try_from(dice.below(u64::try_from(brokers).expect("few"))).expect("an index");
+    let node = dice.index(brokers);
     let connection = cluster.connect(cluster.shape.clients, node);
     let replicas = i16::try_from(brokers.min(3)).expect("few");
     let frame = wire::create_topic(TOPIC, 1, replicas, &[], 5, 1);

@@ -1,7 +1,8 @@
 //! [`Timeline`]: writes the events and injected faults of a simulated run as JSON lines, which the console can display.
 //!
-//! It watches each broker with the chronicle that a real broker has, and changes nothing: a run has the same trace hash with it.
-//! Times are simulated milliseconds, whatever the brokers' own clocks say. The first line describes the run:
+//! The timeline collects each broker's events with the same code as a real broker. It changes nothing, so a run has the same
+//! trace hash with and without it. Times are simulated milliseconds, whatever the brokers' own clocks say. The first line
+//! describes the run:
 //!
 //! ```text
 //! {"timeline":1,"seed":"4490","brokers":3,"end":41250}

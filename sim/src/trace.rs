@@ -1,8 +1,9 @@
 //! The transcript of a run: a rolling 64-bit hash over all inputs and outputs, and text on demand.
 //!
-//! Two runs of one seed must end with the same hash. It covers (event number, time, node, input, outputs) with all payload bytes.
-//! It is not cryptographic, and may change with this file.
+//! Two runs of one seed must end with the same hash. The hash covers each event's number, time, broker, input and outputs, with
+//! all their bytes. It is not cryptographic, and may change with this file.
 
+use crate::look::Recorder;
 use crate::timeline::Timeline;
 use ottla_net::Event;
 use std::fmt::Write as _;
@@ -18,21 +19,18 @@ pub(crate) struct Trace {
     recent_faults: Vec<String>,
     /// Only for a replay that asks for it. It is no part of the hash.
     pub(crate) timeline: Option<Box<Timeline>>,
+    /// Only for a run on the event heap that a person looks at. It is no part of the hash, either.
+    pub(crate) recorder: Option<Box<Recorder>>,
 }
 
 impl Trace {
     pub(crate) fn new(is_printing: bool) -> Trace {
-        Trace { hash: 0x243f_6a88_85a3_08d3, events: 0, is_printing, recent_faults: Vec::new(), timeline: None }
+        Trace { hash: 0x243f_6a88_85a3_08d3, events: 0, is_printing, recent_faults: Vec::new(), timeline: None, recorder: None }
     }
 
     /// The hash so far.
     pub(crate) fn hash(&self) -> u64 {
         self.hash
-    }
-
-    /// Whether it prints lines. If not, callers need not format any.
-    pub(crate) fn is_printing(&self) -> bool {
-        self.is_printing
     }
 
     /// Adds a number to the hash.
@@ -43,12 +41,11 @@ impl Trace {
 
     /// Adds bytes to the hash.
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
-        let mut words = bytes.chunks_exact(8);
-        for word in &mut words {
-            self.number(u64::from_le_bytes(word.try_into().expect("eight bytes")));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.number(u64::from_le_bytes(*word));
         }
         let mut last = [0_u8; 8];
-        let rest = words.remainder();
         last[..rest.len()].copy_from_slice(rest);
         self.number(u64::from_le_bytes(last) ^ (u64::try_from(bytes.len()).expect("small") << 56));
     }
@@ -70,7 +67,10 @@ impl Trace {
 
     /// Notes a fault for the transcript, the timeline and the report of a failure. `node` is its target, if it has just one.
     pub(crate) fn fault(&mut self, at: u64, node: Option<usize>, what: String) {
-        self.line(at, "!", &what);
+        match &mut self.recorder {
+            Some(recorder) => recorder.fault(node, &what),
+            None => self.line(at, "!", &what),
+        }
         if let Some(timeline) = &mut self.timeline {
             timeline.tell(at, node, Event::Fault { fault: what.clone() });
         }

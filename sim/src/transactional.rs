@@ -1,37 +1,63 @@
-//! A transactional producer. It writes to several partitions of its own topic, then commits or aborts.
+//! A transactional producer. It writes to several partitions of a topic, then commits or aborts.
 //!
-//! It also does what producers do by accident: it crashes in a transaction, or pauses until the coordinator has aborted it. Two
-//! producers may share a transactional id; then each fences the other when it starts, and goes on like a zombie until it notices.
-//! After the faults end, it commits one more transaction over all partitions.
+//! A plan's operations also make the producer do what producers do by accident: it crashes in a transaction, or pauses until the
+//! coordinator has aborted it. Two producers may share a transactional id; then each fences the other when it starts, and goes on
+//! like a zombie until it notices. After the faults end, it commits one more transaction over all partitions of its first topic.
 //!
-//! With the second version of the protocol, it also commits an offset of its own consumer group in some transactions: the number of the
-//! transaction. It reads the offset when it starts, as programs that copy records do.
+//! With version 2 of the transaction protocol, the producer also commits an offset of its own consumer group in some
+//! transactions: the number of the transaction. It reads the offset when it starts, as programs that copy records do.
 //!
-//! It speaks one of the two versions of the protocol. With the first one, a late request may hit the next transaction, which has the
-//! same epoch. So this producer takes a new epoch after each request without a known outcome, as Java's does after failed batches.
+//! The producer speaks one of the two versions of the transaction protocol. With the older one, a late request may hit the next
+//! transaction, which has the same epoch. So this producer takes a new epoch after each request without a known outcome, as
+//! Java's does after failed batches.
 //!
-//! It does no I/O, like [`crate::client::Client`]. Source: KIP-98, KIP-890; Java's `TransactionManager`.
+//! The simulated producer does no I/O, like [`crate::client::Client`]. Source: KIP-98, KIP-890; Java's `TransactionManager`.
 
 use crate::action::{Action, Outcome};
+use crate::agenda::{Agenda, LOOK_US, Purpose};
 use crate::batch;
 use crate::check::breach::{Breach, breach, without_request};
 use crate::check::history::Key;
 use crate::check::promises::{Asked, Note};
 use crate::check::transactions::End;
 use crate::client::Shared;
-use crate::dice::Choices;
 use crate::leaders::Leaders;
-use crate::plan::Plan;
 use crate::wire::transactions::{self, Producer};
 use crate::wire::{self, error, groups};
-use crate::workload::{TRANSACTIONAL, Transactional as Settings};
 use bytes::Bytes;
 use ottla_core::log::sequence_plus;
-use ottla_core::random::Random;
+use ottla_plan::{Fate, OperationKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Timeout of a request.
 const PATIENCE_US: u64 = 700_000;
+
+/// The options of its `client` line, and what follows from the rest of the plan.
+#[derive(Clone, Debug)]
+pub(crate) struct Options {
+    pub(crate) id: String,
+    pub(crate) timeout_us: u64,
+    pub(crate) is_second_protocol: bool,
+    /// The topic of its first transaction. The offsets of its group belong to it.
+    pub(crate) home: String,
+    /// Whether it commits the last transaction of its transactional id.
+    pub(crate) is_last: bool,
+    /// Whether brokers may expire the offsets of its group during the run.
+    pub(crate) can_expire: bool,
+}
+
+/// The values of a `transaction` line.
+#[derive(Debug)]
+struct Transaction {
+    topic: String,
+    partition: i32,
+    others: u64,
+    batches: u64,
+    records: u64,
+    bytes: u64,
+    has_offset: bool,
+    fate: Fate,
+}
 
 #[derive(Debug)]
 enum Doing {
@@ -53,21 +79,11 @@ struct Batch {
     bytes: Bytes,
 }
 
-/// How a transaction is to end.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Fate {
-    Commit,
-    Abort,
-    /// The process crashes.
-    Crash,
-    /// It pauses until the coordinator has aborted it, and then tries to commit.
-    TimeOut,
-}
-
 #[derive(Debug)]
 struct Current {
     /// Its number in the history.
     number: usize,
+    topic: String,
     /// The partitions that the coordinator has to hear of first.
     to_add: BTreeSet<i32>,
     /// The batches without an acknowledgement.
@@ -83,13 +99,9 @@ struct Current {
 #[derive(Debug)]
 pub(crate) struct Transactional {
     who: usize,
-    id: String,
-    /// Whether it commits the last transaction of its transactional id.
-    is_last: bool,
-    settings: Settings,
-    is_second_protocol: bool,
+    options: Options,
     brokers: usize,
-    random: Random,
+    agenda: Agenda,
     correlation: i32,
     leaders: Leaders,
     is_stale: bool,
@@ -98,7 +110,6 @@ pub(crate) struct Transactional {
     group: Option<usize>,
     /// It has to read the offset of its group. The last transaction, after that committed.
     reads: Option<Option<usize>>,
-    can_expire: bool,
     producer: Option<Producer>,
     sequences: BTreeMap<Key, i32>,
     current: Option<Current>,
@@ -111,24 +122,18 @@ pub(crate) struct Transactional {
 }
 
 impl Transactional {
-    pub(crate) fn new(seed: u64, who: usize, plan: &Plan, number: usize) -> Transactional {
-        let mut random = Random::stream(seed, 1000 + u64::try_from(who).expect("few clients"));
-        let ids = plan.transactional.ids;
+    pub(crate) fn new(who: usize, brokers: usize, options: Options, agenda: Agenda) -> Transactional {
         Transactional {
             who,
-            id: format!("tx-{}", number % ids),
-            is_last: number < ids,
-            settings: plan.transactional,
-            is_second_protocol: !plan.transactional.has_first_protocol || random.chance(1, 2),
-            brokers: plan.shape.brokers,
-            random,
+            options,
+            brokers,
+            agenda,
             correlation: 0,
             leaders: Leaders::new(false),
             is_stale: true,
             coordinator: None,
             group: None,
             reads: None,
-            can_expire: plan.shape.settings.iter().any(|(name, _)| name == "offsets.retention.minutes"),
             producer: None,
             sequences: BTreeMap::new(),
             current: None,
@@ -144,7 +149,7 @@ impl Transactional {
     pub(crate) fn trouble(&self) -> String {
         format!(
             "transactional producer {} of {} does not commit: producer {:?}, transaction {:?}; its last problem was: {}",
-            self.who, self.id, self.producer, self.current, self.last_trouble
+            self.who, self.options.id, self.producer, self.current, self.last_trouble
         )
     }
 
@@ -167,52 +172,54 @@ impl Transactional {
     // ---- what next ----
 
     fn choose(&mut self, shared: &mut Shared) -> Action {
-        if self.is_done || (shared.is_final && !self.is_last) {
+        if self.is_done || (shared.is_final && !self.options.is_last) {
             shared.active -= 1;
             return Action::Done;
         }
         if let Some(us) = self.pause_us.take() {
             return Action::Sleep { us };
         }
+        let mut next = None;
+        if self.current.is_none() && self.reads.is_none() {
+            next = self.next_transaction(shared);
+            if next.is_none() {
+                return self.agenda.sleep(shared, u64::MAX);
+            }
+        }
         let correlation = self.correlation();
-        if self.is_stale {
+        let topic = next.as_ref().map(|transaction| transaction.topic.as_str());
+        if self.is_stale && topic.is_none_or(|topic| shared.is_created(topic)) {
             let version = 12;
-            let broker = self.random.index(self.brokers);
+            let broker = self.agenda.background(Purpose::Metadata).index(self.brokers);
             return self.ask(broker, wire::metadata(version, correlation), Doing::Metadata { version });
         }
-        let keys: Vec<Key> = self.keys(shared);
-        if keys.is_empty() {
+        let Some(keys) = topic.map_or(Some(Vec::new()), |topic| self.leaders.find_all(shared, topic)) else {
             self.is_stale = true;
-            return Action::Sleep { us: 50_000 };
-        }
-        let Some(coordinator) = self.coordinator else {
-            let version = self.random.version(1, 6);
-            let broker = self.random.index(self.brokers);
-            let frame = groups::find_coordinator(&self.id, 1, version, correlation);
-            return self.ask(broker, frame, Doing::FindCoordinator { version, of_group: false });
+            if self.agenda.is_overdue(shared.now) {
+                self.agenda.begin();
+            }
+            return Action::Sleep { us: LOOK_US };
         };
+        let Some(coordinator) = self.coordinator else { return self.find_coordinator(false, correlation) };
         let Some(producer) = self.producer else {
-            let version = self.random.version(0, 5);
-            let timeout_ms = i32::try_from(self.settings.timeout_ms).expect("small");
-            let frame = transactions::init(&self.id, timeout_ms, version, correlation);
+            let version = self.agenda.background(Purpose::Join).version(0, 5);
+            let timeout_ms = i32::try_from(self.options.timeout_us / 1_000).expect("small");
+            let frame = transactions::init(&self.options.id, timeout_ms, version, correlation);
             return self.ask(coordinator, frame, Doing::Init { version });
         };
+        if let Some(transaction) = next {
+            self.begin(shared, producer, &keys, &transaction);
+        }
         let is_due = |current: &Current| current.due.is_empty() && current.asked.is_none() && current.offset == Some(false);
         if self.reads.is_some() || self.current.as_ref().is_some_and(is_due) {
             return self.ask_group(producer, correlation);
         }
-        let Some(mut current) = self.current.take() else {
-            if !shared.is_final && !self.random.chance(2, 3) {
-                return Action::Sleep { us: self.random.between(1_000, 100_000) };
-            }
-            self.begin(shared, producer, &keys);
-            return Action::Sleep { us: 1 };
-        };
+        let Some(mut current) = self.current.take() else { return Action::Sleep { us: 1 } };
         if let Some(is_commit) = current.asked {
             return self.end(current, coordinator, producer, is_commit);
         }
         if !current.to_add.is_empty() {
-            let frame = transactions::add(&self.id, producer, TRANSACTIONAL, &current.to_add, correlation);
+            let frame = transactions::add(&self.options.id, producer, &current.topic, &current.to_add, correlation);
             self.current = Some(current);
             return self.ask(coordinator, frame, Doing::Add);
         }
@@ -227,12 +234,11 @@ impl Transactional {
             Fate::Abort => current.asked = Some(false),
             Fate::TimeOut => {
                 current.fate = Fate::Commit;
-                let us = 1_000 * self.settings.timeout_ms;
-                self.pause(us, 2 * us);
+                self.pause_us = Some(self.agenda.dice.between(self.options.timeout_us, 2 * self.options.timeout_us));
             }
             Fate::Crash => {
                 self.restart();
-                self.pause(1_000, 500_000);
+                self.pause_us = Some(self.agenda.dice.between(1_000, 500_000));
                 return Action::Sleep { us: 1 };
             }
         }
@@ -240,21 +246,47 @@ impl Transactional {
         Action::Sleep { us: 1 }
     }
 
+    /// The transaction whose time has come. After the faults end, the one over all partitions.
+    fn next_transaction(&self, shared: &Shared) -> Option<Transaction> {
+        if shared.is_final {
+            let (topic, fate) = (self.options.home.clone(), Fate::Commit);
+            return Some(Transaction {
+                topic,
+                partition: 0,
+                others: u64::MAX,
+                batches: 1,
+                records: 1,
+                bytes: 100,
+                has_offset: true,
+                fate,
+            });
+        }
+        let OperationKind::Transaction { topic, partition, others, batches, records, bytes, has_offset, fate } =
+            self.agenda.due(shared.now)?.clone()
+        else {
+            return None;
+        };
+        Some(Transaction { topic, partition, others, batches, records, bytes, has_offset, fate })
+    }
+
+    fn find_coordinator(&mut self, of_group: bool, correlation: i32) -> Action {
+        let mut dice = self.agenda.background(Purpose::FindCoordinator);
+        let version = dice.version(1, 6);
+        let frame = groups::find_coordinator(&self.options.id, (!of_group).into(), version, correlation);
+        self.ask(dice.index(self.brokers), frame, Doing::FindCoordinator { version, of_group })
+    }
+
     /// Commits or reads the offset of its group.
     fn ask_group(&mut self, producer: Producer, correlation: i32) -> Action {
-        let Some(group) = self.group else {
-            let version = self.random.version(1, 6);
-            let broker = self.random.index(self.brokers);
-            let frame = groups::find_coordinator(&self.id, 0, version, correlation);
-            return self.ask(broker, frame, Doing::FindCoordinator { version, of_group: true });
-        };
+        let Some(group) = self.group else { return self.find_coordinator(true, correlation) };
         if self.reads.is_some() {
-            let frame = transactions::offset(&self.id, TRANSACTIONAL, correlation);
+            let frame = transactions::offset(&self.options.id, &self.options.home, correlation);
             return self.ask(group, frame, Doing::ReadOffset);
         }
         let number = self.current.as_ref().map_or(0, |current| current.number);
         let offset = i64::try_from(number).expect("small");
-        let frame = transactions::commit_offset(&self.id, &self.id, producer, TRANSACTIONAL, offset, correlation);
+        let frame =
+            transactions::commit_offset(&self.options.id, &self.options.id, producer, &self.options.home, offset, correlation);
         self.ask(group, frame, Doing::CommitOffset)
     }
 
@@ -264,44 +296,38 @@ impl Transactional {
         self.sequences.clear();
     }
 
-    fn keys(&self, shared: &Shared) -> Vec<Key> {
-        self.leaders.iter().map(|(key, _)| key).filter(|key| shared.plan(*key).name == TRANSACTIONAL).collect()
-    }
-
-    fn begin(&mut self, shared: &mut Shared, producer: Producer, keys: &[Key]) {
+    /// `keys` are all partitions of the topic.
+    fn begin(&mut self, shared: &mut Shared, producer: Producer, keys: &[Key], transaction: &Transaction) {
+        if shared.is_final {
+            self.agenda.begin_unplanned(Purpose::Checks);
+        } else {
+            self.agenda.begin();
+        }
         let number = shared.transactions.begin();
+        let count = usize::try_from(transaction.others).unwrap_or(usize::MAX).min(keys.len() - 1) + 1;
         let mut due = Vec::new();
-        for _ in 0..self.random.between(1, 3) {
-            for key in keys {
-                if shared.is_final || self.random.chance(2, 3) {
-                    due.push(self.batch(shared, number, producer, *key));
-                }
+        for _ in 0..transaction.batches {
+            for key in keys.iter().cycle().skip_while(|key| key.partition != transaction.partition).take(count) {
+                due.push(self.batch(shared, number, producer, *key, transaction));
             }
         }
-        let fate = match self.random.below(20) {
-            _ if shared.is_final => Fate::Commit,
-            0..12 => Fate::Commit,
-            12..17 => Fate::Abort,
-            17..19 => Fate::Crash,
-            _ => Fate::TimeOut,
-        };
-        let to_add = if self.is_second_protocol { BTreeSet::new() } else { due.iter().map(|b| b.key.partition).collect() };
-        let offset = (self.is_second_protocol && (shared.is_final || self.random.chance(1, 2))).then_some(false);
-        if !due.is_empty() {
-            self.current = Some(Current { number, to_add, due, offset, fate, asked: None });
-        }
+        let to_add =
+            if self.options.is_second_protocol { BTreeSet::new() } else { due.iter().map(|b| b.key.partition).collect() };
+        let offset = (self.options.is_second_protocol && transaction.has_offset).then_some(false);
+        let (topic, fate) = (transaction.topic.clone(), transaction.fate);
+        self.current = Some(Current { number, topic, to_add, due, offset, fate, asked: None });
     }
 
-    fn batch(&mut self, shared: &mut Shared, transaction: usize, producer: Producer, key: Key) -> Batch {
-        let count = self.random.between(1, 3);
-        let values: Vec<u64> = (0..count).map(|_| shared.history.new_value(key)).collect();
-        shared.transactions.write(transaction, &self.id, producer, key, &values);
+    fn batch(&mut self, shared: &mut Shared, transaction: usize, producer: Producer, key: Key, sizes: &Transaction) -> Batch {
+        let count = sizes.records;
+        let values = self.agenda.values(shared, key, count);
+        shared.transactions.write(transaction, &self.options.id, producer, key, &values);
         if shared.plan(key).is_compacted() {
             shared.history.compacted_transactions(key);
         }
         let sequence = self.sequences.entry(key).or_default();
-        let size = usize::try_from(self.random.between(8, 200)).expect("small");
-        let timestamp = 1_767_225_600_000 + i64::try_from(values.first().copied().unwrap_or(0)).expect("small");
+        let size = usize::try_from(sizes.bytes).expect("small");
+        let timestamp = 1_767_225_600_000 + i64::try_from(values.first().copied().unwrap_or(0) % 1_000).expect("small");
         let bytes = batch::build_transactional(&values, timestamp, size, (producer.0, producer.1, *sequence));
         *sequence = sequence_plus(*sequence, i32::try_from(count).expect("small"));
         Batch { key, values, bytes }
@@ -317,18 +343,20 @@ impl Transactional {
         for value in &batch.values {
             shared.history.sending(*value);
         }
-        let version = if self.is_second_protocol { self.random.version(12, 13) } else { self.random.version(9, 11) };
+        let version =
+            if self.options.is_second_protocol { self.agenda.dice.version(12, 13) } else { self.agenda.dice.version(9, 11) };
         let correlation = self.correlation();
-        let frame = transactions::produce(&self.id, (TRANSACTIONAL, seen.id, seen.partition), &batch.bytes, version, correlation);
+        let frame =
+            transactions::produce(&self.options.id, (&seen.topic, seen.id, seen.partition), &batch.bytes, version, correlation);
         let asked = Asked {
-            topic: TRANSACTIONAL.into(),
+            topic: seen.topic.clone(),
             id: seen.id,
             partition: seen.partition,
             crc: batch::crc_of(&batch.bytes),
             is_mortal: false,
             is_damaged: false,
         };
-        let is_late = shared.transactions.is_fenced(&self.id, producer);
+        let is_late = shared.transactions.is_fenced(&self.options.id, producer);
         self.doing = Doing::Produce { version, is_late };
         let broker = usize::try_from(seen.leader).ok().filter(|broker| *broker < self.brokers).unwrap_or(0);
         // The host may repeat volleys much later.
@@ -338,9 +366,9 @@ impl Transactional {
 
     fn end(&mut self, current: Current, coordinator: usize, producer: Producer, is_commit: bool) -> Action {
         self.current = Some(current);
-        let version = if self.is_second_protocol { 5 } else { self.random.version(0, 4) };
+        let version = if self.options.is_second_protocol { 5 } else { self.agenda.dice.version(0, 4) };
         let correlation = self.correlation();
-        let frame = transactions::end(&self.id, producer, is_commit, version, correlation);
+        let frame = transactions::end(&self.options.id, producer, is_commit, version, correlation);
         self.ask(coordinator, frame, Doing::End { version, is_commit })
     }
 
@@ -355,7 +383,11 @@ impl Transactional {
     }
 
     fn pause(&mut self, low: u64, high: u64) {
-        self.pause_us = Some(self.random.between(low, high));
+        let us = match self.current {
+            Some(_) => self.agenda.dice.between(low, high),
+            None => self.agenda.background(Purpose::Backoff).between(low, high),
+        };
+        self.pause_us = Some(us);
     }
 
     // ---- what came ----
@@ -385,8 +417,8 @@ impl Transactional {
                     Ok(producer) => {
                         self.restart();
                         self.producer = Some(producer);
-                        self.reads = self.is_second_protocol.then_some(None);
-                        shared.transactions.initialised(&self.id, producer);
+                        self.reads = self.options.is_second_protocol.then_some(None);
+                        shared.transactions.initialised(&self.options.id, producer);
                     }
                     Err(code) => self.try_again("InitProducerId", code),
                 }
@@ -422,7 +454,7 @@ impl Transactional {
                     Ok(offset) => {
                         let last = self.reads.take().flatten();
                         self.is_done = last.is_some();
-                        shared.transactions.offset(&self.id, offset, last.filter(|_| !self.can_expire))?;
+                        shared.transactions.offset(&self.options.id, offset, last.filter(|_| !self.options.can_expire))?;
                     }
                     Err(code) => {
                         self.group = None;
@@ -465,6 +497,7 @@ impl Transactional {
             Ok(next) => {
                 if is_commit {
                     shared.transactions.end(current.number, End::Committed);
+                    shared.history.witness.committed(current.number);
                     shared.counters.transactions_committed += 1;
                     if shared.is_final && current.offset == Some(true) {
                         self.reads = Some(Some(current.number));
@@ -475,7 +508,7 @@ impl Transactional {
                     shared.counters.transactions_aborted += 1;
                 }
                 self.current = None;
-                if self.is_second_protocol {
+                if self.options.is_second_protocol {
                     self.producer = Some(next);
                     self.sequences.clear();
                 } else if self.is_unsure {
@@ -492,7 +525,7 @@ impl Transactional {
         self.last_trouble = format!("{what} answered error {code}");
         match code {
             error::INVALID_PRODUCER_EPOCH | error::PRODUCER_FENCED | error::INVALID_PRODUCER_ID_MAPPING => {
-                let is_fenced = self.producer.is_some_and(|producer| shared.transactions.is_fenced(&self.id, producer));
+                let is_fenced = self.producer.is_some_and(|producer| shared.transactions.is_fenced(&self.options.id, producer));
                 shared.counters.zombies_fenced += u64::from(is_fenced);
                 shared.counters.transactions_timed_out += u64::from(!is_fenced);
                 self.restart();

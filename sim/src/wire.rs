@@ -1,6 +1,7 @@
 //! Encodes the requests of the simulated clients and decodes the responses, with the broker's real codec.
 //!
-//! Hides versions and field names from the workload. Each call names its version, so that different runs use different versions.
+//! This module hides versions and field names from the workload. Each call names its version, so that different runs use
+//! different versions.
 
 pub(crate) mod groups;
 pub(crate) mod transactions;

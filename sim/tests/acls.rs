@@ -1,4 +1,4 @@
-//! ACLs under faults. Each broker enforces exactly the ACLs that the acknowledged changes leave (CVE-2024-27309).
+//! Tests ACLs under faults. Each broker must enforce exactly the ACLs that result from the acknowledged changes (CVE-2024-27309).
 
 use ottla_core::protocol::messages::{create_acls, delete_acls, metadata};
 use ottla_core::random::keyed;

@@ -1,4 +1,5 @@
-//! One seed gives one run: in one process, on any number of workers, in any order. The lane `determinism` runs 1,000 seeds.
+//! Tests that a seed always gives the same run: twice in one process, on any number of workers, and in any order. The CI job
+//! `determinism` runs 1,000 seeds.
 
 use ottla_sim::Options;
 use ottla_sim::campaign::{self, Campaign};

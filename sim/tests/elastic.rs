@@ -1,6 +1,7 @@
-//! What an operator may rely on when replicas die or move. The random runs check safety; these check times and answers.
+//! Tests the guarantees for operators when replicas die or move. The random simulations check only safety. These tests also check
+//! how long things take, and what brokers answer.
 //!
-//! Broker 0 is the only controller, and has no replica of the topic.
+//! In these tests, broker 0 is the only controller, and has no replica of the topic.
 
 mod folders;
 

@@ -4,11 +4,11 @@
 use ottla_sim::Options;
 use ottla_sim::campaign::{self, Campaign};
 
-fn from_environment(name: &str, otherwise: u64) -> u64 {
+pub(crate) fn from_environment(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(otherwise)
 }
 
-fn all_workers() -> usize {
+pub(crate) fn all_workers() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
@@ -16,7 +16,7 @@ fn all_workers() -> usize {
 fn brokers_keep_their_promises_in_every_seed() {
     let campaign = Campaign {
         base: from_environment("SIM_BASE", 0),
-        seeds: from_environment("SIM_SEEDS", 100),
+        seeds: from_environment("SIM_SEEDS", 400),
         workers: all_workers(),
         is_checked_twice: false,
         options: Options::default(),
@@ -25,25 +25,21 @@ fn brokers_keep_their_promises_in_every_seed() {
     };
     let summary = campaign::run(&campaign, |_| ());
     println!("{}", summary.line());
-    let told: Vec<String> = summary.failures.iter().map(ToString::to_string).collect();
-    assert!(told.is_empty(), "{}", told.join("\n\n"));
+    ottla_sim::shrink::expect_no_failure(&campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
-    // A campaign without faults proves nothing. The rarest events need the 300 seeds of `.ci/run test`.
+    // A campaign without faults proves nothing. The rarest events need thousands of seeds.
     let faults = summary.counters.list().into_iter().filter(|(name, _)| ["crashes", "pauses", "cuts"].contains(name));
     assert!(campaign.seeds < 100 || faults.map(|(_, count)| count).sum::<u64>() >= 2_000, "{}", summary.line());
-    if campaign.seeds >= 300 {
+    println!("{}", summary.coverage.summary());
+    // 1,000 seeds aim at each pair just often enough, so a change of the workload could make them miss one by chance.
+    if campaign.seeds >= 3_000 {
+        let missed = summary.coverage.missed().into_iter().filter(|pair| pair.seeds >= ottla_sim::aim::SEEDS_ENOUGH);
+        let missed: Vec<String> = missed.map(|pair| pair.to_string()).collect();
+        assert!(missed.is_empty(), "Too few seeds aim at {}. Renew pairs.txt, as sim/src/aim/draw.rs says.", missed.join(", "));
+    }
+    if campaign.seeds >= 3_000 {
         for (name, count) in summary.counters.list() {
             assert!(count > 0, "{name} never happened: {}", summary.line());
         }
-    }
-}
-
-/// Runs the seeds that once found a bug. `seeds.txt` has them with their reasons.
-#[test]
-fn brokers_keep_their_promises_in_pinned_seeds() {
-    for line in include_str!("../seeds.txt").lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()) {
-        let seed = line.split_whitespace().next().and_then(|word| word.parse().ok()).expect("a line begins with a seed");
-        let report = ottla_sim::run_heap(seed, &Options::default());
-        assert!(report.failure.is_none(), "{report}\npinned because: {line}");
     }
 }

@@ -1,24 +1,28 @@
-//! Runs the real shell over madsim's sockets and clock, with the plans, workload and checks of the event heap.
+//! Runs the broker's real network layer on the sockets and the clock of madsim, a deterministic async runtime. Plans, workload
+//! and checks are those of the usual simulation.
+//! `SIM_MADSIM_SEEDS` and `SIM_BASE` choose other seeds.
 
+use crate::heap_seeds::{all_workers, from_environment};
+use ottla_sim::campaign::{self, Campaign};
 use ottla_sim::{Options, run_madsim};
 
 #[test]
-fn the_real_shell_keeps_its_promises_in_twenty_seeds() {
-    let seeds = std::env::var("SIM_MADSIM_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(20_u64);
-    let base = std::env::var("SIM_BASE").ok().and_then(|text| text.parse().ok()).unwrap_or(0_u64);
-    let mut told = Vec::new();
-    let (mut acked, mut reads, mut crashes) = (0, 0, 0);
-    for seed in base..base + seeds {
-        let report = run_madsim(seed, &Options::default());
-        acked += report.counters.acked;
-        reads += report.counters.reads;
-        crashes += report.counters.crashes;
-        if report.failure.is_some() {
-            told.push(report.to_string());
-        }
-    }
-    assert!(told.is_empty(), "{}", told.join("\n\n"));
-    assert!(acked > 0 && reads > 0 && crashes > 0, "acked={acked} reads={reads} crashes={crashes}");
+fn the_real_shell_keeps_its_promises_in_every_seed() {
+    let campaign = Campaign {
+        base: from_environment("SIM_BASE", 0),
+        seeds: from_environment("SIM_MADSIM_SEEDS", 20),
+        workers: all_workers(),
+        is_checked_twice: false,
+        options: Options::default(),
+        failures_max: 5,
+        is_madsim: true,
+    };
+    let summary = campaign::run(&campaign, |_| ());
+    println!("{}", summary.line());
+    ottla_sim::shrink::expect_no_failure(&campaign, &summary);
+    assert_eq!(summary.seeds, campaign.seeds);
+    let counters = summary.counters;
+    assert!(counters.acked > 0 && counters.reads > 0 && counters.crashes > 0, "{}", summary.line());
 }
 
 #[test]

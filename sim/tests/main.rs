@@ -1,9 +1,13 @@
-//! Runs whole simulations. One program, because each program of tests costs time to link.
+//! The tests that run whole simulations. They share one test program, because linking each further one would take time.
 
 mod acls;
+mod corpus;
 mod determinism;
 mod elastic;
 mod heap_seeds;
+mod looking;
 mod madsim_seeds;
-mod mutants;
+mod operations;
+mod plans;
+mod shrink;
 mod timeline;

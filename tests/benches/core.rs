@@ -1,16 +1,16 @@
-//! Measures the cost of one batch inside the core alone: no shell, no disk, no network.
+//! Measures the cost of one batch inside the broker's state machine alone, without network layer and disk.
 //!
 //! `cargo bench -p ottla-tests --bench core` prints, per batch of 16 KiB, nanoseconds, allocations and allocated bytes of:
 //!
-//! - decoding and checking the Produce frame (CRC, walk over the records; connection tasks do this beside the core);
-//! - the leader's core at replication factor 1 and 3, from the request to the answer with acks=all, with one batch and with
-//!   sixteen per round;
+//! - decoding and checking the Produce frame (CRC, walk over the records; connection tasks do this outside the main loop);
+//! - the leader's state machine at replication factor 1 and 3, from the request to the answer with acks=all, with one batch and
+//!   with sixteen in each pass of the main loop;
 //! - a Fetch at the end of the log.
 //!
-//! Counts only calls into the measured core, not into its followers or the code that makes the frames. A payload copy would show
-//! as an allocation of at least the batch's size: the column `payload copies` is allocated bytes divided by the batch's size,
-//! rounded down. `tests/tests/zero_copy.rs` proves the same with addresses. `--budget` checks the budget of 5 microseconds per
-//! batch at replication factor 1; a slow machine may fail it.
+//! The benchmark counts only the calls into the measured broker, not those into its followers or into the code that builds the
+//! requests. A payload copy would show as an allocation of at least the batch's size: the column `payload copies` is allocated
+//! bytes divided by the batch's size, rounded down. `tests/tests/zero_copy.rs` proves the same with addresses. `--budget` checks
+//! the budget of 5 microseconds per batch at replication factor 1; a slow machine may fail it.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::api;

@@ -72,20 +72,16 @@ def answers(port, host="127.0.0.1", tls=None):
         return False
 
 
-def with_parent(enter=None):
-    """For `preexec_fn`: the kernel kills the child process when this one ends, even by SIGKILL. The child calls `enter` first."""
-    def prepare():
-        if enter is not None:
-            enter()
-        LIBC.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
-    return prepare
+def with_parent():
+    """For `preexec_fn`: the kernel kills the child process when this one ends, even by SIGKILL."""
+    return lambda: LIBC.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
 
 
 class Broker:
     """One `ottla serve` process, its settings and its data folder."""
 
-    def __init__(self, node, host, port, peer_port, voters, folder, extra, enter=None, program=None):
-        self.node, self.host, self.port, self.peer_port, self.folder, self.enter = node, host, port, peer_port, folder, enter
+    def __init__(self, node, host, port, peer_port, voters, folder, extra, program=None):
+        self.node, self.host, self.port, self.peer_port, self.folder = node, host, port, peer_port, folder
         self.program = program or binary()
         self.data = os.path.join(folder, "data-%d" % node)
         self.log = os.path.join(folder, "broker-%d.log" % node)
@@ -128,7 +124,7 @@ class Broker:
     def start(self):
         with open(self.log, "a") as log:
             self.process = subprocess.Popen([self.program, "serve", "--config", self.config], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                            preexec_fn=with_parent(self.enter))
+                                            preexec_fn=with_parent())
 
     def wait_ready(self, seconds=30):
         deadline = time.monotonic() + seconds
@@ -165,16 +161,13 @@ class Broker:
 
 class Cluster:
     """Brokers 1..n as a context: its end stops all processes, and deletes the folder unless the lane failed. The brokers listen
-    on loopback, or each in its own network of `networks`. `program` replaces the binary under test."""
+    on loopback. `program` replaces the binary under test."""
 
-    def __init__(self, count, extra=(), networks=None, program=None):
+    def __init__(self, count, extra=(), program=None):
         self.folder = tempfile.mkdtemp(prefix="ottla-lane-")
         ports = free_ports(2 * count)
-        hosts = [networks.address(n + 1) if networks else "127.0.0.1" for n in range(count)]
-        voters = ",".join("%d@%s:%d" % (n + 1, hosts[n], ports[count + n]) for n in range(count))
-        self.brokers = [Broker(n + 1, hosts[n], ports[n], ports[count + n], voters, self.folder, extra,
-                               networks and networks.into(n + 1), program)
-                        for n in range(count)]
+        voters = ",".join("%d@127.0.0.1:%d" % (n + 1, ports[count + n]) for n in range(count))
+        self.brokers = [Broker(n + 1, "127.0.0.1", ports[n], ports[count + n], voters, self.folder, extra, program) for n in range(count)]
 
     @property
     def bootstrap(self):

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Uses the console in a headless Chromium, against three live brokers and against `ottla dev`.
 
-    console.py --timeline FILE            everything; FILE is from `cargo sim replay SEED --timeline FILE`
+    console.py --timeline FILE --simulator SIM
+                                          everything; FILE is from `cargo sim replay SEED --timeline FILE`
+    console.py page --simulator SIM       only the simulator's page, which needs no broker; SIM is target/release/sim
     console.py hostile secure             only these parts; `console/main.js` lists them
     console.py --judge-times              also fail if something takes longer than promised. Needs a quiet machine
     console.py --screenshots              also write the book's pictures, light and dark
@@ -18,6 +20,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 
 from brokers import ROOT, Cluster, LaneFailed, LaneSkipped, binary, free_ports, main, say, wait_registered, with_parent
 
@@ -88,13 +91,32 @@ def lane():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*")
     parser.add_argument("--timeline", metavar="FILE")
+    parser.add_argument("--simulator", metavar="SIM")
     parser.add_argument("--judge-times", action="store_true")
     parser.add_argument("--screenshots", nargs="?", const=PICTURES, metavar="FOLDER")
     options = parser.parse_args()
     if not options.timeline and (not options.parts or "replay" in options.parts):
         parser.error("the part `replay` needs --timeline FILE: write one with `cargo sim replay 1 --timeline FILE`")
+    if not options.simulator and (not options.parts or "page" in options.parts):
+        parser.error("the part `page` needs --simulator SIM: build it with `cargo build --release -p ottla-sim`")
     install(options.screenshots)
     check_vendor()
+    plan = {"chromium": shutil.which("chromium"), "parts": options.parts, "judgesTimes": options.judge_times}
+    for name, path in [("timeline", options.timeline), ("simulator", options.simulator), ("pictures", options.screenshots)]:
+        plan[name] = path and os.path.abspath(path)
+    if options.parts == ["page"]:
+        with tempfile.TemporaryDirectory() as folder:
+            drive(dict(plan, folder=folder, brokers=[]))
+    else:
+        drive_with_brokers(plan)
+    if options.screenshots:
+        pictures = glob.glob(os.path.join(options.screenshots, "*.png"))
+        # A picture that is small already stays as it is; pngquant then ends with status 98.
+        subprocess.run(["pngquant", "--force", "--ext", ".png", "--skip-if-larger", "--nofs", "--strip", "--speed", "1", "128"] + pictures)
+        say("%d pictures in %s, the largest has %d KB" % (len(pictures), options.screenshots, max(map(os.path.getsize, pictures)) // 1000))
+
+
+def drive_with_brokers(plan):
     assets = ["ottla.console.assets=" + os.path.abspath(os.environ["CONSOLE_ASSETS"])] if "CONSOLE_ASSETS" in os.environ else []
     cluster = Cluster(3, SETTINGS + assets)
     consoles = free_ports(3)
@@ -104,15 +126,8 @@ def lane():
     cluster.brokers[2].set("log.dirs=%s<img id=evil>" % cluster.brokers[2].data)
     with cluster:
         wait_registered(cluster.bootstrap)
-        drive({"ottla": binary(), "chromium": shutil.which("chromium"), "folder": cluster.folder, "bootstrap": cluster.bootstrap,
-               "brokers": [{"id": b.node, "pid": b.process.pid, "console": "http://127.0.0.1:%d/" % port} for b, port in zip(cluster.brokers, consoles)],
-               "parts": options.parts, "timeline": options.timeline and os.path.abspath(options.timeline), "judgesTimes": options.judge_times,
-               "pictures": options.screenshots and os.path.abspath(options.screenshots)})
-    if options.screenshots:
-        pictures = glob.glob(os.path.join(options.screenshots, "*.png"))
-        # A picture that is small already stays as it is; pngquant then ends with status 98.
-        subprocess.run(["pngquant", "--force", "--ext", ".png", "--skip-if-larger", "--nofs", "--strip", "--speed", "1", "128"] + pictures)
-        say("%d pictures in %s, the largest has %d KB" % (len(pictures), options.screenshots, max(map(os.path.getsize, pictures)) // 1000))
+        brokers = [{"id": b.node, "pid": b.process.pid, "console": "http://127.0.0.1:%d/" % port} for b, port in zip(cluster.brokers, consoles)]
+        drive(dict(plan, ottla=binary(), folder=cluster.folder, bootstrap=cluster.bootstrap, brokers=brokers))
 
 
 if __name__ == "__main__":

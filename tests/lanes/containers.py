@@ -14,9 +14,7 @@ import threading
 import time
 
 from brokers import ROOT, LaneFailed, LaneSkipped
-
-sys.path.append(os.path.join(ROOT, "jepsen"))
-from networks import Networks  # noqa: E402
+from networks import Networks
 
 DEPLOY = os.path.join(ROOT, "bin", "deploy")
 CONFINE = [sys.executable, "-S", "-I", os.path.join(ROOT, "tests", "lanes", "confine.py")]

@@ -28,7 +28,7 @@ class KafkaBroker(Broker):
                 raise LaneFailed("Kafka's storage can't be formatted:\n" + done.stdout)
         with open(self.log, "a") as log:
             self.process = subprocess.Popen(java + ["kafka.Kafka", self.config], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                            cwd=self.folder, preexec_fn=with_parent(self.enter))
+                                            cwd=self.folder, preexec_fn=with_parent())
 
     def wait_ready(self, seconds=180):
         """On a busy machine, a JVM needs more than a minute to start."""

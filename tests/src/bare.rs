@@ -1,10 +1,11 @@
-//! Brokers without a world around them: no shell, no network, no disk and no clock, for the bench of the core and the test that
-//! it copies nothing.
+//! Runs brokers without network layer, disk or clock. The benchmark of the broker's state machine uses them, and so does the test
+//! that it copies no records.
 //!
-//! Every append is durable as soon as the core asks for it, and every peer frame arrives at once and in one piece. [`Bare::tap`]
-//! shows the outputs of a broker; [`Bare::meters`] measures the calls into one core.
+//! Every append is durable as soon as a broker asks for it, and every message between brokers arrives at once and in one piece.
+//! [`Bare::tap`] shows the outputs of a broker; [`Bare::meters`] measures the calls into one broker.
 //!
-//! Does not keep the contents of files, so a disk read panics. Neither user needs one.
+//! These brokers' fake disks do not keep the contents of files, so a disk read panics. Neither the benchmark nor the test needs
+//! one.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::api::{self, ClientRequest};
@@ -342,6 +343,7 @@ pub fn config(broker: BrokerId, voters: &[BrokerId]) -> BrokerConfig {
         seed: 7,
         raft: ottla_core::broker::RaftSettings::default(),
         settings: Vec::new(),
+        first_producer_epoch: 0,
         mutant: Mutant::None,
     }
 }

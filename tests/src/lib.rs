@@ -1,8 +1,8 @@
-//! Tests Ottla from outside: the rules of the project ([`tidy`]), its promises to Kafka users ([`story`]), and the lanes that ask
-//! a running broker (`tests/lanes`, `tests/golden`).
+//! Tests Ottla from outside: the rules of the project ([`tidy`]), its promises to Kafka users ([`story`]), and the CI jobs that
+//! send requests to a running broker (`tests/lanes`, `tests/golden`).
 //!
-//! Deliberately knows nothing of a broker's insides: stories speak the client protocol, tidy reads the tree as text. No package
-//! depends on this one.
+//! This package knows nothing of a broker's internals on purpose. Its stories speak the client protocol, and its tidy rules read
+//! the source files as text. No package depends on this one.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,5 @@
-//! A client that connects to the second listener gets only the addresses of the second listener. It can't reach any other.
+//! Tests that a client that connects to the second listener gets only the addresses of the second listener. It can't reach any
+//! other.
 
 use ottla_core::api::ClientRequest;
 use ottla_core::ids::{BrokerId, ListenerId};

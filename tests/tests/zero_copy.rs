@@ -1,5 +1,5 @@
-//! The broker never copies a record batch between the client's frame and the disk, the followers and the consumers. Its outputs
-//! are slices of the client's own buffer, which the test recognises by their addresses.
+//! Tests that the broker never copies a record batch between the client's request and the disk, the followers and the consumers.
+//! Its outputs are slices of the client's own buffer, which the test recognises by their addresses.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::api;

@@ -1,7 +1,8 @@
 // The timeline: a lane for each broker, plots with the same cursor, and a table of the same events. It also opens a simulator's file.
+// The simulator's page (sim/page) uses the named exports.
 import { url, usePoll } from '../api.js';
 import { html, me, bytes, clock, colour, count, duration, plural, setQuery, timeMs, useEffect, useLayoutEffect, useMemo, useRef, useState, useTheme,
-  Badge, Empty, Field, Page, Plot, Problem, Section, Table } from '../ui.js';
+  Badge, Dialog, Empty, Field, Opener, Page, Plot, Problem, Section, Table } from '../ui.js';
 
 const FILE_BYTES_MAX = 32 << 20, EVENTS_MAX = 20000, LANES_MAX = 32, ROWS_MAX = 200, BEFORE_MS = 2000, MARGIN_MS = 9e5;
 // Pixels. The lanes begin and end where the plots do.
@@ -30,7 +31,7 @@ const number = (value) => (Number.isFinite(value) && Math.abs(value) < 8e15 ? va
 const isElection = (e) => /^leaders?_changed$/.test(e.kind);
 
 // A file can hold anything, so each field gets its type here.
-function clean(raw) {
+export function clean(raw) {
   const f = raw?.fields ?? {}, broker = number(raw?.broker), time = number(raw?.time);
   if (time == null) return [];
   const kind = text(raw.kind), controller = number(f.controller);
@@ -54,7 +55,7 @@ async function readFile(file) {
 }
 
 // The stretches in which a broker was away, or partitions had no leader. An open one has no end.
-function spansOf(events) {
+export function spansOf(events) {
   const spans = [], away = new Map(), vacant = new Map();
   const open = (map, lane, span) => { if (!map.has(lane)) spans.push(map.set(lane, { lane, to: Infinity, ...span }).get(lane)); };
   const close = (map, lane, time) => { if (map.has(lane)) map.get(lane).to = time; map.delete(lane); };
@@ -83,7 +84,7 @@ const before = (e) => e.time - e.gap - BEFORE_MS;
 
 // ---- the canvas ----
 
-function hatching(context) {
+export function hatching(context) {
   const tile = Object.assign(document.createElement('canvas'), { width: 6, height: 6 }), pen = tile.getContext('2d');
   pen.fillStyle = colour('bad-soft');
   pen.fillRect(0, 0, 6, 6);
@@ -93,7 +94,7 @@ function hatching(context) {
 }
 
 // Each sort of event has a shape of its own, so colour is never the only sign.
-const SHAPES = {
+export const SHAPES = {
   election: ['accent', 'm0-6 5 6-5 6-5-6z'], fault: ['text', 'm-5-3 2-2 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3z'],
   error: ['bad', 'm-5-5h10v10h-10z'], warn: ['warn', 'm0-5 5.5 10h-11z'], info: ['edge', 'm-3.5 0a3.5 3.5 0 1 0 7 0a3.5 3.5 0 1 0-7 0'],
 };
@@ -174,7 +175,7 @@ function draw(canvas, { lanes, events, spans, view: [from, to], now, selected, s
   if (selected) c.stroke(new Path2D(`M${x(selected.time) - 9} ${y(selected.lane) + 17}a9 9 0 1 0 18 0a9 9 0 1 0-18 0`));
 }
 
-function Lanes({ cursor, onCursor, onSelect, onView, zoom, keys, ...scene }) {
+export function Lanes({ cursor, onCursor, onSelect, onView, zoom, keys, ...scene }) {
   const canvas = useRef(), line = useRef(), drag = useRef(), [width, setWidth] = useState(), [near, setNear] = useState(), theme = useTheme();
   const { lanes, events, spans, selected, view: [from, to] } = scene;
   useLayoutEffect(() => {
@@ -237,6 +238,13 @@ function Plots({ view, fixed, last, ...cursor }) {
   return PLOTS.map(([title, format], i) => html`<${Plot} title=${title} format=${format} height=${80} times=${data?.times ?? []} lines=${lines[i]} range=${view} ...${cursor} />`);
 }
 
+function Plan({ view, onClose }) {
+  const [since, until] = view.map((ms) => Math.max(1, Math.round(ms))), [range] = useState({ since, until }), { data, error } = usePoll(url(['plan'], range), 0);
+  return html`<${Dialog} wide title="Try this in the simulator" onClose=${onClose}><${Problem} error=${error} always />${data && html`
+    <p>This plan has the ${plural(data.faults, 'fault')} of the time that you see, and no records.</p><pre class="content" tabindex="0">${data.plan}</pre>
+    <p><a href=${url(['plan'], { ...range, format: 'text' })} download>Download it</a>, and run it in a clone of Ottla:</p><pre>${data.command}</pre>`}<//>`;
+}
+
 function limited([from, to]) {
   const middle = Math.max(0, Math.min(8e15, (from + to) / 2)), half = Math.max(10, Math.min(1e12, (to - from) / 2));
   return Number.isFinite(middle + half) ? [Math.round(middle - half), Math.round(middle + half)] : null;
@@ -295,6 +303,7 @@ export default function Timeline({ query }) {
 
   return html`<${Page} title="Timeline" badge=${file && html`<${Badge}>${file.seed ? 'Simulated, seed ' + file.seed.slice(0, 20) : 'From a file'}<//>`} actions=${html`
       ${file && html`<button type="button" onClick=${() => use()}>Close the file</button>`}
+      ${!file && me.ready && html`<${Opener} dialog=${(close) => html`<${Plan} view=${view} onClose=${close} />`}>Try this in the simulator<//>`}
       <button type="button" onClick=${() => picker.current.click()}>Open a file</button><input type="file" hidden ref=${picker} onChange=${open} />`}>
     <${Problem} error=${fileError ?? (!file && error)} always=${!!fileError} />
     ${!file && !me.ready ? html`<${Empty} title="Open the timeline of a simulated cluster." command="cargo sim replay 4490 --timeline 4490.jsonl">

@@ -1,6 +1,7 @@
 //! Computes the value of an expression for one record.
 //!
-//! As in CEL, `&&`, `||`, `all` and `exists` absorb the error of one term if another term decides the result.
+//! As in the Common Expression Language (CEL), `&&`, `||`, `all` and `exists` ignore an error in one operand if another operand
+//! decides the result. So `false && error` is false.
 
 use super::operators::{Arithmetic, index};
 use super::tree::{Expression, Literal, Node, Step, Variable};

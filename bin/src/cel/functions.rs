@@ -1,4 +1,5 @@
-//! [`Function`]: conversions and the functions of strings. [`Pattern`]: the regular expression of `matches`.
+//! [`Function`]: the type conversions and string functions that a record filter can call. [`Pattern`]: the regular expression of
+//! the function `matches`.
 
 use super::operators::double;
 use super::value::{Budget, Chars, Outcome, Value, fault};

@@ -8,11 +8,12 @@
 //! | `operators`, `functions` | what is done with values |
 //! | `evaluation` | walks the tree for one record |
 //!
-//! Invariants: the text has at most [`TEXT_BYTES_MAX`] bytes and [`LEVELS_MAX`] levels, which bounds all recursion. Every piece of
-//! work and every allocation is paid from [`STEPS_MAX`] before it happens.
+//! A filter has at most [`TEXT_BYTES_MAX`] bytes and nests at most [`LEVELS_MAX`] levels deep, which bounds all recursion. Its
+//! evaluation has a budget of [`STEPS_MAX`] steps, and pays for each operation and allocation in advance.
 //!
-//! Does not know topics or clocks. Source: the language definition in google/cel-spec. The book's page on searching lists the
-//! differences, and `core/decisions/2026-12-26-filters-have-a-budget.md` says why this is not a library.
+//! Filters have no access to topics or clocks. They follow the language definition in google/cel-spec. The book's page on
+//! searching lists where Ottla differs from it, and `core/decisions/2026-12-26-filters-have-a-budget.md` says why this is not a
+//! library.
 
 mod evaluation;
 mod functions;

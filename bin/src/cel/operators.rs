@@ -1,6 +1,7 @@
-//! [`Operator`]: comparisons, `in`, arithmetic and indexes.
+//! [`Operator`]: the operators of a record filter: comparisons, `in`, arithmetic and indexes.
 //!
-//! Unlike CEL, arithmetic mixes integers and doubles, because JSON does not tell `2` from `2.0`.
+//! Unlike in standard CEL (the Common Expression Language), arithmetic may mix integers and doubles, because JSON does not tell
+//! `2` from `2.0`.
 
 use super::value::{Budget, Built, Chars, Outcome, Value, fault};
 use std::cmp::Ordering;

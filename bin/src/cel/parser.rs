@@ -1,6 +1,8 @@
-//! Builds the tree of an expression by recursive descent. It finds unknown names and compiles regular expressions.
+//! Parses the expression of a record filter into a tree, by recursive descent. The parser reports unknown names, and compiles
+//! regular expressions.
 //!
-//! Every recursion passes [`Parser::deeper`], which stops at [`LEVELS_MAX`].
+//! Every recursive call of the parser goes through [`Parser::deeper`], which refuses more than [`LEVELS_MAX`] levels. So no
+//! filter can overflow the stack.
 
 use super::functions::{FUNCTIONS, PATTERNS_MAX, Pattern};
 use super::lexer::Token;

@@ -1,4 +1,4 @@
-//! The meaning of filters, their error messages, and their bounds.
+//! Tests which records a filter matches, the error messages for wrong filters, and the limits of filters.
 
 use super::*;
 use ottla_core::record::{BatchBuilder, BatchHeader, Draft, Records};

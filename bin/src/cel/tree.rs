@@ -1,6 +1,6 @@
 //! [`Expression`]: the tree of a filter.
 //!
-//! A row such as `a + b + c` or `a.b.c` is one node with a list. So only brackets, signs and conditions make the tree deeper.
+//! A chain such as `a + b + c` or `a.b.c` is one node with a list. So only brackets, signs and conditions make the tree deeper.
 
 use super::functions::{Function, Pattern};
 use super::operators::Operator;

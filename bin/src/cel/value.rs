@@ -1,4 +1,4 @@
-//! [`Value`]: the values of expressions, and [`Budget`], which pays for the work on them.
+//! [`Value`]: a value that a filter computes. [`Budget`]: limits how much work the filter may do with such values.
 //!
 //! A value borrows from the record or the expression where it can, and a clone takes constant time. A JSON object or array stays
 //! text until the filter asks for a part of it.

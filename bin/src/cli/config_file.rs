@@ -1,6 +1,6 @@
 //! `ottla config check` and `ottla config print`: show the configuration with which a broker would start, and its errors.
 //!
-//! Both read the same sources as `ottla serve`: the file, the environment and `--set`.
+//! Both commands read the same sources as `ottla serve`: the file, the environment and `--set`.
 
 use super::output::{Cell, Format, Report, Section};
 use super::{Failed, Print};

@@ -1,7 +1,7 @@
 //! `ottla consume`: prints the records of a topic, with or without a consumer group.
 //!
-//! Without a group, it starts where `--from` says and commits no offsets. With `--group`, the group gives it partitions, and it continues at
-//! the committed offsets.
+//! Without a consumer group, `ottla consume` starts where `--from` says and commits no offsets. With `--group`, the group assigns
+//! it partitions, and it continues at the committed offsets.
 
 mod session;
 mod subscription;

@@ -1,7 +1,7 @@
 //! `ottla group`: lists, describes, resets and deletes consumer groups.
 //!
-//! Works with groups of both protocols, whichever clients their members are. The flags of Kafka's `kafka-consumer-groups` have the same
-//! names here.
+//! `ottla group` works with classic groups and with groups of the consumer protocol (KIP-848), whichever client library their
+//! members use. The flags of Kafka's `kafka-consumer-groups` have the same names here.
 
 use super::names::GroupName;
 use super::output::{Cell, Report, Section};

@@ -4,7 +4,8 @@
 //! compares the replicas of a log byte by byte. Both only read, and work while the broker runs; the last segment may then end within a batch.
 //! `repair` and `give-up` need stopped brokers.
 //!
-//! Does not know raft: segments do not say which entries are committed, so `verify` compares all entries that two replicas share.
+//! The tool reads only segment files, and these do not say which batches are committed. So `verify` compares all batches that two
+//! replicas both have.
 
 mod archives;
 mod dump;

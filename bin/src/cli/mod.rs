@@ -1,8 +1,8 @@
 //! The command line tools. Each tool sends requests to a running cluster or reads files. `ottla serve` and `ottla dev`, which run
 //! brokers, are in other modules.
 //!
-//! Tools print data on standard output and sentences on standard error. Exit codes: 0 success, 1 failure, 2 wrong usage.
-//! Kafka's flags work everywhere: [`Reach`] and [`names::TopicName`] define them once for all commands.
+//! Tools print data on standard output and messages on standard error. Exit codes: 0 success, 1 failure, 2 wrong usage. Kafka's
+//! flags work everywhere: [`Reach`] and [`names::TopicName`] define them once for all commands.
 
 pub mod acl;
 pub mod bench;

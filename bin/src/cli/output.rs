@@ -1,6 +1,7 @@
 //! [`Report`]: the data that a tool prints: tables for people, or one JSON object for programs.
 //!
-//! Written by hand instead of with a library: values are numbers, texts, flags, lists of numbers and lists of pairs, nothing nests deeper.
+//! The JSON writer needs no library: values are numbers, texts, flags, lists of numbers or lists of pairs, and nothing nests
+//! deeper.
 
 use std::fmt::Write as _;
 

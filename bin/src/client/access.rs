@@ -1,8 +1,8 @@
-//! Reads the words with which people name principals, roles and operations, and refuses ACLs that could never apply. Such a DENY
-//! would protect nothing.
+//! Parses the names of principals, roles and operations that a user types. Refuses ACLs that could never apply, because such a
+//! DENY would protect nothing.
 //!
-//! The cluster stores a role as ACLs only. Its rules are the ACLs of the principal `Role:NAME`. Each member has an ACL that allows
-//! ALL on the resource of type USER with the name `Role:NAME`.
+//! The cluster stores a role only as ACLs. The role's permissions are the ACLs of the principal `Role:NAME`. A user is a member
+//! of the role if an ACL allows it ALL on the resource of type USER with the name `Role:NAME`.
 
 use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ROLE, ResourceType, WILDCARD};
 

@@ -1,7 +1,7 @@
 //! [`ClassicMember`]: a member of a consumer group in the protocol `classic`.
 //!
-//! All members release their partitions when a rebalance starts. The member that the coordinator chooses as the leader then shares them out,
-//! see [`assign`]. The other members must support the assignor `range`, too.
+//! All members release their partitions when a rebalance starts. The member that the coordinator chooses as the leader then
+//! assigns the partitions, see [`assign`]. The other members must support the assignor `range`, too.
 //!
 //! Source: Kafka's `ConsumerCoordinator`; KIP-62 (heartbeats), KIP-394 (MEMBER_ID_REQUIRED).
 

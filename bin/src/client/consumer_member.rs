@@ -1,7 +1,8 @@
 //! [`ConsumerMember`]: a member of a consumer group in the protocol `consumer` (KIP-848).
 //!
-//! The coordinator shares out the partitions. Heartbeats carry everything: the member says which partitions it owns, and the answer has
-//! those that it should own. The member releases all partitions before it takes the new ones, which is simpler than the protocol allows.
+//! The coordinator assigns the partitions. In each heartbeat the member says which partitions it owns, and the response lists
+//! those that it should own. This member releases all its partitions before it takes the new ones. The protocol would let it keep
+//! some, but this way is simpler.
 
 use super::heartbeats::Heartbeats;
 use super::member::{Assignment, Member, Standing};

@@ -1,6 +1,7 @@
 //! [`Encryption`]: a client's TLS: the CAs that it trusts, and its own certificate.
 //!
-//! This file translates librdkafka's settings into Java's. The stores and the checks are those of a broker (`tls/`).
+//! This file translates librdkafka's TLS settings into those of Kafka's Java client. The client then loads key stores and checks
+//! certificates with the same code as a broker (`tls/`).
 
 use super::Stream;
 use super::security::Lookup;

@@ -1,7 +1,7 @@
 //! Lists, describes and deletes consumer groups, whichever protocol their members use.
 //!
-//! A group of the consumer protocol (KIP-848) answers ConsumerGroupDescribe, a classic one DescribeGroups. Kafka's admin client asks in the
-//! same order.
+//! To describe a group, the client first sends ConsumerGroupDescribe, which works for groups of the consumer protocol (KIP-848).
+//! For a classic group it then sends DescribeGroups. Kafka's admin client asks in the same order.
 
 use super::classic_member::read_assignment;
 use super::member::Assignment;

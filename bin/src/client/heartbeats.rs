@@ -1,7 +1,7 @@
 //! [`Heartbeats`]: keeps a member in its group while the tool reads and prints.
 //!
-//! A thread with its own connection sends them, because the tool may wait for a long time until the reader of its output takes more. The
-//! thread ends with the value, or with the first failure.
+//! A separate thread with its own connection sends the heartbeats, because the tool may block for a long time on its output, for
+//! example in a pipe. The thread ends when [`Heartbeats`] is dropped, or at the first failure.
 
 use super::{Client, Failure, Link};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

@@ -1,6 +1,7 @@
 //! [`Link`]: a blocking connection to a broker, with the API versions of that broker.
 //!
-//! A frame is a size as int32, then header and body. The link uses the newest version that both sides support, within [`versions`].
+//! Each request or response on the link is its size as int32, then its header and its body. The link uses the newest version that
+//! both sides support, within [`versions`].
 
 use super::{Failure, Mistake, Security, Stream, tunnel};
 use crate::signals::Stop;

@@ -1,7 +1,7 @@
 //! [`Login`]: a client's credentials, and its side of Kafka's SASL exchange.
 //!
-//! The client names its mechanism in SaslHandshake, and sends the mechanism's messages in SaslAuthenticate. A later login on the same
-//! connection does the same again.
+//! The client names its mechanism in SaslHandshake, and sends the mechanism's messages in SaslAuthenticate. Re-authentication on
+//! the same connection repeats these steps.
 //!
 //! Source: KIP-152, KIP-368, RFC 4616 (PLAIN), RFC 7628 (OAUTHBEARER).
 

@@ -1,9 +1,9 @@
 //! [`Member`]: a member of a consumer group, in either protocol.
 //!
-//! A member joins, receives partitions, and keeps them until the coordinator starts a rebalance. Then the caller commits and joins again: the
-//! member releases all its partitions first. Members that other clients wrote can be in the same group.
+//! A member joins, receives partitions, and keeps them until the coordinator starts a rebalance. Then the caller commits and
+//! joins again: the member releases all its partitions first. The other members of the group may use any Kafka client library.
 //!
-//! Does not know records: the caller decides which offsets it commits.
+//! The member never sees records. Its caller decides which offsets to commit.
 
 use super::{Client, Committed, Failure, TopicPartition};
 use ottla_core::protocol::Text;

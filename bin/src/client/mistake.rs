@@ -1,6 +1,7 @@
-//! [`Mistake`]: a reason why TLS or a login fails, and its remedy. Every tool prints these sentences, `ottla doctor` as a table.
+//! [`Mistake`]: a reason why TLS or a login fails, and its remedy. Every tool prints these messages, and `ottla doctor` shows
+//! them in a table.
 //!
-//! A retry does not mend a mistake. No sentence contains a password or a token.
+//! A retry can't fix such a mistake in TLS or login settings. No message contains a password or a token.
 
 use crate::configuration::Address;
 use crate::datetime;

@@ -3,8 +3,8 @@
 //! The client finds the cluster through any bootstrap server and sends each request to the right broker. It retries while an error is
 //! retriable, up to `--patience-ms`. It works with Kafka as well as with Ottla.
 //!
-//! Reports on standard error that it keeps retrying. Does not know data output or exit codes. No pipelining: a tool waits for
-//! each answer.
+//! The client reports on standard error that it keeps retrying. Printing results and choosing exit codes is up to the tools. The
+//! client does not pipeline requests: a tool waits for each response.
 
 pub mod access;
 mod acls;

@@ -1,7 +1,8 @@
 //! [`assign`]: gives each partition of the subscribed topics to one member, as Kafka's `RangeAssignor` does.
 //!
-//! Topic by topic, each member gets a range of partitions; if they can't be shared evenly, the first members get one more. Static members
-//! (KIP-345) come first, by their instance id, so that a restart does not move partitions. Does not look at racks.
+//! The `range` assignor works topic by topic: each member gets a range of partitions; if they can't be shared evenly, the first
+//! members get one more. Static members (KIP-345) come first, by their instance id, so that a restart does not move partitions.
+//! The assignor ignores racks.
 
 use super::member::Assignment;
 use ottla_core::protocol::Text;

@@ -1,6 +1,6 @@
 //! [`Reader`]: fetches the records of partitions from their leaders, one leader after the other.
 //!
-//! The records of a partition come in the order of their offsets. Does not know groups or output.
+//! The records of a partition come in the order of their offsets. Consumer groups and printing are up to the caller.
 
 use super::{ByLeader, Client, Committed, Failure, Target, TopicPartition};
 use ottla_core::limits;

@@ -1,6 +1,7 @@
 //! Chooses new committed offsets for a group. Nothing changes until the caller commits them.
 //!
-//! The new offset of a partition is one that a consumer can read next: `log start ≤ then ≤ log end`. Only [`Goal::Current`] keeps others.
+//! The new offset of a partition is one that a consumer can read next: it lies between the log start offset and the log end
+//! offset. Only [`Goal::Current`] may keep an offset outside of that range.
 
 use super::{Client, Committed, EARLIEST, Failure, LATEST, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Waits until all brokers know a change of ACLs, users, quotas or tokens. The next command may ask any of them.
+//! Waits until all brokers know of a change of ACLs, users, quotas or tokens, because the user's next command may ask any broker.
 //!
 //! A broker learns of a change a little later than the controller. The change holds even if a broker does not confirm it in time.
 

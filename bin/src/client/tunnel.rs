@@ -1,6 +1,8 @@
-//! [`Tunnel`]: a way to the brokers beside their listeners, for the [`Client`] of the console inside a broker.
+//! [`Tunnel`]: lets the web console, which runs inside a broker, use a [`Client`] to reach all brokers without going through
+//! their listeners.
 //!
-//! Through a tunnel, the address of a broker is `broker 2`. A request for any broker goes to the tunnel's own broker.
+//! Through a tunnel, the client addresses a broker by a name such as `broker 2`, not by host and port. A request that any broker
+//! can answer goes to the broker in which the console runs.
 
 use super::{Client, Failure, Security};
 use std::fmt::Debug;

@@ -1,9 +1,11 @@
 //! Reads settings from environment variables, as Kafka's container images do.
 //!
-//! `KAFKA_LOG_DIRS` sets `log.dirs`: no prefix, lower case, `_` for a dot, `__` for an underscore, `___` for a dash.
+//! The variable `KAFKA_LOG_DIRS` sets `log.dirs`. The broker removes the prefix and changes the rest to lower case. Then `_`
+//! stands for a dot, `__` for an underscore, and `___` for a dash.
 //!
-//! Source: the setup class of Apache's image (`kafka.docker.KafkaDockerWrapper`) for the rule and for the names it leaves out; Bitnami's
-//! image writes `KAFKA_CFG_` instead of `KAFKA_`, and `KAFKA_KRAFT_CLUSTER_ID` for what Apache's calls `CLUSTER_ID`.
+//! The naming rule, and the list of variables that are no settings, come from Apache's container image
+//! (`kafka.docker.KafkaDockerWrapper`). Bitnami's image uses the prefix `KAFKA_CFG_` instead of `KAFKA_`, and
+//! `KAFKA_KRAFT_CLUSTER_ID` instead of `CLUSTER_ID`.
 
 use super::{Entry, Finding, Origin};
 

@@ -1,6 +1,7 @@
-//! [`FirstUser`] and its line, `NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY`, with the last three in base64.
+//! [`FirstUser`]: a SCRAM user that a new cluster has from the start. Its text form is
+//! `NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY`, with the last three parts in base64.
 //!
-//! The setting `ottla.scram.first.users` and the file `first-users` consist of such lines.
+//! The setting `ottla.scram.first.users` and the file `first-users` have one such line for each user.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

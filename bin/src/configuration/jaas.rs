@@ -4,7 +4,7 @@
 //! org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" user_alice="secret";
 //! ```
 //!
-//! The values are passwords, so neither `Debug` nor an error shows any part of the line.
+//! A JAAS configuration contains passwords, so neither `Debug` nor an error shows any part of the line.
 //!
 //! Source: Kafka `JaasConfig`, which reads with Java's `StreamTokenizer`. Difference: a word without quotes may have any character
 //! but blanks, quotes, `=` and `;`, and may begin with a digit.

@@ -1,10 +1,11 @@
 //! Reads the configuration of a broker from a file, the environment and the command line, and validates it.
 //!
-//! `--set` overrides the environment, the environment overrides the file, and the file overrides the default. The core's table
-//! (`ottla_core::config`) has names, types and defaults. This folder adds the settings of the shell: identity, addresses and folders.
+//! `--set` overrides the environment, the environment overrides the file, and the file overrides the default.
+//! `ottla_core::config` has the names, types and defaults of Kafka's settings. This folder adds the settings of the network and
+//! storage layer: the broker's id, its addresses and its folders.
 //!
-//! Follow one setting: [`Sources`] reads it into an [`Entry`] of the [`Layers`], with its [`Origin`]. [`Layers::judge`] returns all errors at
-//! once as [`Finding`]s, or the [`NodeConfiguration`].
+//! The way of one setting: [`Sources`] reads it into an [`Entry`], which remembers where it was set ([`Origin`]). [`Layers`]
+//! merges the entries. [`Layers::judge`] then returns all errors at once as [`Finding`]s, or a valid [`NodeConfiguration`].
 
 mod address;
 mod authorization;

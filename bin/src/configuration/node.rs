@@ -1,7 +1,8 @@
 //! [`NodeConfiguration`]: the settings of the network and storage layer: ids, listeners, controller quorum and data folders. All
 //! other settings go to the broker's state machine in `core/`.
 //!
-//! Source: Kafka's `KafkaConfig` for names and defaults. Difference: `cluster.id` may be set (otherwise it follows from the voters).
+//! Source: Kafka's `KafkaConfig` for names and defaults. Difference: `cluster.id` may be set in the configuration; otherwise the
+//! broker derives it from the voters of the controller quorum.
 
 use super::address::{Address, Listener};
 use super::authorization::read_authorization;

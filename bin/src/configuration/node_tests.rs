@@ -1,4 +1,4 @@
-//! The shell reads its settings, and names the fault of each wrong one.
+//! Tests that the broker reads its network and storage settings, and says what is wrong with each invalid one.
 
 use super::*;
 use crate::configuration::{Entry, Layers, Origin, java_properties};

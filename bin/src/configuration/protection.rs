@@ -1,4 +1,4 @@
-//! Refuses a configuration that asks for protection which the brokers' own port would undo.
+//! Refuses a configuration that protects the listeners for clients, but leaves the port between the brokers unprotected.
 //!
 //! Kafka replicates through the inter-broker listener. Ottla replicates through the CONTROLLER listener, and a broker that connects there
 //! needs no ACL.

@@ -1,6 +1,7 @@
 //! [`SaslSettings`]: how the clients of one listener log in, and [`reception`] for all listeners of a broker.
 //!
-//! A setting of a mechanism is `listener.name.NAME.MECHANISM.KEY`, else `listener.name.NAME.KEY`, else `KEY`.
+//! The broker looks for a setting of a SASL mechanism under three names, in this order: `listener.name.NAME.MECHANISM.KEY`,
+//! `listener.name.NAME.KEY`, and `KEY`.
 //!
 //! Source: Kafka `SaslChannelBuilder` and `JaasContext`. Differences: no GSSAPI, so the default is SCRAM; no Java classes; no JAAS file.
 

@@ -1,7 +1,8 @@
 //! Reads settings from TOML. Kafka's dotted names are quoted keys or nested tables.
 //!
-//! Arrays are Kafka's lists with commas. A name that is also the beginning of others (`log.dir` and `log.dir.failure.timeout.ms`) can't
-//! be a table and a value at once; one of them is quoted then.
+//! A TOML array becomes a list with commas, as in Kafka. One setting's name may be the beginning of another's, such as `log.dir`
+//! and `log.dir.failure.timeout.ms`. TOML can't use that name as a value and as a table at once, so the file must quote one of
+//! the two.
 
 use super::java_properties::Line;
 use toml::de::{DeTable, DeValue};

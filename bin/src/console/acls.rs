@@ -1,4 +1,4 @@
-//! The handlers that list, add and remove ACLs, and that name the rule that decides an operation.
+//! The console's HTTP handlers for ACLs: they list, add and remove ACLs, and name the ACL that allows or denies an operation.
 
 use super::input::{Input, needed, parameter, parsed, patient, typed};
 use super::listing::{Key, Listing};

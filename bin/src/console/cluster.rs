@@ -1,4 +1,5 @@
-//! The handlers for the overview of the cluster and for one broker. Both answer while brokers are dead or frozen.
+//! The console's HTTP handlers for the overview of the cluster and for one broker. Both answer even while some brokers are dead
+//! or frozen.
 
 use super::health::{self, Troubles};
 use super::nodes::{Node, Nodes, State};

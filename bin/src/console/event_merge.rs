@@ -1,7 +1,8 @@
-//! Makes one timeline of the events of several brokers.
+//! Merges the events of several brokers into one timeline for the console.
 //!
-//! Several brokers report the same election, lost broker or new controller. One report stays, and `seen_by` lists the brokers.
-//! The order is that of the brokers' clocks, but the elections of one partition are always in the order of their epochs.
+//! Several brokers report the same election, lost broker or new controller. The timeline keeps one of these reports, and its
+//! field `seen_by` lists the brokers. Events are sorted by the brokers' clocks, but the elections of one partition are always in
+//! the order of their epochs.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

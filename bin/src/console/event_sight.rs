@@ -1,8 +1,8 @@
-//! Hides the events and texts that the reader's ACLs do not cover.
+//! Hides those events of the timeline that the user's ACLs do not allow the user to see.
 //!
-//! A reader that may alter the cluster sees everything: it could give itself any ACL. Another reader sees an event about a topic
-//! or group only if it may describe that one, and a setting only if it may describe the settings. It never sees the field
-//! `detail`, whose text can have any name.
+//! A user who may alter the cluster sees all events, because that user could create any ACL. Other users see an event about a
+//! topic or group only if they may describe it, and a setting only if they may describe its settings. They never see the field
+//! `detail`, whose text may name any resource.
 
 use crate::client::Target;
 use crate::http::{Call, Refusal};

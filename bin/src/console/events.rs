@@ -1,7 +1,7 @@
 //! `GET /api/events`: the events of all brokers as one timeline, once or as a stream.
 //!
-//! Each broker filters its own journal. The broker that the reader asks merges the parts (`event_merge`), and hides what the
-//! reader may not see (`event_sight`).
+//! Each broker filters its own list of events. The broker that got the HTTP request merges these lists (`event_merge`), and hides
+//! the events that the user may not see (`event_sight`).
 
 use super::event_merge::{self, Recent};
 use super::event_sight;
@@ -53,6 +53,20 @@ pub fn get(call: &mut Call) -> Result<Reply, Refusal> {
     }
     let Found { items, is_cut, brokers, silent } = look(call, &mut filter, &mut Recent::default())?;
     Ok(Reply::Json(json!({ "items": items, "is_cut": is_cut, "brokers": brokers, "silent": silent, "now": now_ms() })))
+}
+
+/// All events of these kinds in the time that the request names, and the ids of all brokers.
+pub(super) fn of_kinds(call: &mut Call, kinds: &[&str]) -> Result<(Vec<Value>, Vec<i32>), Refusal> {
+    let (kinds, limit) = (kinds.iter().map(ToString::to_string).collect(), usize::try_from(LIMIT.1).unwrap_or(0));
+    let mut filter = Filter { kinds, limit, topic: None, after: BTreeMap::new(), ..Filter::of(call)? };
+    call.require(Operation::Describe)?;
+    let found = look(call, &mut filter, &mut Recent::default())?;
+    // The limit counts merged events, but a caller looks at each broker's report.
+    let reports: usize = found.items.iter().map(|item| item["seen_by"].as_array().map_or(1, Vec::len)).sum();
+    if found.is_cut || reports > limit {
+        return Err(Refusal::invalid("The brokers reported too many events in this time. Choose a shorter one."));
+    }
+    Ok((found.items, found.brokers))
 }
 
 /// This broker's part, the newest event first.

@@ -1,4 +1,4 @@
-//! The handlers that list, describe and delete consumer groups.
+//! The console's HTTP handlers that list, describe and delete consumer groups.
 
 use super::input::{Input, parameter, patient};
 use super::listing::{Key, Listing};

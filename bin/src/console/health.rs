@@ -1,6 +1,7 @@
-//! Judges the health of partitions, and says that of the cluster in one sentence.
+//! Judges the health of each partition for the console, and sums up the health of the cluster in one sentence.
 //!
-//! *Ill*: some clients can't work. *Warning*: all clients can, but the cluster has less redundancy or room than it should.
+//! The state *ill* means that some clients can't work. *Warning* means that all clients can work, but the cluster has less
+//! redundancy or disk space than it should.
 
 use super::nodes::{Node, State};
 use super::survey::Partition;

@@ -1,6 +1,7 @@
-//! [`Input`]: the JSON body of a request, and the parameters of its query. Each mistake gets a 400 with a sentence.
+//! [`Input`]: the JSON body and the query parameters of an HTTP request to the console. Invalid input gets the status 400 with an
+//! explanation.
 //!
-//! An unknown field is a mistake, too: a misspelt `replication_factor` must not silently give the default.
+//! An unknown field in a request is an error: a misspelt `replication_factor` must not silently give the default.
 
 use crate::client::Client;
 use crate::http::{Call, Refusal};

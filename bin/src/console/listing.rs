@@ -1,6 +1,6 @@
-//! [`Listing`]: searches, sorts and cuts a list as `?q=&sort=&limit=&after=` says.
+//! [`Listing`]: filters, sorts and pages a list of the console's API, by the query parameters `q`, `sort`, `limit` and `after`.
 //!
-//! Items with the same key keep their order, so the pages of an unchanged list neither repeat nor skip an item.
+//! Items with the same sort key keep their order, so the pages of an unchanged list neither repeat nor skip an item.
 
 use super::input::{parameter, typed};
 use crate::http::{Call, Refusal};

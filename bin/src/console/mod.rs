@@ -1,7 +1,7 @@
 //! The handlers of the console's API, one file for each resource. The page is in `bin/console/`.
 //!
-//! A handler does not know the broker's state machine. It is a Kafka client with the caller's principal, so ACLs, quotas and the audit
-//! log exist once.
+//! A handler has no direct access to the broker's state. It acts as a Kafka client with the principal of the console's user. So
+//! the broker applies the same ACLs, quotas and audit log as for any other client.
 
 mod acls;
 mod cluster;
@@ -15,6 +15,8 @@ mod listing;
 mod nodes;
 mod outlook;
 mod partitions;
+mod plan;
+mod plan_faults;
 mod records;
 mod reset;
 mod roles;

@@ -1,7 +1,8 @@
 //! [`Nodes`]: all registered brokers, and whether each answers right now.
 //!
 //! The controller fences a dead broker only after `broker.session.timeout.ms`. So this broker asks each one for its [`report`].
-//! Every caller learns which brokers are up, as the health pages tell it without a login. Figures need DESCRIBE on the cluster.
+//! Every user may see which brokers are up, because the health pages show that without a login. The brokers' metrics need
+//! DESCRIBE on the cluster.
 
 use super::survey::operations;
 use crate::client::{Target, TopicPartition};

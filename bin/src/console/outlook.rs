@@ -1,6 +1,8 @@
-//! [`Outlook`]: the facts of the overview that change slowly and cost several requests, and the advice that follows from them.
+//! [`Outlook`]: the slowly changing part of the console's overview page, and the advice that follows from it. Collecting it takes
+//! several requests.
 //!
-//! The page asks for the overview twice a second. So the broker keeps an outlook for each caller, and renews it after [`FRESH`].
+//! The browser asks for the overview twice a second. So the broker caches the slowly changing part for each user, and renews it
+//! after [`FRESH`].
 
 use super::health::counted;
 use super::nodes::Nodes;

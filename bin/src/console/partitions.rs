@@ -1,4 +1,4 @@
-//! The handlers that list partitions: which broker leads each, and which replica lags, by how much and why.
+//! The console's HTTP handlers that list partitions: which broker leads each, and which replica lags, by how much and why.
 
 use super::input::{parameter, typed};
 use super::listing::{Key, Listing};

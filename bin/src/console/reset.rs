@@ -1,6 +1,7 @@
-//! The handler that resets the committed offsets of a group, or only shows what a reset would do.
+//! The console's HTTP handler that resets the committed offsets of a group, or only shows what a reset would do.
 //!
-//! The plan is that of `ottla group reset`. A reset needs the leaders of all its partitions: half a plan would mislead.
+//! The console chooses the new offsets as `ottla group reset` does. It refuses the reset unless the leaders of all its partitions
+//! answer, because a partial result would mislead the user.
 
 use super::groups::{explain, find, in_use, members, unknown};
 use super::input::{Input, is_dry_run, needed, patient};

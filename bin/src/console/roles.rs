@@ -1,4 +1,5 @@
-//! The handlers that list roles, and grant and revoke them. The cluster stores a role as ACLs; see [`crate::client::access`].
+//! The console's HTTP handlers that list roles, and grant and revoke them. The cluster stores a role as ACLs; see
+//! [`crate::client::access`].
 
 use super::acls::{explain, listed, show};
 use super::input::{Input, parsed, patient};

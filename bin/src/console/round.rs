@@ -1,6 +1,7 @@
-//! [`Round`]: asks several brokers for the figures of one answer, and goes on without those that fail.
+//! [`Round`]: asks several brokers for the data of one response of the console, and goes on without the brokers that fail.
 //!
-//! A round never retries. It waits for a silent broker once, and then skips that broker.
+//! The console does not retry these requests. It waits for a silent broker once, and then skips that broker for the rest of the
+//! response.
 
 use crate::client::{Client, Failure, Place, Target, TopicPartition};
 use ottla_core::limits::PARTITIONS_PER_REQUEST_MAX;

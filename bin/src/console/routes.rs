@@ -1,6 +1,6 @@
-//! The table of the API's routes. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
+//! Maps each path of the console's HTTP API to its handler. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
-use super::{acls, cluster, events, groups, nodes, partitions, records, reset, roles, series, settings, topics, users};
+use super::{acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, series, settings, topics, users};
 use crate::http::Route;
 
 /// All routes. The first one that matches wins.
@@ -35,6 +35,7 @@ pub const ROUTES: &[Route] = &[
     Route::post("/api/roles/{role}/members", roles::grant),
     Route::delete("/api/roles/{role}/members/{member}", roles::revoke),
     Route::get("/api/events", events::get),
+    Route::get("/api/plan", plan::get),
     Route::get("/api/series", series::get),
     Route::peer("/peer/events", events::own),
     Route::peer("/peer/series", series::own),

@@ -1,4 +1,4 @@
-//! `GET /api/series`: figures of the last hour from all brokers, each alone and all together.
+//! `GET /api/series`: the metrics of the last hour, for each broker and for the whole cluster.
 
 use super::events::{moment, number, silent};
 use crate::datetime::now_ms;

@@ -1,7 +1,8 @@
-//! [`Standings`]: the consumer groups, and where each stands in its partitions.
+//! [`Standings`]: the consumer groups that the console shows, and how far each has read its partitions.
 //!
-//! The facts come in three steps, each dearer than the one before: [`Standings::list`], [`describe`] and [`measure`]. A handler
-//! takes the later steps only for the groups that it shows, or by which it sorts.
+//! The console collects the facts about groups in three steps, each more expensive than the one before: [`Standings::list`],
+//! [`describe`] and [`measure`]. A handler takes the later steps only for the groups that it shows, unless it needs their results
+//! for sorting.
 
 use super::round::Round;
 use super::sizes::{Sizes, sum};

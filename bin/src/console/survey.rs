@@ -1,6 +1,6 @@
 //! [`Survey`]: the topics that the caller may describe, with the leaders and replicas of their partitions.
 //!
-//! A survey comes from this broker's metadata alone, so a dead broker can't delay it.
+//! This list of topics comes from this broker's metadata alone, so a dead broker can't delay it.
 
 use super::health::{Level, Troubles};
 use crate::client::{Client, Failure, Target, TopicPartition};

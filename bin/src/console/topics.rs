@@ -1,4 +1,4 @@
-//! The handlers that list, describe, create, grow and delete topics.
+//! The console's HTTP handlers that list, describe, create and delete topics, and add partitions to them.
 
 use super::health::Troubles;
 use super::input::{Input, patient, typed};

@@ -1,6 +1,6 @@
-//! The handlers that list, create and delete SCRAM users, and replace their passwords.
+//! The console's HTTP handlers that list, create and delete SCRAM users, and replace their passwords.
 //!
-//! An answer has a password only if the broker has made it up.
+//! A response contains a password only if the broker has generated that password.
 
 use super::input::{Input, parsed, patient};
 use super::listing::{Key, Listing};

@@ -1,7 +1,7 @@
 //! Reads JSON in place: checks a text, and walks the parts of an object or array as slices of it.
 //!
-//! It builds no tree and converts no number, so integers of any length stay as they are. It does not recurse and allocates
-//! nothing. Any bytes lead to a value or a [`Fault`], in time that is linear in their length.
+//! The reader builds no tree and converts no number, so integers of any length stay as they are. It does not recurse and
+//! allocates nothing. Any bytes lead to a value or a [`Fault`], in time that is linear in their length.
 //!
 //! Source: RFC 8259.
 

@@ -1,6 +1,7 @@
 //! [`Layout`]: turns the records of Kafka's internal topics into JSON, with the names of Kafka's fields in snake case.
 //!
-//! The coordinators' own readers do the decoding. Source: `core/protocol/layouts/records.txt`.
+//! The console decodes these records with the same code as the group and transaction coordinators. Source:
+//! `core/protocol/layouts/records.txt`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

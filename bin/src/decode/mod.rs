@@ -1,9 +1,10 @@
-//! [`Decoder`]: makes the key and the value of a record readable, and says how it did so.
+//! [`Decoder`]: turns the key and the value of a record into readable text, and says which format it found.
 //!
-//! It takes the first that fits: the layout of an internal topic, a JSON object or array, UTF-8 text, hex. The user may insist on
-//! one of them. JSON stays the text that the producer wrote, so no number loses a digit.
+//! The decoder takes the first format that fits: a record of an internal topic, a JSON object or array, UTF-8 text, hex. The user
+//! may insist on one of them. JSON stays the text that the producer wrote, so no number loses a digit.
 //!
-//! Does not know schemas: it only names the id in Confluent's prefix, which is the byte 0 and a big-endian `i32`.
+//! The decoder does not use a schema registry. If a value begins with Confluent's prefix (the byte 0 and a big-endian `i32`), it
+//! only shows the schema id.
 
 pub mod json;
 mod layout;

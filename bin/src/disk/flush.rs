@@ -1,14 +1,16 @@
 //! Fsyncs files after appends, several files at once, and reports the appends as durable.
 //!
-//! Knows files and operation ids, not the data. While an fdatasync of a file runs, further appends to the file wait and share the next one. So
-//! batches grow with the disk's latency.
-//! - If no client waits for the appends to a file (acks=1), the engine fsyncs the file at most once per [`REST`], because an fsync costs as
-//!   much CPU time as several requests. As soon as a client waits for one of them, the engine fsyncs the file at once.
+//! This *flush engine* knows files and operation ids, but not the data. While an fdatasync of a file runs, further appends to the
+//! file wait and share the next one. So the slower the disk is, the more appends share one fsync.
+//! - If no client waits for the appends to a file (acks=1), the engine fsyncs the file at most once per [`REST`], because an
+//!   fsync costs as much CPU time as several requests. As soon as a client waits for one of them, the engine fsyncs the file at
+//!   once.
 //! - At most one thread fsyncs a file at a time, so that completions of a file arrive in the order of issue.
-//! - The engine reports `Durable` after an fdatasync that began after the last write that it covers, and, for a new file, after an fsync of the
-//!   directory.
-//! - Files that wait for an fsync ≤ `dirty_max`, because each is open. At the bound, the next append waits.
-//! - After the first failure, the engine does nothing more. It never retries a failed fsync (fsyncgate).
+//! - The engine reports `Durable` after an fdatasync that began after the last write that it covers, and, for a new file, after
+//!   an fsync of the directory.
+//! - At most `dirty_max` files wait for an fsync, because each of them is open. At that limit, the next append waits.
+//! - After the first failure, the engine does nothing more. It never retries a failed fsync, because the retry could succeed
+//!   without writing the lost bytes.
 
 use super::Report;
 use ottla_core::disk::{DiskStage, FileName};
@@ -45,6 +47,7 @@ pub(super) struct Kernel;
 
 impl Syncs for Kernel {
     fn data(&self, _: FileName, file: &File) -> io::Result<()> {
+        crate::trouble::before_fsync()?;
         file.sync_data()
     }
     fn folder(&self, folder: &Path) -> io::Result<()> {

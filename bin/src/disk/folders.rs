@@ -1,9 +1,10 @@
 //! [`Folders`]: all data folders (`log.dirs`) of a running broker. Routes each disk operation to the folder that holds the log.
 //!
-//! A new log goes to the folder with the most free space for each of its logs. If a further folder fails, its logs are offline
-//! until the next start, and the other folders go on.
+//! A new log goes to the folder with the most free space per log. If a folder other than the first one fails, its logs are
+//! offline until the next start, and the other folders go on.
 //!
-//! Invariant: a log is in the layout of one folder, or absent, or unknown.
+//! Invariant: each log that the broker knows is either in exactly one data folder, or marked as absent because its folder is
+//! offline.
 //!
 //! Source: KIP-112; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
 

@@ -4,8 +4,9 @@
 //! and a power cut loses them. So an fsync at a start proves nothing about the content of files, and recovery reads some of it past the page cache.
 //! Names and lengths are safe: a file system that can't write its journal becomes read-only until it is mounted again.
 //!
-//! Some kernels answer EIO for the blocks that they could not write, until the volume is mounted again (seen with ext4 on Linux 7.3). A bad
-//! sector under acknowledged records gives the same error. So the broker does not take such blocks for a torn tail: it refuses to start.
+//! Some kernels answer EIO for the blocks that they could not write, until the volume is mounted again (seen with ext4 on Linux
+//! 7.3). A bad sector under acknowledged records gives the same error. So the broker does not take such blocks for an incomplete
+//! write at the end of the log: it refuses to start.
 
 use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
 use bytes::Bytes;

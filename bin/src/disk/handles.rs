@@ -1,7 +1,7 @@
 //! A cache of open files. It closes the least recently used one first.
 //!
-//! Does not know the contents. After the cache drops a handle, its `Arc` keeps the file open for current users.
-//! - Cached handles ≤ `handles_max`.
+//! The cache does not look at the content of files. After it drops a file handle, the handle's `Arc` keeps the file open for its
+//! current users. The cache has at most `handles_max` handles.
 
 use ottla_core::disk::FileName;
 use std::collections::BTreeMap;

@@ -1,6 +1,7 @@
 //! [`Layout`]: the paths of a data folder. Maps each [`FileName`] to its path and back.
 //!
-//! Knows names, not contents. Ignores files with unknown names. The folder of a log may be in a further data folder (see `links`).
+//! The layout knows the names of files, not their content, and ignores files with unknown names. The folder of a log may be in
+//! any data folder of `log.dirs` (see `links`).
 //!
 //! ```text
 //! <data folder>/meta/<n, 10 digits>.meta

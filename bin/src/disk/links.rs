@@ -1,7 +1,8 @@
 //! [`Links`]: symbolic links in the first data folder. They record which of the other data folders holds each log.
 //!
-//! A link decides where a log is. Any other folder with the log's name is left over from a move. So one rename moves a log, and a
-//! start knows the logs of a folder that it can't read. A log whose folder has no entry in `folders` is lost.
+//! The symbolic link decides where a log is. Any other folder with the log's name is left over from a move. So one rename of the
+//! link moves a log. The links also tell a starting broker which logs are in a data folder that it can't read. A log is lost if
+//! its data folder has no entry in the directory `folders`.
 //!
 //! ```text
 //! <first folder>/folders/<directory.id>  ->  path of a further folder

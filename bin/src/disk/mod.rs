@@ -1,13 +1,14 @@
 //! [`FileDisk`]: performs the broker's disk operations in one data folder on a real file system. [`Folders`] has one for each
 //! folder of `log.dirs`.
 //!
-//! Knows the names of files, not their contents. Its guarantees are those of [`ottla_core::disk`]. An append writes to the page cache on the
-//! caller's thread, which takes microseconds. Other threads wait for the device: the flush engine fsyncs, and a small pool reads, creates and
-//! deletes. The caller waits only if more files need an fsync than may be open.
+//! The disk knows the names of files, not their content. Its guarantees are those of [`ottla_core::disk`]. An append writes to
+//! the page cache on the caller's thread, which takes microseconds. Other threads wait for the device: some do the fsyncs, and a
+//! small pool reads, creates and deletes. The caller waits only if more files need an fsync than may be open.
 //! - The disk performs and reports appends to one file in the order of issue.
 //! - It reports the first failure once. After that it performs and reports nothing.
-//! - A full volume is no failure of the first folder. The disk truncates the incomplete append, and retries it and all later ones when there is space.
-//! - Open files ≤ `handles_max` + as many that wait for an fsync + one or two per thread.
+//! - In the first data folder, a full volume does not count as a failure. The disk truncates the incomplete append, and retries
+//!   it and all later ones when there is space.
+//! - It keeps at most `handles_max` files open, plus as many that wait for an fsync, plus one or two per thread.
 
 mod flush;
 mod folders;

@@ -1,7 +1,7 @@
 //! [`Report`]: notifies the broker's state machine when disk operations in one data folder complete.
 //!
-//! It is silent after a failure. A failure of the first folder stops the broker. A further folder keeps its failure and its open
-//! operations for `folders`, which takes its logs offline.
+//! After a disk operation has failed, its data folder reports no more completions. A failure of the first data folder stops the
+//! broker. For any other folder, `folders` gets the failure and the open operations, and takes the folder's logs offline.
 
 use ottla_core::disk::{DiskDone, DiskStage};
 use ottla_core::ids::DiskId;

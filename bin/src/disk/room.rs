@@ -1,9 +1,9 @@
 //! Watches the free space on the volume of the data folder.
 //!
-//! A thread asks the kernel every second, more often if space is low, and at once after many writes or a failed append. When less than the
-//! reserve is free, the broker refuses new records, so that deletions, metadata and votes still have space. It accepts records again when a
-//! quarter more than the reserve is free. If an append found no space, the thread sends the broker ten ticks per second, so that the disk retries
-//! it.
+//! A thread asks the kernel for the free space every second, more often if space is low, and at once after many writes or a
+//! failed append. When less than the reserve is free, the broker refuses new records, so that deletions, metadata and votes still
+//! have space. It accepts records again when a quarter more than the reserve is free. If an append found no space, the thread
+//! wakes the broker ten times a second, so that it retries the append.
 
 use ottla_core::disk::Volume;
 use ottla_core::input::Input;
@@ -120,7 +120,7 @@ impl Watch {
         self.usable.store(usable, Ordering::Relaxed);
         let wanted =
             if self.is_full.load(Ordering::Relaxed) { self.reserve.saturating_add(self.reserve / 4) } else { self.reserve };
-        let is_full = self.is_short || usable < wanted;
+        let is_full = self.is_short || usable < wanted || crate::trouble::is_disk_full();
         if is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
             self.inbox.send(Input::Tick);
         }

@@ -1,5 +1,5 @@
-//! The guarantee of the flush engine, with fsyncs as long as the test wants: it reports an append as durable after an fdatasync that began after
-//! the write, and, for a new file, after an fsync of the folder that began after the file's creation.
+//! Tests the code that fsyncs files, with fsyncs that take as long as the test wants. An append may count as durable only after
+//! an fdatasync that began after the write. A new file also needs an fsync of its folder that began after the file's creation.
 
 use super::flush::Syncs;
 use super::*;

@@ -1,4 +1,4 @@
-//! The promises of [`ottla_core::disk`] on a real file system.
+//! Tests that the broker's disk layer keeps the promises of [`ottla_core::disk`] on a real file system.
 
 use super::*;
 use crate::scratch::Scratch;

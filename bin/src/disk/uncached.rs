@@ -1,7 +1,8 @@
 //! Keeps a replica's records out of the page cache while the broker moves the replica.
 //!
-//! A move reads and writes gigabytes once. In the cache they would displace the recent records of other partitions, and the search
-//! for free pages would delay producers. These are hints: they do nothing on a system that does not know them.
+//! Moving a replica reads and writes gigabytes once. In the page cache they would displace the recent records of other
+//! partitions, and the search for free pages would delay producers. The broker only gives the kernel hints, which have no effect
+//! on a system that does not support them.
 
 use bytes::Bytes;
 use std::fs::File;

@@ -1,4 +1,5 @@
-//! [`FIGURES`]: the table of the figures that a broker samples every second, and how each follows from two readings.
+//! [`FIGURES`]: the metrics that a broker samples every second for the console's charts. The table says how to compute each one
+//! from two successive readings.
 
 use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};
 use crate::disk::{Flushes, volume_of};

@@ -1,9 +1,11 @@
-//! [`Journal`]: numbers the events of this broker, keeps the newest in memory, and has a thread write them to the [`Ring`].
+//! [`Journal`]: numbers the events of this broker, keeps the newest in memory, and lets a thread write them to files of bounded
+//! size ([`Ring`]).
 //!
-//! The lines in memory are also the thread's queue. So the console shows a full or silent disk although the file can't take the
-//! event. The thread tries again until a line has left the memory, and then counts it in an event of its own.
+//! The events in memory are also the queue of the thread that writes them to the file. So the console can show that the disk is
+//! full or hangs, although the file can't take that event. The thread retries an event until newer ones push it out of memory.
+//! Then a separate event counts the lost ones.
 //!
-//! Invariant: lines in memory ≤ [`LINES_MAX`]; numbers ascend, also across restarts.
+//! Invariants: at most [`LINES_MAX`] events are in memory, and their numbers ascend, also across restarts.
 
 use super::ring::Ring;
 use crate::datetime::now_ms;

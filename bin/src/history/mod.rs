@@ -1,7 +1,9 @@
-//! The recent past of this broker, for the console: its events in a ring file, and its figures of the last hour in memory.
+//! The recent past of this broker, for the console: its events in files of bounded size, and its metrics of the last hour in
+//! memory.
 //!
-//! Neither uses a topic: the interesting moments are those in which no topic can be written. The broker's loop never waits for
-//! either. Nothing here knows other brokers or ACLs; `console/` merges and filters.
+//! The broker does not store its events and metrics in a topic, because they matter most when no topic can be written. The
+//! broker's main loop never waits for them. This module knows nothing of other brokers or ACLs: `console/` merges and filters the
+//! data.
 
 mod figures;
 mod journal;

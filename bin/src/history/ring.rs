@@ -1,12 +1,14 @@
-//! [`Ring`]: two files of lines in the first data folder. When the newer one is full, it replaces the older one.
+//! [`Ring`]: keeps the broker's events in two files in the first data folder, one event on each line. When the newer one is full,
+//! it replaces the older one.
 //!
 //! ```text
 //! <data folder>/events.jsonl     the newer lines
 //! <data folder>/events.jsonl.1   the older lines
 //! ```
-//! Nothing is fsynced, and recovery reads neither file. A torn line stays, and the next line begins after a line break.
+//! The broker never fsyncs the event files, and does not need them to recover its logs. A line that a crash has cut off stays in
+//! the file, and the next event begins on a new line.
 //!
-//! Invariant: bytes of both files ≤ the ring's size.
+//! Invariant: both event files together never exceed the size of the ring.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

@@ -1,8 +1,9 @@
-//! [`Series`]: the last hour of all [`FIGURES`] at one second, in memory. A thread of its own samples them.
+//! [`Series`]: keeps the broker's metrics ([`FIGURES`]) of the last hour in memory, with one sample per second. A separate thread
+//! takes the samples.
 //!
-//! A second in which the broker's loop does not answer has no values.
+//! If the broker's main loop does not answer within a second, that second has no sample.
 //!
-//! Invariant: samples ≤ [`SECONDS_MAX`].
+//! Invariant: the series has at most [`SECONDS_MAX`] samples.
 
 use super::figures::{Combine, FIGURES, Reading};
 use crate::datetime::now_ms;

@@ -1,7 +1,7 @@
 //! [`Assets`]: serves the files of a page, from the program or from a folder.
 //!
-//! The first request for an embedded file compresses it, so the broker's start pays nothing. A browser asks again each time, and gets 304
-//! while its ETag matches.
+//! The server compresses an embedded file at the first request for it, so that the broker's start takes no longer. A browser
+//! revalidates each file every time, and gets the status 304 while its ETag matches.
 
 use super::{Body, url};
 use bytes::Bytes;

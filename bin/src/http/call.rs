@@ -1,4 +1,4 @@
-//! [`Call`]: one request as its handler sees it, and the handler's only way to the cluster.
+//! [`Call`]: one HTTP request as its handler sees it. The handler reaches the cluster only through this value.
 
 use super::route::Parts;
 use super::{Caller, Gateway, Here, Refusal, Sink, url};

@@ -1,4 +1,4 @@
-//! [`Caller`]: the user for whom a handler acts.
+//! [`Caller`]: the logged-in user of the console, on whose behalf an HTTP handler acts.
 
 use ottla_core::security::{Identity, Proof};
 use std::cmp::Ordering;

@@ -1,6 +1,7 @@
-//! [`Front`]: the site of the console's listener. It checks a request, and passes it to a file or to a handler.
+//! [`Front`]: receives every HTTP request to the console. It checks the request, and then serves a file or calls a handler.
 //!
-//! The checks run in this order: `Host`, the rules against CSRF, the login, the route, the body.
+//! The console checks a request in this order: the header `Host`, the rules against cross-site request forgery (CSRF), the login,
+//! the route, the body.
 
 use super::limits::{
     BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_MAX, CONNECTIONS_MAX, FILES_MAX, HANDLERS_MAX, LOGIN_BYTES_MAX, REUSE_MAX,

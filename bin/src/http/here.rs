@@ -1,6 +1,6 @@
-//! [`Here`]: what a handler may know about its own broker beside Kafka's protocol.
+//! [`Here`]: the facts about its own broker that an HTTP handler can read directly, without a Kafka request.
 //!
-//! Nothing here checks ACLs. A handler first calls [`super::Call::require`].
+//! This file checks no ACLs. So a handler must call [`super::Call::require`] before it uses these facts.
 
 use super::limits::LOOK_MAX;
 use crate::history::History;

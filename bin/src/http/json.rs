@@ -1,4 +1,5 @@
-//! Bounds the memory of a body before a handler parses it. A parsed object takes over a hundred times the bytes of its text.
+//! Limits the memory that the JSON body of an HTTP request can take, before a handler parses it. A parsed object takes over a
+//! hundred times the bytes of its text.
 
 use super::Refusal;
 use super::limits::JSON_VALUES_MAX;

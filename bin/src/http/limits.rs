@@ -1,4 +1,4 @@
-//! The bounds of the HTTP server. Each names the answer that a client gets beyond it.
+//! The limits of the HTTP server. The comment on each limit says what a client gets if it exceeds that limit.
 
 use std::time::Duration;
 

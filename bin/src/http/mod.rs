@@ -1,8 +1,8 @@
 //! The broker's one HTTP server, and everything that stands between a request and a handler.
 //!
-//! Follow one request to the console. The [`Server`] accepts it on its own thread. The [`Front`] checks its origin and its login, and finds
-//! its [`Route`]. The handler runs on a pool of threads with a [`Call`], and reaches the brokers as a Kafka client through the [`Gateway`].
-//! It returns a [`Reply`] or a [`Refusal`].
+//! The [`Server`] accepts a request to the console on its own thread. The [`Front`] checks its origin and its login, and finds
+//! its [`Route`]. The handler runs on a pool of threads with a [`Call`], and reaches the brokers as a Kafka client through the
+//! [`Gateway`]. It returns a [`Reply`] or a [`Refusal`].
 //!
 //! This folder does not know topics or groups: the handlers are in `console/`. All bounds are in [`limits`].
 

@@ -1,7 +1,7 @@
 //! [`Pool`]: runs blocking work beside the HTTP thread, with a bound.
 //!
-//! The threads come from the runtime, which starts them on demand and ends idle ones. Work keeps its place until it returns, even if its
-//! client has left.
+//! The async runtime starts the pool's threads on demand, and ends idle ones. A job counts against the pool's limit until it
+//! returns, even if its client has disconnected.
 
 use super::Refusal;
 use super::limits::QUEUE_MAX;

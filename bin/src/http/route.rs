@@ -1,6 +1,6 @@
 //! [`Route`]: a method and a path, and the function that handles them.
 //!
-//! A segment `{name}` of the path matches any segment that is not empty. The first route of a table that matches wins.
+//! In a route's path, a segment `{name}` matches any segment that is not empty. The first route of a table that matches wins.
 
 use super::{Call, Refusal, Reply, url};
 use hyper::Method;

@@ -1,9 +1,9 @@
 //! [`Server`]: one thread that serves all HTTP listeners of a broker. Each listener has a [`Site`] that answers its requests.
 //!
-//! The thread has its own runtime, so that it can report a hanging broker, and the broker never waits for a reader. A site must not block
-//! this thread. Without connections the thread sleeps.
-//! - Connections of a listener ≤ [`Bounds::connections_max`]; the server closes further ones.
-//! - The head of a request ≤ [`HEAD_BYTES_MAX`] and arrives within [`HEAD_MAX`].
+//! The HTTP thread has its own async runtime. So it can report that the broker hangs, and the broker never waits for an HTTP
+//! client. A site must not block this thread. Without connections the thread sleeps.
+//! - A listener has at most [`Bounds::connections_max`] connections; the server closes further ones.
+//! - The head of a request has at most [`HEAD_BYTES_MAX`] bytes, and arrives within [`HEAD_MAX`].
 //! - A connection lasts at most [`Bounds::connection_max`], and takes no new request after [`REUSE_MAX`].
 
 use super::limits::{HEAD_BYTES_MAX, HEAD_MAX, REUSE_MAX, STACK_BYTES, STALL_MAX};

@@ -4,10 +4,12 @@
 //! cookie: ottla_session=END.USER.SEAL      END in seconds since 1970; USER and SEAL in base64url
 //! ```
 //!
-//! The seal covers the user's stored password, so every broker accepts the cookie, and a new password or the user's deletion ends it.
-//! No broker stores a session. A logout only deletes the cookie.
+//! The session cookie is signed, and the signature covers the user's stored credential. So every broker accepts the cookie, and
+//! it becomes invalid when the password changes or the user is deleted. No broker stores sessions. A logout only deletes the
+//! cookie in the browser.
 //!
-//! A password alone, or a certificate alone, is enough only if it is enough for one of the listeners for clients.
+//! The console accepts a password alone, or a client certificate alone, only if one of the broker's listeners for Kafka clients
+//! does so, too.
 
 use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
 use super::pool::Pool;

@@ -1,6 +1,7 @@
-//! [`Sink`]: carries a handler's stream to its reader, and slows the handler down to the reader's speed.
+//! [`Sink`]: carries a streamed HTTP response from its handler to the client, and slows the handler down to the client's speed.
 //!
-//! Waiting bytes ≤ [`PIECES_MAX`] × [`PIECE_BYTES_MAX`]. A stream lasts at most [`STREAM_MAX`].
+//! At most [`PIECES_MAX`] pieces of [`PIECE_BYTES_MAX`] bytes wait for the client. A streamed response lasts at most
+//! [`STREAM_MAX`].
 
 use super::Body;
 use super::limits::{PIECE_BYTES_MAX, PIECES_MAX, STREAM_MAX};

@@ -1,6 +1,6 @@
 //! `kafka-configs`: shows and changes the settings of topics, brokers, groups and client metrics at run time.
 //!
-//! Users, client ids and IP addresses have other requests: see `clients.rs`.
+//! For users, client ids and IP addresses, `kafka-configs` needs other requests: see `clients.rs`.
 
 mod clients;
 mod entity;

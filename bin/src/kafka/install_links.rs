@@ -1,6 +1,6 @@
 //! `ottla install-links`: makes a link to this program for each of Kafka's tools.
 //!
-//! All links exist afterwards, or none of them was made: the command first looks for files that are not its own.
+//! The command makes all links or none. It first checks that no other file has the name of one of them.
 
 use crate::cli::Failed;
 use std::fs;

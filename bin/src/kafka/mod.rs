@@ -1,7 +1,8 @@
 //! Kafka's command line tools, such as `kafka-topics`, with Kafka's flags, output and exit codes.
 //!
-//! [`TOOLS`] is the only list of them. A tool starts by a link with its name (`ottla install-links`), or as `ottla kafka-topics`.
-//! Each tool has a file and is a client like any other: it works with Kafka as well as with Ottla.
+//! [`TOOLS`] lists all of Kafka's tools that Ottla has. A user starts a tool through a link with its name (`ottla
+//! install-links`), or as `ottla kafka-topics`. Each tool has a file and is a client like any other: it works with Kafka as well
+//! as with Ottla.
 //!
 //! Command lines are read as Kafka's parser (jopt-simple) reads them: `--topic a`, `--topic=a`, `-topic a` and `--top a` mean the same, and
 //! an option takes the next word even if it begins with a dash.

@@ -1,7 +1,7 @@
 //! `kafka-producer-perf-test`: writes a number of records as fast as possible, or at a rate, and prints rates and latencies.
 //!
-//! The load is that of `ottla bench produce`: all batches have the same records. A latency is that of a request. Kafka's tool adds the time
-//! that a record waits in the producer before.
+//! The tool sends the same load as `ottla bench produce`: all batches have the same records. It measures the latency of each
+//! request. Kafka's tool also counts the time that a record waits in the producer.
 
 mod transactions;
 

@@ -1,7 +1,8 @@
 //! `kafka-server-stop`: stops the brokers on this machine.
 //!
-//! A process is a broker if it belongs to this user, runs this program's file, and was started as `ottla serve` or `kafka-server-start`.
-//! Nothing else ever gets a signal: the tool holds a handle of the process (pidfd) while it looks, so no other process can take its id.
+//! The tool stops a process only if it belongs to this user, runs the same executable, and was started as `ottla serve` or
+//! `kafka-server-start`. The tool holds a handle of the process (pidfd) while it checks that. So the signal can't reach another
+//! process that has got the same id.
 
 use super::{Call, KafkaTool};
 use crate::cli::{Failed, print};

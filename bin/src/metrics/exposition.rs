@@ -1,6 +1,7 @@
 //! [`Exposition`]: writes metrics in the text format of Prometheus, version 0.0.4.
 //!
-//! A family starts with its name, type and help text; its samples follow. Values are integers, or exact decimals made from integers.
+//! In this format, each metric (a *family*) starts with its name, type and help text; its samples follow. Values are integers, or
+//! exact decimals made from integers.
 //!
 //! Source: Prometheus documentation, "Exposition formats".
 

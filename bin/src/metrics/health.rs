@@ -1,9 +1,9 @@
 //! [`Verdict`]: says whether a broker is healthy, and gives the reason in one sentence.
 //!
-//! *Live*: the broker's loop answers and its disk works. If not, restart it. *Ready*: the broker is live, registered, not fenced and knows a
-//! controller. Then clients can use it.
+//! A broker is *live* if its main loop answers and its disk works. Restart a broker that is not live. A broker is *ready* if it
+//! is live, registered, not fenced and knows a controller. Then clients can use it.
 //!
-//! These pages need no login, so no sentence may name a topic, a host, a path or a user.
+//! The health pages need no login, so their messages must not name a topic, a host, a path or a user.
 
 use ottla_net::NodeMetrics;
 

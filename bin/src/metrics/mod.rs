@@ -1,10 +1,11 @@
 //! [`Metrics`]: serves metrics and health over HTTP, for Prometheus, container probes and `curl`.
 //!
-//! It is a site of the HTTP [`Server`]. For each scrape it asks the broker's loop for one value and formats that here.
-//! - Connections ≤ [`CONNECTIONS_MAX`]. A connection lasts at most [`CONNECTION_MAX`]. The site reads no body.
+//! The broker's HTTP [`Server`] runs this site. For each scrape, the site asks the broker's main loop for all metrics at once,
+//! and formats them itself.
+//! - The site has at most [`CONNECTIONS_MAX`] connections. A connection lasts at most [`CONNECTION_MAX`]. The site reads no body.
 //! - The site asks the loop one question at a time, and waits at most [`LOOK_MAX`].
 //!
-//! The default address is on loopback. A [`Guard`] may add TLS, and a login for all pages but those of health.
+//! By default, the metrics listener binds to loopback. A [`Guard`] may add TLS, and a login for all pages but those of health.
 
 mod exposition;
 mod guard;

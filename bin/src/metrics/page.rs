@@ -1,8 +1,9 @@
 //! Writes the page `/metrics`. Kafka's metrics have the names that the JMX exporter gives them; metrics that Kafka lacks begin with `ottla_`.
 //!
-//! Kafka's names are `kafka_<domain>_<type>_<name>` in small letters; a meter `XPerSec` is the counter `x_total`, a histogram has a `quantile`
-//! label and `_count`. As in Kafka the sum over all topics is a sample without the label `topic`, so a query names a topic or excludes
-//! `topic=""`. As in Kafka, a fetch counts twice, as `Fetch` and as `FetchConsumer`. Quantiles cover the last one to two minutes.
+//! Kafka's metrics are named `kafka_<domain>_<type>_<name>`, in lower case. A meter `XPerSec` becomes the counter `x_total`. A
+//! histogram has a `quantile` label and a `_count`, and its quantiles cover the last one to two minutes. As in Kafka, the sum
+//! over all topics is a sample without the label `topic`. So a query should name a topic, or exclude `topic=""`. Also as in
+//! Kafka, each fetch counts both as `Fetch` and as `FetchConsumer`.
 //!
 //! Differences from Kafka: request times end when the answer is handed to its connection, not when it is written.
 

@@ -1,4 +1,4 @@
-//! The server against sockets; what it says of a broker is tested with the real program in `bin/tests/metrics.rs`.
+//! Tests the HTTP server for metrics over real sockets. `bin/tests/metrics.rs` tests the metrics themselves, with a real broker.
 
 use super::*;
 use crate::http::limits::{HEAD_BYTES_MAX, HEAD_MAX};

@@ -1,6 +1,7 @@
 //! [`HttpUsers`]: the names and passwords that an HTTP listener accepts, and the check of a request's login.
 //!
-//! The check compares hashes of equal length with every user, so its duration reveals neither a name nor a part of a password.
+//! The login check compares hashes of equal length, and does so for every known user, so its duration reveals neither a name nor
+//! a part of a password.
 //!
 //! Source: RFC 7617 (HTTP Basic).
 

@@ -1,6 +1,7 @@
 //! [`Keys`]: the public keys of an OAuth server, and the signatures that they check.
 //!
-//! The type of a key decides which algorithms it accepts. There is none without a signature, and none with a shared secret.
+//! The type of a key decides which signature algorithms it accepts. No key accepts an unsigned token, or one that is signed with
+//! a shared secret.
 //!
 //! Source: RFC 7517, RFC 7518.
 

@@ -1,7 +1,7 @@
 //! Checks the tokens of OAUTHBEARER logins: signed JWTs, with the public keys of an OAuth server (a JWKS).
 //!
-//! `token` checks one token against `keys`. `validator` keeps the keys fresh on a thread of its own, and `source` reads them from a
-//! file or over HTTP. The broker accepts no token that one of these keys has not signed.
+//! The module `token` checks one OAuth token against the public keys in `keys`. `validator` keeps the keys fresh on a thread of
+//! its own, and `source` reads them from a file or over HTTP. The broker accepts no token that one of these keys has not signed.
 //!
 //! Source: KIP-768, RFC 7515, RFC 7517, RFC 7519.
 

@@ -1,4 +1,5 @@
-//! [`KeySource`]: the place of a JWKS, from `sasl.oauthbearer.jwks.endpoint.url`. Only the operator chooses it.
+//! [`KeySource`]: the file or URL with the OAuth server's public keys (a JWKS), from `sasl.oauthbearer.jwks.endpoint.url`. Only
+//! the operator chooses it, never a token.
 
 use super::http::{self, Url};
 use super::keys::Keys;

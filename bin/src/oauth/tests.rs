@@ -1,4 +1,5 @@
-//! The broker accepts only tokens that its OAuth server has signed for it, and a bad server can't hold it up.
+//! Tests that the broker accepts only tokens that its OAuth server has signed for it, and that a faulty OAuth server can't block
+//! the broker.
 
 use super::http::{Url, get};
 use super::keys::Keys;

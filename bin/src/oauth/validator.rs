@@ -1,7 +1,8 @@
 //! [`Validator`]: checks the tokens of one listener against the newest keys, which a thread of its own fetches.
 //!
-//! The thread fetches the keys regularly, and when a token names an unknown key; that login waits for the result. Two fetches are
-//! [`JWKS_PAUSE_MS_MIN`] apart, unless the operator sets a shorter refresh. If a fetch fails, the old keys stay.
+//! A thread fetches the OAuth server's keys regularly, and when a token names an unknown key; that login waits for the result.
+//! Two fetches are at least [`JWKS_PAUSE_MS_MIN`] apart, unless the operator sets a shorter refresh. If a fetch fails, the old
+//! keys stay.
 //!
 //! Source: Kafka `RefreshingHttpsJwks`. Differences: Kafka does not start while the OAuth server is down, and fails the first login
 //! with a new key.

@@ -1,8 +1,9 @@
 //! [`Context`]: the TLS configuration of one listener, made from its settings and the present content of its stores.
 //!
-//! No session is resumed, so each connection is checked against the present trust store.
+//! The listener never resumes a TLS session, so it checks each connection against the present trust store.
 //!
-//! Source: Kafka `DefaultSslEngineFactory`, and KIP-684: a SASL_SSL listener obeys `ssl.client.auth` only with its own prefix.
+//! Source: Kafka `DefaultSslEngineFactory`, and KIP-684: a SASL_SSL listener obeys `ssl.client.auth` only if the setting has the
+//! prefix of that listener.
 
 use super::certificate::Certificate;
 use super::principal::PrincipalRules;

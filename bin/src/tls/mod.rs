@@ -1,7 +1,8 @@
 //! TLS for the broker's listeners and for its connections to other brokers, with `rustls` and Kafka's `ssl.*` settings.
 //!
-//! `stores` reads keys and certificates, `context` turns them into the configuration of a listener, and `reload` replaces that when a
-//! file changes. `stream` encrypts a socket on its own thread; `pump` does so for a reader and a writer on another thread.
+//! `stores` reads keys and certificates, `context` turns them into the configuration of a listener, and `reload` replaces that
+//! when a file changes. `stream` encrypts a socket on the thread that owns it. `pump` lets another thread read and write such a
+//! socket.
 
 mod certificate;
 pub mod context;

@@ -1,4 +1,5 @@
-//! [`PumpReader`] and [`PumpWriter`]: a TLS stream between brokers, used on the deciding thread and encrypted on a network thread.
+//! [`PumpReader`] and [`PumpWriter`]: a TLS connection between brokers. The thread of the broker's main loop reads and writes it,
+//! and a network thread encrypts it.
 //!
 //! A task on the network thread, the pump, owns the socket. It reads at most [`CHUNKS_AHEAD`] chunks ahead, and has one write at a time.
 //! It ends when both halves are dropped.

@@ -1,7 +1,8 @@
 //! [`Credentials`]: the present TLS configuration of a listener. A thread replaces it when a store's file changes.
 //!
-//! Only new connections see a new configuration. A replacement that can't be used leaves the old one in place. The broker warns once,
-//! and only if the file is the same at its next look, because a file that is being written is no mistake.
+//! Only new connections use a reloaded TLS configuration. If a changed key store or trust store is invalid, the old configuration
+//! stays. The broker warns once, and only if the file is still the same at the next check, because another program may just be
+//! writing it.
 
 use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};

@@ -1,7 +1,7 @@
 //! Loads the key store and the trust store that Kafka's `ssl.*` settings name, for a broker or a client.
 //!
-//! The content of a file decides how it is read, whatever its name and `ssl.keystore.type` say: PEM or PKCS#12. Each error is a sentence
-//! without a full stop that names the setting, and never a password.
+//! The broker recognises PEM and PKCS#12 by the content of the file, whatever its name and `ssl.keystore.type` say. Each error
+//! message names the setting, has no full stop at its end, and never contains a password.
 
 use super::certificate::{Certificate, key_bits};
 use super::password::{Locked, decrypt_key};

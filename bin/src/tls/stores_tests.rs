@@ -1,4 +1,5 @@
-//! Stores as OpenSSL and `keytool` write them are read, and each wrong one gets a sentence. `tests/fixtures/tls/make.sh` made them.
+//! Tests that the broker reads key stores as OpenSSL and `keytool` write them, and explains what is wrong with each invalid one.
+//! `tests/fixtures/tls/make.sh` made these stores.
 
 use super::*;
 use crate::tls::context::provider;

@@ -1,7 +1,8 @@
-//! Writes Rust from layouts: one module per API with its structs, the enums over all APIs, the enum of keys, the enum of errors.
+//! Generates Rust code from the layouts of Kafka's messages: one module per API with its structs, enums over all requests and
+//! responses, and enums of API keys and error codes.
 //!
-//! Every generated function is `#[inline]`, so that an unused message costs type checking but no machine code. Generated text is
-//! plain: what has a decision in it lives in `core/protocol/src/{reader,writer}.rs`.
+//! Every generated function is `#[inline]`, so that an unused message costs type checking but no machine code. The generated code
+//! is simple: all real logic is in `core/protocol/src/{reader,writer}.rs`.
 
 use crate::parse::{Api, Field, Kind, Layouts, Stored, Versions, element_bytes_min};
 use std::collections::BTreeMap;

@@ -1,9 +1,11 @@
 //! Generates Kafka's messages, API keys and error codes from the facts in `core/protocol/layouts/`.
 //!
-//! The input is data: one file per API as printed from Apache Kafka's released jars, and the table of error codes. Output goes to
-//! `OUT_DIR` and is included by `core/protocol/src/{messages,api_key,error_code}.rs`; nothing generated is checked in.
+//! The generator reads one file per API, which a program has printed from Apache Kafka's released jars, and the table of error
+//! codes. Output goes to `OUT_DIR` and is included by `core/protocol/src/{messages,api_key,error_code}.rs`; nothing generated is
+//! checked in.
 //!
-//! Knows nothing of how values travel: that is `core/protocol/src/{reader,writer}.rs`, which the generated code calls.
+//! The generator does not know how to encode single values. The generated code calls `core/protocol/src/{reader,writer}.rs` for
+//! that.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_macros, reason = "a build script reads files and prints to cargo")]
 

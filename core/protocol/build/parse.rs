@@ -1,8 +1,8 @@
 //! Reads the layout files of `core/protocol/layouts/`: a header line per message, then one line per field, nested by indentation.
 //!
-//! Deliberately does not know Rust: it is also the input of the codec tests, which interpret layouts without generated code.
-//! A line that is not understood ends the build; nothing is guessed. Format: see the first lines of any file there, and
-//! `core/protocol/README.md`.
+//! The parser knows nothing of Rust on purpose: the codec tests also use it, to interpret layouts without generated code. A line
+//! that the parser does not understand fails the build. The first lines of each layout file, and `core/protocol/README.md`,
+//! explain the format.
 
 use std::path::Path;
 

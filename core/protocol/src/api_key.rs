@@ -1,6 +1,6 @@
 //! [`ApiKey`]: the number that identifies a request, and its versions in Kafka 4.3.
 //!
-//! Does not know which requests this broker serves: see `ottla_core::api`.
+//! This file lists all of Kafka's APIs. `ottla_core::api` says which of them Ottla serves.
 
 include!(concat!(env!("OUT_DIR"), "/api_key.rs"));
 

@@ -4,7 +4,8 @@
 //! version i16, then the fields of ConsumerProtocolSubscription or ConsumerProtocolAssignment
 //! ```
 //!
-//! Later versions begin with the same fields as [`VERSION_MAX`], so a reader of this version ignores the rest.
+//! Later versions of these formats begin with the same fields as [`VERSION_MAX`]. So the reader accepts them, and ignores the
+//! additional fields.
 //!
 //! Source: Kafka `ConsumerProtocol`.
 

@@ -1,5 +1,5 @@
-//! [`DecodeError`]: bytes from outside that are not a message. The broker closes the connection without a response. Errors for
-//! clients are `ErrorCode`.
+//! [`DecodeError`]: the broker has received bytes that are no valid message. It closes the connection without a response. The
+//! errors that it returns to clients are `ErrorCode`s.
 
 use super::ApiKey;
 use core::fmt;

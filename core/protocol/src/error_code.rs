@@ -1,6 +1,6 @@
 //! [`ErrorCode`]: the error codes that clients receive.
 //!
-//! Has no messages: the code that decides on an error writes the sentence. For errors that close a connection, see
+//! An error code has no fixed error message: the code that returns the error writes one. For errors that close a connection, see
 //! [`super::DecodeError`].
 
 include!(concat!(env!("OUT_DIR"), "/error_code.rs"));

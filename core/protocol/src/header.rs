@@ -3,8 +3,8 @@
 //! Request header v1: api key int16, api version int16, correlation id int32, client id string (int16 length, nullable). v2 adds
 //! tagged fields; the client id does not change. Response header v0: correlation id int32. v1 adds tagged fields.
 //!
-//! Key and version of the body determine the version of the header ([`ApiKey::request_header_version`]). The client id stays
-//! bytes, because Kafka accepts any.
+//! The API key and API version of a request determine the version of the header ([`ApiKey::request_header_version`]). The client
+//! id stays bytes, because Kafka accepts any.
 
 use super::{ApiKey, Bytes, DecodeError, Format, Reader, Writer};
 

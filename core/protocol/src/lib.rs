@@ -1,8 +1,8 @@
 //! Kafka's wire protocol: a bounded codec and all messages of Kafka 4.3. `core/protocol/build/` generates the messages from
 //! `core/protocol/layouts/`.
 //!
-//! Does not know what messages mean: `ottla_core::api` decides which versions the broker serves, what a field requests and what
-//! an error implies. A frame can make the reader allocate at most a constant factor of its size.
+//! This crate does not know what the messages mean. `ottla_core::api` decides which versions the broker serves, and handles the
+//! requests. The memory that the decoder allocates for a message is at most a constant multiple of its size.
 //!
 //! Source: layouts and codes as printed from Apache Kafka 4.3.1 (`core/protocol/README.md`); KIP-482 for flexible versions.
 

@@ -1,8 +1,8 @@
 //! [`Reader`]: decodes the values of a message from a frame.
 //!
-//! Bytes and records are slices of the frame; strings are copied. The reader compares every length with the rest of the frame
-//! before it allocates memory. All arrays and strings of a frame together may take [`DECODED_BYTES_MAX`]. The layouts do not
-//! recurse, so the depth is bounded.
+//! The reader does not copy byte fields and records: they stay slices of the received message (the *frame*). It copies strings.
+//! The reader compares every length with the rest of the frame before it allocates memory. All arrays and strings of a frame
+//! together may take [`DECODED_BYTES_MAX`]. The layouts do not recurse, so the depth is bounded.
 //!
 //! The reader is as lenient as Kafka: any negative length means null, any byte but 0 means true, and bytes after the body are
 //! ignored.

@@ -1,7 +1,8 @@
 //! [`Text`]: a string of a message. Cheap to clone.
 //!
-//! It owns its bytes and does not point into the frame. Otherwise a topic name in the broker's state could keep a frame of 100
-//! MiB in memory, and the leader could not write into the frame of a Produce request, which needs to be its only owner.
+//! A `Text` owns its bytes, and does not point into the request that it came from. Otherwise a topic name in the broker's state
+//! could keep a request of 100 MiB in memory. Also, the leader writes offsets into a Produce request in place, so no other value
+//! may share that memory.
 
 use std::sync::Arc;
 

@@ -1,9 +1,10 @@
 //! AddOffsetsToTxn: adds the committed offsets of a group to a transaction, before its producer commits them (TxnOffsetCommit).
 //!
-//! The transaction gets the partition of `__consumer_offsets` that has the group's records. If that topic does not exist yet, the
+//! The coordinator adds the group's partition of `__consumer_offsets` to the transaction. If that topic does not exist yet, the
 //! broker creates it, and the client asks again.
 //!
-//! Source: KIP-98; golden `txn-add-offsets-*`.
+//! The behaviour follows KIP-98. Tests compare with the recorded answers of a real Kafka: the cases `txn-add-offsets-*` in
+//! `tests/golden`.
 
 use super::View;
 use super::questions::{Answers, Questions, fenced, only_transaction, to_transaction};

@@ -1,9 +1,11 @@
 //! AddPartitionsToTxn: adds partitions to a transaction, before its producer writes to them.
 //!
-//! Up to version 3, a producer asks for its transaction. From version 4 on, the leaders of partitions ask for several
-//! transactions (KIP-890): to add the partitions, or to find out whether they were added (`verify_only`).
+//! Up to version 3 of AddPartitionsToTxn, a producer sends the request for its own transaction. From version 4 on, partition
+//! leaders send it for several transactions at once (KIP-890). They add the partitions, or only check that the producer has added
+//! them (`verify_only`).
 //!
-//! Source: Kafka `KafkaApis.handleAddPartitionsToTxnRequest`; golden `txn-add-*`, `txn-batch-*`.
+//! Source: Kafka `KafkaApis.handleAddPartitionsToTxnRequest`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `txn-add-*`, `txn-batch-*` in `tests/golden`.
 
 use super::View;
 use super::questions::{

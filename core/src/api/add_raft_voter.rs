@@ -1,8 +1,9 @@
 //! AddRaftVoter: adds a running process to the controller quorum. The broker answers when that process is a voter.
 //!
-//! The cluster knows the address and the data folder from the registration, and ignores those of the request.
+//! The controller already knows the new voter's address and data folder from its registration. So it ignores the endpoints and
+//! the directory id in the request.
 //!
-//! Source: KIP-853.
+//! The behaviour follows KIP-853.
 
 use super::alter_partition_reassignments::tell;
 use super::{Plan, View};

@@ -2,7 +2,8 @@
 //!
 //! Differs from Kafka: the name of an `ip` entity must be an IP address. Kafka would also resolve a host name.
 //!
-//! Source: KIP-546, KIP-612; golden `quotas-alter-*`.
+//! The behaviour follows KIP-546, KIP-612. Tests compare with the recorded answers of a real Kafka: the cases `quotas-alter-*` in
+//! `tests/golden`.
 
 use super::alter_configs::tell;
 use super::{Plan, View};

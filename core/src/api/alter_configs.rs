@@ -1,11 +1,12 @@
 //! AlterConfigs: replaces all settings of topics, brokers, groups or client metrics subscriptions. [`AlterJob`] also serves
 //! IncrementalAlterConfigs.
 //!
-//! This file checks what needs no state: no resource or setting twice, no null values, known types of resources. A client changes
-//! the settings of a broker through that very broker, as in Kafka. The controller leader checks everything else
-//! (`controller::plan_alter`). Log levels can't be changed: this broker has no loggers.
+//! This file does the checks that need no cluster state: no resource or setting may appear twice, no value may be null, and the
+//! resource types must be known. As in Kafka, a client must send a broker's settings to that same broker. The active controller
+//! checks everything else (`controller::plan_alter`). A client can't change log levels, because this broker has no loggers.
 //!
-//! Source: Kafka `ConfigAdminManager`, KIP-133, KIP-339; golden `alter-*` and `legacy-alter-*`, README 31 and 32.
+//! Source: Kafka `ConfigAdminManager`, KIP-133, KIP-339. Tests compare with the recorded answers of a real Kafka: the cases
+//! `alter-*` and `legacy-alter-*` in `tests/golden`.
 
 use super::Notes;
 use super::describe_configs::allow;

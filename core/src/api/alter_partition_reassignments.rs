@@ -1,7 +1,8 @@
 //! AlterPartitionReassignments: starts or cancels partition reassignments. This file converts the request and the response; the
 //! active controller checks and decides (`controller::plan_reassign`).
 //!
-//! Source: KIP-455, KIP-860; golden `reassign-*`, `move-reorder`.
+//! The behaviour follows KIP-455, KIP-860. Tests compare with the recorded answers of a real Kafka: the cases `reassign-*`,
+//! `move-reorder` in `tests/golden`.
 
 use super::{Plan, View};
 use crate::controller::{ControllerRequest, ControllerResponse, Reassignment, Refusal};

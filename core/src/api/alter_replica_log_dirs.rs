@@ -1,8 +1,10 @@
 //! AlterReplicaLogDirs: moves replicas of this broker to another one of its data folders.
 //!
-//! The answer comes when the moves begin. DescribeLogDirs shows their progress. A move to the present folder cancels an open one.
+//! The broker answers as soon as the replicas begin to move. DescribeLogDirs shows their progress. A request for a replica's
+//! current folder cancels its unfinished move.
 //!
-//! Source: KIP-113; Kafka `ReplicaManager.alterReplicaLogDirs`; golden `alter-replica-log-dirs`.
+//! Source: KIP-113; Kafka `ReplicaManager.alterReplicaLogDirs`. Tests compare with the recorded answers of a real Kafka: the
+//! cases `alter-replica-log-dirs` in `tests/golden`.
 
 use super::{TopicKey, View};
 use crate::ids::LogId;

@@ -1,8 +1,9 @@
 //! AlterUserScramCredentials: sets and removes the passwords of SCRAM users. A request changes each user at most once.
 //!
-//! The client sends the salted password. This broker derives the credential from it, so that it never reaches a log.
+//! The client sends the salted password. This broker derives the credential from it, so that the salted password never reaches a
+//! log.
 //!
-//! Source: KIP-554; golden `scram-*`.
+//! The behaviour follows KIP-554. Tests compare with the recorded answers of a real Kafka: the cases `scram-*` in `tests/golden`.
 
 use super::alter_configs::tell;
 use super::{Plan, View};

@@ -1,13 +1,14 @@
 //! ApiVersions: the APIs of this broker with their versions, from the table [`SERVED`], and its features.
 //!
-//! The broker answers a request of an unknown version in version 0, so that a client of the future learns which versions to
-//! speak.
+//! The broker answers a request of an unknown version in version 0, so that a newer client learns which versions to speak.
 //!
-//! [`FEATURES`] has `group.version`, with which Java's clients ask for the consumer protocol of groups, `metadata.version`, which
-//! Kafka's tools need, and `transaction.version`, with which Java's producers use version 2 of transactions. The others stand for
-//! protocols that this broker does not speak yet. A client that misses them falls back to the older protocol.
+//! The broker advertises three of Kafka's features ([`FEATURES`]). With `group.version`, Java's consumers use the consumer
+//! protocol (KIP-848). Kafka's tools need `metadata.version`. With `transaction.version`, Java's producers use version 2 of
+//! transactions. Kafka's other features stand for protocols that this broker does not speak, so clients fall back to the older
+//! ones.
 //!
-//! Source: KIP-35, KIP-511 (software names, unknown versions), KIP-584 (features); golden `api-versions-*`.
+//! Source: KIP-35, KIP-511 (software names, unknown versions), KIP-584 (features). Tests compare with the recorded answers of a
+//! real Kafka: the cases `api-versions-*` in `tests/golden`.
 
 use super::{ReplyTo, SERVED, Served, served};
 use crate::controller::{LEVEL_FEATURE, LEVEL_MAX};

@@ -1,6 +1,7 @@
-//! Takes the record batches out of a Produce request and checks them, before the request reaches the core.
+//! Takes the record batches out of a Produce request and checks them, before the request reaches the broker's main loop.
 //!
-//! Runs on the task of the connection: CRCs and decompression cost time per byte.
+//! These checks run on the task of the client's connection, because the time for CRCs and decompression grows with the size of
+//! the request.
 
 use super::Ask;
 use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX, PINNED_BATCH_BYTES_MIN, PINNED_FRAME_BYTES_MAX};

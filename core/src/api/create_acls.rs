@@ -3,7 +3,8 @@
 //! Differs from Kafka: the host must be `*` or an IP address. Kafka stores any text, and such an ACL never applies: a DENY with a
 //! host name would protect nothing.
 //!
-//! Source: KIP-140, KIP-290; golden `acls-*`.
+//! The behaviour follows KIP-140, KIP-290. Tests compare with the recorded answers of a real Kafka: the cases `acls-*` in
+//! `tests/golden`.
 
 use super::alter_configs::tell;
 use super::{Plan, View, acl_filter};

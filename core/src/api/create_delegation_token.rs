@@ -1,9 +1,11 @@
 //! CreateDelegationToken: issues a token for the client, or for another user. The same change removes tokens that expired
 //! long ago.
 //!
-//! A client that logs in with a token has no OAuth groups. So a client with groups gets no token while a DENY may depend on them.
+//! A client that logs in with a delegation token is in no OAuth groups, so it could escape a DENY for one of its groups. The
+//! broker therefore refuses a token to a client with OAuth groups while such an ACL may apply.
 //!
-//! Source: KIP-48, KIP-373; golden `tokens-*`.
+//! The behaviour follows KIP-48, KIP-373. Tests compare with the recorded answers of a real Kafka: the cases `tokens-*` in
+//! `tests/golden`.
 
 use super::{Plan, View, tokens};
 use crate::controller::ControllerResponse;

@@ -1,7 +1,7 @@
 //! CreatePartitions: adds partitions to topics. This file converts the request and the response; the active controller checks and
 //! decides (`controller::plan_grow`).
 //!
-//! Source: KIP-195; golden `grow-*`, README 32.
+//! The behaviour follows KIP-195. Tests compare with the recorded answers of a real Kafka: the cases `grow-*` in `tests/golden`.
 
 use super::Notes;
 use super::gate::denied;

@@ -1,10 +1,11 @@
 //! CreateTopics: creates topics. This file converts the request and the response; the active controller checks and decides
 //! (`controller::plan_create`).
 //!
-//! From version 5 on the answer has the number of partitions, the replication factor and all settings of the topic, from version
-//! 7 on its id.
+//! From version 5 on, the response has the number of partitions, the replication factor and all settings of the topic. From
+//! version 7 on, it also has the topic id.
 //!
-//! Source: KIP-525 (settings in the answer); golden `create-*`, README 30 and 32.
+//! Source: KIP-525 (settings in the answer). Tests compare with the recorded answers of a real Kafka: the cases `create-*` in
+//! `tests/golden`.
 
 use super::Notes;
 use super::{Plan, View};

@@ -1,6 +1,7 @@
 //! DeleteAcls: removes the ACLs that some filters select, and lists them. The active controller evaluates the filters.
 //!
-//! Source: KIP-140, KIP-290; golden `acls-*`.
+//! The behaviour follows KIP-140, KIP-290. Tests compare with the recorded answers of a real Kafka: the cases `acls-*` in
+//! `tests/golden`.
 
 use super::alter_configs::tell;
 use super::{Notes, Plan, View, acl_filter};

@@ -1,9 +1,11 @@
 //! DeleteRecords: moves the log start offset of partitions forward.
 //!
-//! The leader appends an entry with the new log start, and answers once that entry is committed: the new start then survives the
-//! crash of any minority. The answer does not wait for the files. The broker deletes them when no replica needs them any more.
+//! The leader appends the new log start offset to the partition's Raft log, and answers once that entry is committed. The new
+//! start then survives the crash of any minority of the replicas. The broker deletes the segment files later, when no replica
+//! needs them any more.
 //!
-//! Source: KIP-107; Kafka `ReplicaManager.deleteRecords`; golden `delete-records-*`.
+//! Source: KIP-107; Kafka `ReplicaManager.deleteRecords`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `delete-records-*` in `tests/golden`.
 
 use super::{TopicKey, View};
 use crate::controller::is_internal_topic;

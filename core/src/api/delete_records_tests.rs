@@ -1,5 +1,5 @@
-//! The answers to DeleteRecords are those of a real Kafka, and the log keeps the other records. Names in the messages are those
-//! of the golden cases.
+//! Tests that the broker answers DeleteRecords as a real Kafka does, and keeps the remaining records. Each assertion names its
+//! case in `tests/golden`, which has Kafka's recorded answers.
 
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::{batch, hello, to};

@@ -3,7 +3,8 @@
 //!
 //! From version 6 on a client may name topics by id.
 //!
-//! Source: KIP-516; golden `delete-*`.
+//! The behaviour follows KIP-516. Tests compare with the recorded answers of a real Kafka: the cases `delete-*` in
+//! `tests/golden`.
 
 use super::Notes;
 use super::gate::denied;

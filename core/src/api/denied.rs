@@ -1,4 +1,5 @@
-//! The responses to a client that lacks the operation on the cluster which an API needs. The handler never sees its request.
+//! Builds the error responses for a client that lacks the ACL on the cluster which an API needs. The API's handler never sees
+//! such a request.
 
 use super::gate::denied;
 use super::{Ask, AtOnce, ReplyTo, View};

@@ -1,10 +1,11 @@
 //! DescribeAcls: the ACLs that a filter selects, by resource.
 //!
-//! One pattern type is Ottla's own: with [`WHY`], the broker names the rule that decides an operation (`ottla acl why`). The
-//! filter then has the resource, the operation and the client's address. Its principal has the user and its OAuth groups, one on
-//! each line. The error message of the response is the decision.
+//! Ottla adds one pattern type to DescribeAcls: with [`WHY`], the broker names the ACL that allows or denies an operation. `ottla
+//! acl why` uses it. The filter then has the resource, the operation and the client's address. Its principal field has the user
+//! and the user's OAuth groups, one on each line. The broker returns its decision in the error message of the response.
 //!
-//! Source: KIP-140, KIP-290; golden `acls-*`.
+//! The behaviour follows KIP-140, KIP-290. Tests compare with the recorded answers of a real Kafka: the cases `acls-*` in
+//! `tests/golden`.
 
 use super::{View, acl_filter};
 use crate::controller::Refusal;

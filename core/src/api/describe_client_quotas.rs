@@ -1,6 +1,7 @@
 //! DescribeClientQuotas: the quotas of the entities that a filter selects.
 //!
-//! Source: KIP-546; golden `quotas-describe*`.
+//! The behaviour follows KIP-546. Tests compare with the recorded answers of a real Kafka: the cases `quotas-describe*` in
+//! `tests/golden`.
 
 use super::View;
 use crate::controller::Refusal;

@@ -1,6 +1,7 @@
 //! DescribeCluster: the brokers of the cluster, with their addresses.
 //!
-//! Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers); golden `cluster-*`.
+//! Source: KIP-700, KIP-919 (endpoint types), KIP-1073 (fenced brokers). Tests compare with the recorded answers of a real Kafka:
+//! the cases `cluster-*` in `tests/golden`.
 
 use super::View;
 use super::metadata::{OPERATIONS_NOT_ASKED, any_live_broker, cluster_operations};

@@ -1,9 +1,10 @@
 //! DescribeConfigs: the settings of topics, of this broker, of groups and of client metrics subscriptions, each with its source.
 //!
 //! This broker has no loggers, so their list is empty. The documentation of a setting says if it has no effect here. A client may
-//! have set a name that no table has; the answer then leaves out its value, because it might be a secret.
+//! have set a setting that the broker does not know. The response then leaves out its value, because it might be a secret.
 //!
-//! Source: Kafka `ConfigHelper`, KIP-226 (synonyms), KIP-569 (types, documentation); golden `configs-*`, README 28, 29, 32.
+//! Source: Kafka `ConfigHelper`, KIP-226 (synonyms), KIP-569 (types, documentation). Tests compare with the recorded answers of a
+//! real Kafka: the cases `configs-*` in `tests/golden`.
 
 use super::View;
 use crate::config::{

@@ -1,6 +1,7 @@
 //! DescribeDelegationToken: the tokens that a client may see, with their HMACs. It leaves out expired ones.
 //!
-//! Source: KIP-48, KIP-373; golden `tokens-*`.
+//! The behaviour follows KIP-48, KIP-373. Tests compare with the recorded answers of a real Kafka: the cases `tokens-*` in
+//! `tests/golden`.
 
 use super::{View, tokens};
 use crate::protocol::messages::describe_delegation_token::response::{Renewers, Tokens};

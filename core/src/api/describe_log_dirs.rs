@@ -1,10 +1,12 @@
 //! DescribeLogDirs: the data folders of this broker, and how much disk space the replicas in each take.
 //!
-//! A size is that of the segment files, with raft's own entries. A replica that moves also shows in its new folder, as a future
-//! replica. The broker copies files and not records, so it estimates that one's offset lag from the missing bytes. The shell
-//! describes the folders with the request; -1 stands for an unknown size of the volume, as in Kafka.
+//! The size of a replica is the size of its segment files, which also contain Raft's own entries. A replica that moves also
+//! appears in its new folder, as a future replica. The broker copies files and not records, so it estimates the offset lag of a
+//! future replica from the missing bytes. The storage layer supplies the facts about the folders. As in Kafka, -1 means that the
+//! size of a volume is unknown.
 //!
-//! Source: KIP-113, KIP-827 (volume), golden `log-dirs-*`.
+//! Source: KIP-113, KIP-827 (volume). Tests compare with the recorded answers of a real Kafka: the cases `log-dirs-*` in
+//! `tests/golden`.
 
 use super::View;
 use crate::controller::TopicState;

@@ -1,8 +1,8 @@
 //! DescribeProducers: lists a partition's producers that have a producer id, and their open transactions. Any replica answers,
 //! from its own producer state.
 //!
-//! Source: KIP-664; Kafka `ReplicaManager.activeProducerState`; golden `describe-producers*`, `follower-describe-producers`,
-//! `txn-producers-ongoing`.
+//! Source: KIP-664; Kafka `ReplicaManager.activeProducerState`. Tests compare with the recorded answers of a real Kafka: the
+//! cases `describe-producers*`, `follower-describe-producers`, `txn-producers-ongoing` in `tests/golden`.
 
 use super::{TopicKey, View};
 use crate::ids::{LogId, Offset};

@@ -1,10 +1,12 @@
 //! DescribeQuorum: the voters of the controller's log, and how far each has replicated it. Only the leader of that log knows, so
 //! the request goes to it.
 //!
-//! Brokers without a vote are observers. Directory ids are zero, because a node id has one first folder. The answer takes the address
-//! of a voter from its profile or from `controller.quorum.voters`, and the name of its listener from `controller.listener.names`.
+//! The response lists brokers that do not vote in the controller quorum as observers. All directory ids are zero, because the
+//! node id alone identifies the data folder with the controller's log. A voter's address is the one that it has registered, or
+//! the one in `controller.quorum.voters`. The name of its listener comes from `controller.listener.names`.
 //!
-//! Source: KIP-595, KIP-836, KIP-853; golden `quorum-*`, `cli/*/quorum-*`.
+//! The behaviour follows KIP-595, KIP-836, KIP-853. Tests compare with the recorded answers of a real Kafka: the cases
+//! `quorum-*`, `cli/*/quorum-*` in `tests/golden`.
 
 use super::{Plan, View};
 use crate::controller::{ControllerRequest, ControllerResponse};

@@ -5,8 +5,9 @@
 //! delete topics between two pages. The lists of eligible leader replicas are empty: raft elects only replicas that have all
 //! committed records, and keeps no such list.
 //!
-//! Source: KIP-966, Kafka `DescribeTopicPartitionsRequestHandler` and `KRaftMetadataCache.describeTopicResponse`; golden
-//! `describe-topic-partitions*`, README 33, and what Kafka 4.3.1 said to cases beyond those.
+//! Source: KIP-966, Kafka `DescribeTopicPartitionsRequestHandler` and `KRaftMetadataCache.describeTopicResponse`. Tests compare
+//! with the recorded answers of a real Kafka: the cases `describe-topic-partitions*` in `tests/golden`, and further answers of
+//! Kafka 4.3.1.
 
 use super::View;
 use super::metadata::{OPERATIONS_NOT_ASKED, describe_partition};

@@ -1,6 +1,7 @@
 //! DescribeTransactions: state, producer and partitions of transactional ids.
 //!
-//! Source: KIP-664; golden `txn-describe-*`.
+//! The behaviour follows KIP-664. Tests compare with the recorded answers of a real Kafka: the cases `txn-describe-*` in
+//! `tests/golden`.
 
 use super::View;
 use super::questions::{Answers, Questions, expect_transaction, for_each, refuse_repeated, to_transaction, with_answers};

@@ -1,6 +1,7 @@
 //! DescribeUserScramCredentials: the SCRAM users, with the mechanism and the iterations of each credential.
 //!
-//! Source: KIP-554; golden `scram-describe-*`.
+//! The behaviour follows KIP-554. Tests compare with the recorded answers of a real Kafka: the cases `scram-describe-*` in
+//! `tests/golden`.
 
 use super::View;
 use crate::protocol::ErrorCode;

@@ -1,6 +1,7 @@
 //! Defines the macro that turns the API table in `served.rs` into the list of APIs, the request decoder and the handler calls.
 //!
-//! The macro knows four kinds of APIs. [`View`] and [`Plan`] say what a handler gets and gives.
+//! The macro knows four kinds of APIs: see the sections of the table in `served.rs`. A handler reads the broker's state through a
+//! [`View`]. If it needs the controller, it returns a [`Plan`].
 //!
 //! [`Plan`]: super::Plan
 //! [`View`]: super::View

@@ -2,9 +2,10 @@
 //!
 //! The present leader transfers its leadership to the first replica, if that one is live and in sync. The request waits until
 //! this broker sees all new leaders, at most for its timeout. In an unclean election, a live replica of a partition without a
-//! majority becomes its only voter: a voter if there is one.
+//! majority becomes its only voter in Raft. The controller prefers a replica that was a voter before.
 //!
-//! Source: KIP-460, KIP-183, Kafka `ReplicationControlManager.electLeaders` and `DelayedElectLeader`; golden `elect-*`.
+//! Source: KIP-460, KIP-183, Kafka `ReplicationControlManager.electLeaders` and `DelayedElectLeader`. Tests compare with the
+//! recorded answers of a real Kafka: the cases `elect-*` in `tests/golden`.
 
 use super::{TopicKey, View};
 use crate::ids::{BrokerId, LogId};

@@ -1,9 +1,11 @@
 //! EndTxn: commits or aborts a transaction.
 //!
-//! The client has its answer when the decision is committed. Consumers see it when the partitions have their markers. From API
-//! version 5 on, clients have transaction version 2 and get the epoch for their next transaction (KIP-890).
+//! The coordinator answers as soon as its decision is committed in `__transaction_state`. Consumers see the outcome later, when
+//! the partitions have their transaction markers. From version 5 of EndTxn on, the response has the producer's epoch for its next
+//! transaction (KIP-890).
 //!
-//! Source: KIP-98, KIP-890; golden `txn-end-*`, `tv2-*`.
+//! The behaviour follows KIP-98, KIP-890. Tests compare with the recorded answers of a real Kafka: the cases `txn-end-*`, `tv2-*`
+//! in `tests/golden`.
 
 use super::View;
 use super::questions::{Answers, Questions, fenced, only_transaction, to_transaction};

@@ -1,6 +1,6 @@
 //! ExpireDelegationToken: sets the expiry of a token. With a negative period, it removes the token at once.
 //!
-//! Source: KIP-48; golden `tokens-*`.
+//! The behaviour follows KIP-48. Tests compare with the recorded answers of a real Kafka: the cases `tokens-*` in `tests/golden`.
 
 use super::{Plan, View, tokens};
 use crate::controller::ControllerResponse;

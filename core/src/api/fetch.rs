@@ -1,13 +1,13 @@
 //! Fetch: decides which records of each partition a consumer gets, and when.
 //!
-//! The broker evaluates a request when it arrives, when the high watermark of one of its partitions moves, and when its
+//! The broker evaluates a Fetch request when it arrives, when the high watermark of one of its partitions moves, and when its
 //! `max.wait` is over. An evaluation reads nothing from disk; it plans the read of each partition. Once the answer is due, the
 //! broker does the planned reads, and it answers after the last one.
 //!
-//! [`super::fetch_session`] adds the partitions that an incremental request leaves out.
+//! For an incremental Fetch request, [`super::fetch_session`] adds the partitions that the request leaves out.
 //!
-//! A consumer that reads only committed records gets those before the last stable offset, and a list of the aborted transactions
-//! among them: it leaves out their records itself. The list covers what the answer has, and not more.
+//! A consumer with `read_committed` gets the records before the last stable offset, and a list of the aborted transactions among
+//! them. The consumer skips the aborted records itself. The list has only transactions that overlap the records of this response.
 //!
 //! Source: Kafka `ReplicaManager.readFromLog`, `DelayedFetch`, `FetchRequest`; KIP-74 for the first batch, KIP-392 for followers,
 //! KIP-320 and KIP-595 for epochs, KIP-98 for transactions. One difference: a follower that is behind the requested offset

@@ -1,16 +1,16 @@
 //! Fetch sessions (KIP-227): a consumer lists its partitions once, and then sends only changes. The broker answers only for
 //! partitions that have new records or other changes.
 //!
-//! A session is a numbered list of partitions. For each it keeps the consumer's position and the state in the last answer. A
-//! consumer may go on with its session from another connection. Each request has the next epoch of the session, so the broker
+//! A fetch session is a numbered list of partitions. For each it keeps the consumer's position and the state in the last answer.
+//! A consumer may go on with its session from another connection. Each request has the next epoch of the session, so the broker
 //! notices a lost or repeated request.
 //!
-//! A partition with records moves to the end of the list. Otherwise one busy partition could fill every answer and starve the
-//! others.
+//! A partition with records moves to the end of its fetch session's list. Otherwise one busy partition could fill every answer
+//! and starve the others.
 //!
-//! Invariants: at most `slots_max` sessions; `partitions` is the sum over all of them; a list names a partition once. Source:
-//! KIP-227, Kafka `FetchManager`, `FetchSessionCache`, `IncrementalFetchContext`; golden README 23. One difference: there is a
-//! bound for the partitions of all sessions together.
+//! Invariants: the broker has at most `slots_max` fetch sessions. The field `partitions` counts the partitions of all of them. A
+//! session lists each partition once. Source: KIP-227, Kafka `FetchManager`, `FetchSessionCache`, `IncrementalFetchContext`.
+//! Unlike Kafka, Ottla also limits the partitions of all sessions together.
 
 use crate::controller::TOPIC_NAME_BYTES_MAX;
 use crate::limits::{DENIED_SESSION_PARTITIONS_MAX, FETCH_SESSION_PARTITIONS_MAX};

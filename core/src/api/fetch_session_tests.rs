@@ -1,4 +1,5 @@
-//! Fetch sessions work as those of a real Kafka. Names in the comments are those of the golden cases.
+//! Tests that fetch sessions work as in a real Kafka. The comments name the cases in `tests/golden`, which has Kafka's recorded
+//! answers.
 
 use super::*;
 use crate::api::fetch::tests::from;

@@ -1,4 +1,5 @@
-//! The answers to consumers are those of a real Kafka. Names in the messages are those of the golden cases.
+//! Tests that the broker answers Fetch as a real Kafka does. Each assertion names its case in `tests/golden`, which has Kafka's
+//! recorded answers.
 
 use crate::api::produce::tests::{batch, hello, to};
 use crate::broker::rig::{Rig, START_MS};

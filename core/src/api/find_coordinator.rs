@@ -1,5 +1,5 @@
-//! FindCoordinator: the broker that coordinates a group or a transactional id. Creates the topic of the coordinators when a
-//! client first needs it.
+//! FindCoordinator: the broker that coordinates a group or a transactional id. Creates `__consumer_offsets` or
+//! `__transaction_state` when a client first needs it.
 //!
 //! While there is no coordinator yet, clients get COORDINATOR_NOT_AVAILABLE and ask again.
 //!

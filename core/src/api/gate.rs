@@ -1,14 +1,14 @@
-//! The only place where a request asks the authorizer.
+//! Checks the ACLs for client requests. No other code asks the authorizer.
 //!
 //! Each line of the table in `served.rs` must say which operations its API [`Need`]s. Three functions enforce that for all APIs:
 //! `Broker::request` for the cluster, [`View::topic`] for topics, and `questions.rs` for groups and transactional ids. A handler
 //! with a rule of its own calls [`View::allow`], and filters its listings with [`View::may`].
 //!
-//! A connection remembers its decisions until the ACLs change. So the number of ACLs does not slow down a producer, and the audit
-//! log gets one line for each connection and topic, not one for each request. The broker never remembers a decision about a
-//! change, such as a deletion: the audit log gets each one.
+//! The broker caches the authorizer's decisions for each connection until the ACLs change. So the number of ACLs does not slow
+//! down a producer, and the audit log gets one line for each connection and topic, not one for each request. The broker never
+//! remembers a decision about a change, such as a deletion: the audit log gets each one.
 //!
-//! Invariant: `bytes` ≤ [`DECISIONS_BYTES_MAX`].
+//! Invariant: the cached decisions take at most [`DECISIONS_BYTES_MAX`] bytes.
 
 use super::{View, served};
 use crate::controller::{ClusterState, Refusal};

@@ -1,11 +1,12 @@
 //! GetTelemetrySubscriptions: a client asks which metrics it should push. The broker requests none, because it has no metrics
 //! receiver.
 //!
-//! A Kafka broker without a metrics receiver does the same. It does not advertise the API, so that clients do not ask, and
-//! answers clients that ask anyway. Two things differ. Kafka answers THROTTLING_QUOTA_EXCEEDED to a client that asks again within
-//! the push interval; this broker remembers no clients. And Kafka names the metrics of `client-metrics` subscriptions.
+//! Like a Kafka broker without a metrics receiver, Ottla does not advertise this API, so that clients do not ask, and answers
+//! clients that ask anyway. Two things differ. Kafka answers THROTTLING_QUOTA_EXCEEDED to a client that asks again within the
+//! push interval; this broker remembers no clients. And Kafka names the metrics of `client-metrics` subscriptions.
 //!
-//! Source: KIP-714; Kafka `ClientMetricsManager`; golden `telemetry-subscriptions`.
+//! Source: KIP-714; Kafka `ClientMetricsManager`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `telemetry-subscriptions` in `tests/golden`.
 
 use super::View;
 use crate::protocol::Uuid;

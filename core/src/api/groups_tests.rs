@@ -1,4 +1,4 @@
-//! Requests about groups on one broker: committed offsets, and what happens around the coordinator.
+//! Tests requests about consumer groups on one broker: committed offsets, and the behaviour of the group coordinator.
 
 use crate::broker::rig::Rig;
 use crate::limits::{

@@ -1,4 +1,4 @@
-//! The answers to idempotent producers are those of a real Kafka (`idem-*` of the wire goldens).
+//! Tests that the broker answers idempotent producers as a real Kafka does (the cases `idem-*` in `tests/golden`).
 
 use super::tests::to;
 use crate::api::fetch::tests::fetch_all;

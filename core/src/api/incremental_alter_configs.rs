@@ -1,7 +1,8 @@
 //! IncrementalAlterConfigs: sets and deletes single settings, and appends to and subtracts from lists. [`AlterJob`] checks the
 //! request.
 //!
-//! Source: Kafka `ConfigAdminManager`, KIP-339; golden `alter-*`, README 31 and 32.
+//! Source: Kafka `ConfigAdminManager`, KIP-339. Tests compare with the recorded answers of a real Kafka: the cases `alter-*` in
+//! `tests/golden`.
 
 use super::alter_configs::{AlterJob, Asked, DELETE, SET, Settled, tell};
 use super::{Plan, View};

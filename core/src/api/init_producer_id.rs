@@ -1,9 +1,10 @@
 //! InitProducerId: gives a producer its id and epoch.
 //!
-//! An idempotent producer without a transactional id gets a new producer id from this broker's block of ids, with epoch 0. The
-//! coordinator of a transactional id keeps the producer id and gives the next epoch.
+//! An idempotent producer without a transactional id gets a new producer id from this broker's block of ids, with epoch 0. A
+//! producer with a transactional id gets that id's producer id from the transaction coordinator, with the next epoch.
 //!
-//! Source: Kafka `KafkaApis.handleInitProducerIdRequest`, KIP-98, KIP-360; golden `init-*`.
+//! Source: Kafka `KafkaApis.handleInitProducerIdRequest`, KIP-98, KIP-360. Tests compare with the recorded answers of a real
+//! Kafka: the cases `init-*` in `tests/golden`.
 
 use super::View;
 use super::questions::{Answers, Question, Questions, fenced, only_transaction, to_transaction};

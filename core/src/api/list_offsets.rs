@@ -3,14 +3,14 @@
 //!
 //! The broker looks up a time by record, not by batch. The log names the first batch that may have the record, and the broker
 //! reads the batch and searches its records. A batch may have no such record although its header says so; then the broker reads
-//! the next one. The search decompresses batches, so it runs beside the core ([`crate::log::TimeSearch`]). Meanwhile the leader
-//! or the log start may change, so the broker checks both again.
+//! the next one. The search decompresses batches, so it runs outside the broker's main loop ([`crate::log::TimeSearch`]).
+//! Meanwhile the leader or the log start may change, so the broker checks both again.
 //!
 //! Source: Kafka `UnifiedLog.fetchOffsetByTimestamp`, KIP-79; KIP-207 for the time between an election and its first commit;
 //! KIP-734, KIP-1005, KIP-1023 for the special timestamps. There is no tiered storage: "earliest local" is "earliest", and tiered
 //! offsets are unknown.
 //!
-//! A client that reads only committed records gets nothing from the last stable offset on.
+//! For a client with `read_committed`, ListOffsets finds no record at or after the last stable offset.
 
 use super::{READ_COMMITTED, TopicKey, View};
 use crate::disk::FileName;

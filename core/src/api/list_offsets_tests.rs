@@ -1,4 +1,5 @@
-//! The answers to ListOffsets are those of a real Kafka. Names in the messages are those of the golden cases.
+//! Tests that the broker answers ListOffsets as a real Kafka does. Each assertion names its case in `tests/golden`, which has
+//! Kafka's recorded answers.
 
 use crate::api::produce::tests::to;
 use crate::broker::rig::{Rig, START_MS};

@@ -2,7 +2,8 @@
 //!
 //! `kafka-topics --describe` sends this request. Unknown topics and partitions are no error.
 //!
-//! Source: KIP-455; golden `list-reassignments*`.
+//! The behaviour follows KIP-455. Tests compare with the recorded answers of a real Kafka: the cases `list-reassignments*` in
+//! `tests/golden`.
 
 use super::View;
 use crate::protocol::messages::list_partition_reassignments::response::{Partitions, Topics};

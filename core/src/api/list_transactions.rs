@@ -1,6 +1,7 @@
 //! ListTransactions: the transactional ids whose coordinator is this broker. A client that wants all of them asks all brokers.
 //!
-//! Source: KIP-664, KIP-994, KIP-1152; golden `txn-list-*`.
+//! The behaviour follows KIP-664, KIP-994, KIP-1152. Tests compare with the recorded answers of a real Kafka: the cases
+//! `txn-list-*` in `tests/golden`.
 
 use super::View;
 use super::questions::{Answers, Question, Questions, expect_transaction, to_all};

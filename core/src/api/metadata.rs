@@ -1,17 +1,21 @@
 //! Metadata: the brokers, the topics, and the leader of each partition.
 //!
-//! Brokers and replicas come from the controller's state, leaders from the leader table. A partition without a known live leader
-//! has the error LEADER_NOT_AVAILABLE, and clients retry. The answer leaves out fenced brokers; their replicas are offline.
+//! The Metadata response takes brokers and replicas from the controller's metadata. It takes leaders from a table that the
+//! leaders themselves keep up to date. A partition without a known live leader has the error LEADER_NOT_AVAILABLE, and clients
+//! retry. The answer leaves out fenced brokers; their replicas are offline.
 //!
 //! The handler changes nothing. It returns the topics that the broker should create in [`Answer::create`], and the client asks
 //! again.
 //!
-//! Source: Kafka `KafkaApis.handleTopicMetadataRequest`, KIP-516 (topic ids); golden README 1, 33, 34 and `metadata-*`.
+//! Source: Kafka `KafkaApis.handleTopicMetadataRequest`, KIP-516 (topic ids). Tests compare with the recorded answers of a real
+//! Kafka: the cases `metadata-*` in `tests/golden`.
 
 use super::TopicKey;
 use super::View;
 use crate::controller::{BrokerState, ClusterState, PartitionState, TopicState, check_topic_name, is_internal_topic};
 use crate::ids::{BrokerId, TopicId};
+use crate::mutant::Mutant;
+use crate::partition::Leadership;
 use crate::protocol::messages::metadata::request::Topics as AskedTopic;
 use crate::protocol::messages::metadata::response::{Brokers, Partitions, Topics};
 use crate::protocol::messages::metadata::{MetadataRequest, MetadataResponse};
@@ -224,11 +228,13 @@ pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &Parti
         // A leader is always in sync. Its first list has not arrived yet.
         in_sync.push(leader.0);
     }
+    let undecided = leadership.filter(|_| view.mutant.is(Mutant::CandidateEpochShown));
+    let epoch = undecided.map_or_else(|| view.leaders.epoch(partition.log_id), Leadership::epoch);
     Partitions {
         error_code: code.code(),
         partition_index: number,
         leader_id: reached.map_or(-1, |id| id.0),
-        leader_epoch: view.leaders.epoch(partition.log_id).0,
+        leader_epoch: epoch.0,
         replica_nodes: partition.replicas.iter().map(|id| id.0).collect(),
         isr_nodes: in_sync,
         offline_replicas: partition.replicas.iter().filter(|id| is_offline(**id)).map(|id| id.0).collect(),

@@ -18,17 +18,17 @@
 //! 4. Compare the answers with a real Kafka. `tests/lanes/probe.py` sends the same requests to both, and `tests/golden/` keeps
 //!    Kafka's answers.
 //!
-//! The compiler checks the rest: it refuses a line without a handler, and warns of a handler without a line. A handler sees only
-//! the [`View`], and can't change it.
+//! The compiler checks the rest of a new API: it refuses a line of `api/served.rs` without a handler, and warns of a handler
+//! without a line. A handler sees only the [`View`], and can't change it.
 //!
 //! # From frames to requests
 //!
-//! [`decode`] reads a frame and checks its records. It runs on the task of the connection, because CRCs and decompression cost
-//! time per byte; the core only decides. It knows no topics, leaders or settings. [`ClientRequest::recode_plan`] compresses
-//! batches anew where their topic has another `compression.type`.
+//! [`decode`] parses a request and checks its records. It runs on the task of the client's connection, because CRCs and
+//! decompression take time that the broker's main loop should not spend. It knows no topics, leaders or settings. If a topic has
+//! another `compression.type` than a batch, [`ClientRequest::recode_plan`] plans the recompression.
 //!
-//! The broker closes a connection whose frame it can't answer, as Kafka does. There is one exception: the broker answers an
-//! ApiVersions request of an unknown version in version 0 (KIP-511).
+//! The broker closes a connection whose request it can't parse or does not support, as Kafka does. There is one exception: the
+//! broker answers an ApiVersions request of an unknown version in version 0 (KIP-511).
 
 mod acl_filter;
 pub(crate) mod add_offsets_to_txn;

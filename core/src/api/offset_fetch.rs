@@ -1,6 +1,6 @@
 //! OffsetFetch: the committed offsets of one group, or of several from version 8 on.
 //!
-//! Older versions have one group in the fields of the request itself.
+//! Before version 8, the request names its one group in its top-level fields.
 
 use super::View;
 use super::questions::topic_denial;

@@ -1,4 +1,4 @@
-//! [`Plan`]: how a request begins that may need the controller.
+//! [`Plan`]: a handler's first decision about a request that may need the controller: answer at once, or ask the controller.
 
 use super::View;
 use crate::controller::{AccessChange, ControllerRequest, Refusal};

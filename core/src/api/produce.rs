@@ -2,11 +2,11 @@
 //! setting or failed.
 //!
 //! Each partition succeeds or fails on its own. The broker collects the accepted batches and appends them at the end of the
-//! round. Only then it checks the sequence numbers of idempotent producers, in the order of the log (`partition::round`). Kafka
-//! checks them last, too.
+//! current pass of its main loop. Only then does it check the sequence numbers of idempotent producers, in the order of the log
+//! (`partition::round`). Kafka checks them last, too.
 //!
-//! The checks come in Kafka's order (`KafkaApis.handleProduceRequest`, `ReplicaManager.appendRecords`, `UnifiedLog.append`),
-//! because the client gets the error of the first one that fails.
+//! The broker checks a Produce request in the same order as Kafka (`KafkaApis.handleProduceRequest`,
+//! `ReplicaManager.appendRecords`, `UnifiedLog.append`), because the client gets the error of the first one that fails.
 
 use super::{TopicKey, View};
 use crate::controller::{TopicState, is_internal_topic};

@@ -1,4 +1,5 @@
-//! The answers to producers are those of a real Kafka. Names in the comments are those of the golden cases.
+//! Tests that the broker answers Produce as a real Kafka does. The comments name the cases in `tests/golden`, which has Kafka's
+//! recorded answers.
 
 use super::{FEW, flatten};
 use crate::api::ClientRequest;

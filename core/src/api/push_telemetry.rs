@@ -5,7 +5,8 @@
 //! answers INVALID_RECORD if it can't decompress them. It remembers clients, and refuses a push within the push interval or after
 //! the last one.
 //!
-//! Source: KIP-714; Kafka `ClientMetricsManager`; golden `telemetry-push`.
+//! Source: KIP-714; Kafka `ClientMetricsManager`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `telemetry-push` in `tests/golden`.
 
 use super::View;
 use super::get_telemetry_subscriptions::{COMPRESSION_TYPES, TELEMETRY_BYTES_MAX, subscription_id};

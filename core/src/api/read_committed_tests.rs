@@ -1,5 +1,5 @@
-//! Transactions as producers and consumers of a partition see them; the answers are those of a real Kafka. Names in the messages
-//! are those of the golden cases.
+//! Tests that producers and consumers see transactions as with a real Kafka. Each assertion names its case in `tests/golden`,
+//! which has Kafka's recorded answers.
 
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::{hello, to};

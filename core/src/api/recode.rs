@@ -1,7 +1,7 @@
 //! Recompresses the batches of a Produce request if their topic's `compression.type` asks for another codec.
 //!
-//! This happens before the request reaches the core. It is not part of [`super::decode`], so that the shell can do it on another
-//! thread.
+//! The recompression happens before the request reaches the broker's main loop. It is separate from [`super::decode`], so that
+//! the network layer can run it on another thread.
 
 use super::{Ask, ClientRequest};
 use crate::ids::TopicId;

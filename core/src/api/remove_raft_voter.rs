@@ -1,8 +1,8 @@
 //! RemoveRaftVoter: removes a controller from the quorum. The broker answers when the quorum no longer needs that controller.
 //!
-//! A node id has one first folder, so the cluster ignores the directory id of the request.
+//! The controller ignores the directory id in the request, because the node id alone identifies the voter.
 //!
-//! Source: KIP-853.
+//! The behaviour follows KIP-853.
 
 use super::add_raft_voter::quorum;
 use super::alter_partition_reassignments::tell;

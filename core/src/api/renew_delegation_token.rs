@@ -1,6 +1,6 @@
 //! RenewDelegationToken: moves the expiry of a token, at most to the end of its lifetime.
 //!
-//! Source: KIP-48; golden `tokens-*`.
+//! The behaviour follows KIP-48. Tests compare with the recorded answers of a real Kafka: the cases `tokens-*` in `tests/golden`.
 
 use super::{Plan, View, tokens};
 use crate::controller::ControllerResponse;

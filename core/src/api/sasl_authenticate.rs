@@ -1,8 +1,10 @@
-//! SaslAuthenticate, where no login is due: on a listener without SASL, or after the login. The connection stays open.
+//! Answers a SaslAuthenticate request that comes at the wrong time: on a listener without SASL, or after the login. The
+//! connection stays open.
 //!
-//! A connection answers the messages of a login itself (`security/sasl/`).
+//! During a login, the SASL code of the connection answers these requests itself (`security/sasl/`). They do not reach this file.
 //!
-//! Source: Kafka `KafkaApis.handleSaslAuthenticateRequest`; golden `sasl-authenticate-plaintext`.
+//! Source: Kafka `KafkaApis.handleSaslAuthenticateRequest`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `sasl-authenticate-plaintext` in `tests/golden`.
 
 use super::View;
 use crate::protocol::ErrorCode;

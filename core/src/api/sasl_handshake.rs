@@ -1,8 +1,10 @@
-//! SaslHandshake, where no login is due: on a listener without SASL, or after the login. The connection stays open.
+//! Answers a SaslHandshake request that comes at the wrong time: on a listener without SASL, or after the login. The connection
+//! stays open.
 //!
-//! A connection answers the handshake of a login itself (`security/sasl/`).
+//! During a login, the SASL code of the connection answers the handshake itself (`security/sasl/`). It does not reach this file.
 //!
-//! Source: Kafka `KafkaApis.handleSaslHandshakeRequest`; golden `sasl-handshake-plaintext`.
+//! Source: Kafka `KafkaApis.handleSaslHandshakeRequest`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `sasl-handshake-plaintext` in `tests/golden`.
 
 use super::View;
 use crate::protocol::ErrorCode;

@@ -1,6 +1,6 @@
 //! The rules that the four APIs of delegation tokens share.
 //!
-//! Source: KIP-48, KIP-373.
+//! The behaviour follows KIP-48, KIP-373.
 
 use super::{Notes, Plan, View};
 use crate::controller::{AccessChange, ControllerRequest, ControllerResponse, Refusal};

@@ -1,5 +1,5 @@
-//! Producers with a transactional id on one broker: the answers of a real Kafka, and what becomes of a transaction around its
-//! coordinator.
+//! Tests transactional producers on one broker: the broker must answer as a real Kafka does, and the coordinator must complete
+//! their transactions.
 
 use super::fetch::tests::fetch_all;
 use crate::broker::rig::Rig;

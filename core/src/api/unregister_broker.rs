@@ -3,7 +3,8 @@
 //!
 //! Differs from Kafka: the controller refuses while the broker has replicas or is a controller.
 //!
-//! Source: KIP-631; golden `unregister-unknown`.
+//! The behaviour follows KIP-631. Tests compare with the recorded answers of a real Kafka: the cases `unregister-unknown` in
+//! `tests/golden`.
 
 use super::alter_partition_reassignments::tell;
 use super::{Plan, View};

@@ -1,8 +1,8 @@
 //! UpdateFeatures: finalizes an upgrade by raising `ottla.version`. Ottla supports only one level of each Kafka feature. The
 //! broker validates updates of those features as Kafka does, but changes nothing.
 //!
-//! Source: KIP-584, KIP-778 (kinds of upgrades), KIP-1022; Kafka `FeatureControlManager.updateFeature`; golden
-//! `update-features-*` and the answers of Kafka 4.3.1 to further cases.
+//! Source: KIP-584, KIP-778 (kinds of upgrades), KIP-1022; Kafka `FeatureControlManager.updateFeature`. Tests compare with the
+//! recorded answers of a real Kafka: the cases `update-features-*` in `tests/golden`, and further answers of Kafka 4.3.1.
 
 use super::api_versions::{FEATURES, Feature};
 use super::{Plan, View};

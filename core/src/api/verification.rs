@@ -1,6 +1,6 @@
 //! Decides when a partition leader must verify a transaction with the coordinator before it appends records (KIP-890).
 //!
-//! Without that, a late batch of a producer could open a transaction that no coordinator ends, and consumers with
+//! Without this verification, a late batch of a producer could open a transaction that no coordinator ends, and consumers with
 //! `read_committed` would never get past it. The version of the client's request decides who adds the partition to the
 //! transaction:
 //!
@@ -10,8 +10,8 @@
 //! | 11 | 4 | the client | TRANSACTION_ABORTABLE |
 //! | from 12 on | from 5 on | its leader | |
 //!
-//! Source: Kafka `ReplicaManager.handleProduceAppend`, `AddPartitionsToTxnManager`; golden `txn-produce-*`, `tv2-produce-*`,
-//! `txn-offset-commit-*`.
+//! Source: Kafka `ReplicaManager.handleProduceAppend`, `AddPartitionsToTxnManager`. Tests compare with the recorded answers of a
+//! real Kafka: the cases `txn-produce-*`, `tv2-produce-*`, `txn-offset-commit-*` in `tests/golden`.
 
 use super::View;
 use super::produce::{Outcome, topic_key};

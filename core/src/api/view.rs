@@ -1,6 +1,6 @@
 //! A handler's view of the broker: the client, this broker's copy of the cluster metadata, and this broker's replicas.
 //!
-//! It is read-only: handlers decide and answer, and only the broker changes anything.
+//! The view is read-only: handlers decide and answer, and only the broker changes its state.
 
 use super::{Gate, Notes};
 use crate::config::{BrokerLayers, BrokerSettings};

@@ -1,9 +1,10 @@
 //! WriteTxnMarkers: ends transactions in partitions that this broker leads, at the request of an administrator.
 //!
-//! `kafka-transactions abort` sends it for a transaction that no coordinator ends. Kafka's brokers also send it to each other;
-//! ours have a message of their own: see `broker/markers.rs`.
+//! `kafka-transactions abort` sends WriteTxnMarkers for a transaction that no coordinator ends. Kafka's brokers also send it to
+//! each other; Ottla's brokers use a message of their own: see `broker/markers.rs`.
 //!
-//! Source: KIP-98, KIP-664; golden `write-txn-markers-*`.
+//! The behaviour follows KIP-98, KIP-664. Tests compare with the recorded answers of a real Kafka: the cases
+//! `write-txn-markers-*` in `tests/golden`.
 
 use super::{TopicKey, View};
 use crate::ids::LogId;

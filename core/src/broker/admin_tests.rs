@@ -1,4 +1,4 @@
-//! What changes at run time counts at once: settings and partitions, as clients see it.
+//! Tests that clients see changed settings and added partitions at once, without a restart.
 
 use super::rig::Rig;
 use crate::api::produce::tests::{batch, to};

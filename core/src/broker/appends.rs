@@ -1,10 +1,10 @@
 //! Appends records to logs: Produce requests and coordinators both call [`Broker::append`], and nothing else appends records.
 //!
-//! A partition collects batches until the next pass of the round, which makes one raft proposal of them. The asker learns the
-//! outcome through `Broker::told`, once: the batch is written or committed, or it never will be.
+//! A partition collects batches until the broker's main loop hands them to Raft together, as one proposal. The caller learns the
+//! outcome exactly once, through `Broker::told`: the batch is written or committed, or it never will be.
 //!
-//! Does not check free disk space, replicas in sync or the topic's limits: the caller does, as `api::produce::decide` and
-//! `Broker::room_for_records` do.
+//! An append does not check the free disk space, the in-sync replicas or the topic's limits. The caller must do that, as
+//! `api::produce::decide` and `Broker::room_for_records` do.
 
 use super::Broker;
 use super::told::Told;

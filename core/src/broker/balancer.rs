@@ -1,8 +1,9 @@
 //! Balances partitions over the brokers (`ottla.balancer`). The active controller plans a few moves at a time, and either starts
 //! them or only logs them.
 //!
-//! Leaders send it the sizes of their partitions: log u64 and bytes u64 for each, little-endian. It plans only while all brokers
-//! run, no replica moves, and it knows every size. `controller/balancer.rs` chooses the moves.
+//! Leaders send the sizes of their partitions to the active controller. The message has a log id and a number of bytes for each
+//! partition, both u64 little-endian. The controller plans moves only while all brokers run, no replica moves, and it knows every
+//! size. `controller/balancer.rs` chooses the moves.
 
 use super::{Balancer, Broker};
 use crate::controller::balancer::{Load, Move, Planner};

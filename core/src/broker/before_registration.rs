@@ -2,11 +2,11 @@
 //!
 //! Right after startup a broker has not applied the controller's log. It would not know existing topics, and would answer with
 //! old settings. Kafka's broker opens its port only after it caught up. This one accepts connections at once, answers
-//! ApiVersions, and holds all other requests. The registration is a command in the controller's log, so a broker that applied it
+//! ApiVersions, and holds all other requests. The registration is a record in the controller's log, so a broker that applied it
 //! has applied everything before it.
 //!
-//! Does not know what requests ask for. Keeps their order over all connections. Invariant: holds at most [`HELD_REQUESTS_MAX`]
-//! requests, and none after the registration.
+//! The broker does not look into the requests that it holds, and keeps their order across all connections. It holds at most
+//! [`HELD_REQUESTS_MAX`] requests, and none after it has registered.
 //!
 //! Source: `BrokerServer.startup` of Kafka, which waits for the initial catch-up and the unfencing before it enables requests.
 

@@ -1,10 +1,11 @@
 //! [`ClientChanges`]: the changes of topics, settings, ACLs, users and groups that clients have made through this broker.
 //!
 //! The broker notes a change with its old value when the request arrives, and reports it when the controller or coordinator has
-//! made it. A request that times out is not reported, although it may take effect later. Unlike the audit log, this needs no
-//! authorizer and never refuses a request. No change contains a password.
+//! made it. A request that times out is not reported, although it may take effect later. Unlike the audit log, this report needs
+//! no authorizer and never refuses a request. No change contains a password.
 //!
-//! Invariants: open requests, the changes of each, and changes that the shell has not taken are each ≤ [`CLIENT_CHANGES_MAX`].
+//! [`CLIENT_CHANGES_MAX`] limits three things: the open requests, the changes of each request, and the finished changes that the
+//! server has not logged yet.
 
 use super::Broker;
 use super::notices::listed;

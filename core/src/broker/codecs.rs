@@ -1,4 +1,5 @@
-//! Tells the connections which topics set `compression.type`. The connections recompress batches before the core receives them.
+//! Tells the connections which topics set `compression.type`. The connections recompress batches before the broker's main loop
+//! receives them.
 
 use super::Broker;
 use crate::ids::TopicId;

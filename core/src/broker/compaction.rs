@@ -1,17 +1,21 @@
 //! Decides when logs are compacted (`cleanup.policy=compact`).
 //!
-//! Only the leader decides. Its decision is an entry of the log, and every replica compacts for itself: see
-//! `raft::group::compacting`. As in Kafka, the leader looks at complete segments, and at the active one if it is older than
-//! `segment.ms`. It compacts when they are a large enough part of the log, or when a record is older than `max.compaction.lag.ms`.
+//! Only the leader decides when to compact. It appends its decision to the log, and every replica then compacts its own files:
+//! see `raft::group::compacting`. As in Kafka, the leader looks at complete segments, and at the active one if it is older than
+//! `segment.ms`. It compacts when they are a large enough part of the log, or when a record is older than
+//! `max.compaction.lag.ms`.
 //!
-//! Differs from Kafka in the logs of coordinators. A coordinator has to read its whole log before it takes requests. So these logs are
-//! compacted as soon as they have [`COORDINATOR_BYTES`] of new records, and not only when a segment of 100 MiB is complete.
+//! Ottla compacts `__consumer_offsets` and `__transaction_state` sooner than Kafka does. A coordinator has to read its whole log
+//! before it takes requests. So these logs are compacted as soon as they have [`COORDINATOR_BYTES`] of new records, and not only
+//! when a segment of 100 MiB is complete.
 //!
-//! With `min.compaction.lag.ms`, or while a transaction is open, the leader first appends an entry that is only a border. When the
-//! border is old enough and all transactions before it have ended, it has the records before it compacted.
+//! With `min.compaction.lag.ms`, or while a transaction is open, the newest records must not be compacted yet. So the leader
+//! first appends an entry that only marks the current end of the log. When that mark is old enough and all transactions before it
+//! have ended, the leader orders a compaction up to the mark.
 //!
-//! A broker of an earlier version does not know these entries and could not replicate the log. So at level 0 the leader asks the other
-//! replicas. Messages: u8 = 0 is the question, 1 the answer; the answer ends with a version, u8 = 1. Any version knows the entry.
+//! An older release of Ottla does not know the entries that order a compaction, and could not replicate such a log. So at feature
+//! level 0, the leader first asks the other replicas whether they know them. The question is the byte 0. The answer is the byte 1
+//! and a version byte, which is 1. The leader accepts any version.
 //!
 //! Source: Kafka `LogCleanerManager.grabFilthiestCompactedLog`, KIP-354.
 

@@ -1,4 +1,4 @@
-//! A broker compacts its logs, and everything that reads a log works on the result.
+//! Tests that a broker compacts its logs, and that all requests that read a log still work afterwards.
 
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::to;

@@ -34,6 +34,8 @@ pub struct BrokerConfig {
     pub upkeep: Upkeep,
     /// Its authorizer and its first users.
     pub security: SecuritySettings,
+    /// The epoch in which a new transactional id begins. Only the simulator sets another one than 0, to reach the last epochs.
+    pub first_producer_epoch: i16,
     /// The active deliberate bug.
     pub mutant: Mutant,
 }

@@ -1,4 +1,5 @@
-//! The controller's log stays short, and a start finds the state that its snapshot and the commands behind it lead to.
+//! Tests that snapshots keep the controller's log short, and that a restarted broker rebuilds the same metadata from a snapshot
+//! and the records after it.
 
 use super::rig::Rig;
 use crate::config::{Change, Edit};

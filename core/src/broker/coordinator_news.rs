@@ -1,8 +1,9 @@
-//! [`CoordinatorNews`]: changes of groups and transactions that the operator's log reports.
+//! [`CoordinatorNews`]: changes of groups and transactions that the broker reports in its log lines.
 //!
-//! The core writes no log. The shell takes the changes after each round.
+//! The broker's state machine writes no log lines itself. The server takes these changes after each pass of the main loop, and
+//! logs them.
 //!
-//! Invariant: changes that the shell has not taken ≤ [`COORDINATOR_NEWS_MAX`].
+//! Invariant: at most [`COORDINATOR_NEWS_MAX`] changes wait for the server to log them.
 
 use super::Broker;
 use crate::coordinator::CoordinatorChange;

@@ -1,7 +1,7 @@
-//! Splits requests about groups and transactions into questions to coordinators, and answers each request when all its questions
-//! are answered.
+//! Splits a request about groups or transactions into parts (*questions*), each for one coordinator. The broker answers the
+//! request when all its parts are answered.
 //!
-//! A question that may need a new producer id gets one from the controller first.
+//! If the transaction coordinator may need a new producer id for a request, the broker first gets one from the controller.
 
 use super::Broker;
 use super::changes::Changes;

@@ -1,7 +1,8 @@
 //! Runs the group and transaction coordinators. The broker starts a coordinator when it becomes the leader of the coordinator's
 //! partition. It then loads that partition, appends the coordinator's records, runs its timers, and returns its answers.
 //!
-//! Works for every kind of coordinator. A [`Kind`] adds its topic, and the way of its answers to the client.
+//! The same code runs every kind of coordinator. Each [`Kind`] only names its internal topic, and says how its answers reach the
+//! client.
 
 use super::Broker;
 use super::local::Local;
@@ -175,8 +176,17 @@ impl Local {
     fn coordinator_context(&self, now: Now, log_id: LogId, key: Caller) -> Context<'_> {
         let random = self.controller.draw(&[now.monotonic.0, log_id.0, key.request, key.part as u64]);
         let (cluster, settings) = (self.controller.state(), self.controller.settings());
-        let (room, mutant) = (self.room_for_records(now, log_id), self.mutant);
-        Context { now: self.coordinator_clock(now), random, broker: self.broker, cluster, settings, room, mutant }
+        let (room, first_producer_epoch, mutant) = (self.room_for_records(now, log_id), self.first_producer_epoch, self.mutant);
+        Context {
+            now: self.coordinator_clock(now),
+            random,
+            broker: self.broker,
+            cluster,
+            settings,
+            room,
+            first_producer_epoch,
+            mutant,
+        }
     }
 
     /// The clocks by which coordinators count timeouts.
@@ -254,7 +264,7 @@ impl Broker {
                 continue;
             };
             let is_committed = raft.high_watermark() == raft.log().log_end();
-            if self.local.replicas.next_place(log_id).is_ok() && is_committed && partition.askers().next().is_none() {
+            if self.local.replicas.next_place(log_id).is_ok() && is_committed && !partition.has_askers() {
                 self.coordinators.candidates.remove(&log_id);
                 host(self, now, log_id, out);
             }

@@ -1,4 +1,5 @@
-//! The tally on a broker: what a client sees of the runtime.
+//! Tests how a broker runs coordinators, from a client's point of view. The tests use the *tally*, a minimal coordinator that
+//! only keeps counts.
 
 use super::{AppendEnd, Outputs, Told};
 use crate::broker::rig::Rig;

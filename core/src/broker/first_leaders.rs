@@ -1,14 +1,16 @@
 //! Metadata requests wait until new partitions have their first leader.
 //!
-//! Kafka's controller chooses the leader when it creates a partition, so its clients never see a new topic without leaders. Here
-//! the preferred replica runs for leader as soon as it hears of the creation. Some clients keep a LEADER_NOT_AVAILABLE answer for
-//! long: kafka-go for up to six seconds, which is longer than its writer tries, and franz-go for five. So a Metadata request that
-//! would show such a partition waits until this broker knows a leader, at most [`FIRST_LEADER_MS_MAX`] after the creation.
+//! Kafka's controller chooses the leader when it creates a partition, so its clients never see a new topic without leaders. In
+//! Ottla, the preferred replica runs for leader as soon as it hears of the creation. Some clients keep a LEADER_NOT_AVAILABLE
+//! answer for long: kafka-go for up to six seconds, which is longer than its writer tries, and franz-go for five. So a Metadata
+//! request that would show such a partition waits until this broker knows a leader, at most [`FIRST_LEADER_MS_MAX`] after the
+//! creation.
 //!
-//! Requests wait only for the first leader of a partition, and only if it was created after this broker registered. If the topic
-//! is deleted meanwhile, they wait as if the partition found no leader.
+//! Metadata requests wait only for the first leader of a partition, and only if it was created after this broker registered. If
+//! the topic is deleted meanwhile, they wait as if the partition found no leader.
 //!
-//! Invariant: each waiting request is parked as [`Work::Metadata`] and waits for a partition that is listed here.
+//! Invariant: each waiting Metadata request is stored as a [`Work::Metadata`], and waits for a partition on this file's list of
+//! partitions without a first leader.
 
 use super::Broker;
 use super::parking::{Parked, Parking};

@@ -1,7 +1,8 @@
 //! Handles multiple data folders (`log.dirs`). The broker stops the replicas in a failed folder, recreates lost replicas, and
 //! forwards the operator's requests to the storage layer.
 //!
-//! Does not know which folder has a log. `raft/replicas/offline.rs` has the steps of a lost replica.
+//! Only the storage layer knows which data folder has a log. `raft/replicas/offline.rs` explains how the broker recreates a lost
+//! replica.
 
 use super::Broker;
 use crate::api::{ReplyTo, View, alter_replica_log_dirs};
@@ -58,7 +59,8 @@ impl Broker {
     /// Takes each lost replica one step further. Returns their requests to the controller.
     pub(super) fn renew_lost(&mut self, now: Now, out: &mut Outputs) -> Vec<VoterRequest> {
         let mut requests = Vec::new();
-        if !self.local.controller.is_registered() {
+        let waits = self.config.mutant.is(Mutant::NoRenewalAtLevelZero) && self.cluster().level() == 0;
+        if !self.local.controller.is_registered() || waits {
             return requests;
         }
         for log_id in self.local.replicas.offline().collect::<Vec<_>>() {

@@ -1,17 +1,20 @@
 //! The lag of consumer groups, for metrics: how far each committed offset is behind the end of its partition.
 //!
-//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the rest. A broker with
-//! coordinators asks the leaders before each scrape, and otherwise every [`ASK_MS`] milliseconds. It lists at most
-//! [`METRICS_PARTITIONS_MAX`] offsets. A [`Measure`] keeps the committed offset of its question: an old end of the partition beside a
-//! new committed offset would hide the lag of a consumer that moves. If a question or answer is lost, the previous measure stays.
+//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the end offsets. A broker with
+//! coordinators asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`] milliseconds. It lists at most
+//! [`METRICS_PARTITIONS_MAX`] offsets. Each [`Measure`] keeps the committed offset from the time of the question. Comparing a
+//! newer committed offset with an old end offset would hide the lag of an active consumer. If a question or answer is lost, the
+//! previous measure stays.
 //!
-//! The lag in time is the age of the first record that the group has not read. The leader reads its batch, once for each committed
-//! offset. The header is enough, unless the offset lies within a batch that spans more than [`SPAN_MS_MAX`].
-//! Markers of transactions are no records: a group that has read everything may have committed the offset of the last marker.
+//! The lag in time is the age of the first record that the group has not read. The leader reads that record's batch, once for
+//! each committed offset. The timestamp in the batch header is good enough, unless the offset lies within a batch that spans more
+//! than [`SPAN_MS_MAX`]. Transaction markers do not count as unread records, because a group that has read everything may have
+//! committed the offset of the last marker.
 //!
-//! Messages, little-endian. Question: 0 u8, then for each offset: log u64, committed offset i64, 1 u8 if the time is wanted.
-//! Answer: 1 u8, then for each: log u64, committed offset i64, high watermark i64, timestamp i64 or -1, or `i64::MAX` if the group
-//! has read all records.
+//! The messages about lag between coordinator and leader are little-endian. A question begins with the byte 0. For each offset
+//! follow the log id (u64), the committed offset (i64), and a byte that is 1 if the coordinator needs the timestamp. An answer
+//! begins with the byte 1. For each offset follow the log id (u64), the committed offset (i64), the high watermark (i64) and a
+//! timestamp (i64). The timestamp is -1 for none, or `i64::MAX` if the group has read all records.
 
 use super::Broker;
 use crate::coordinator::group::{Groups, belongs_to};

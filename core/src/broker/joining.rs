@@ -1,12 +1,16 @@
 //! A new broker joins the cluster by asking its peers for the active controller. Any broker that knows no active controller does
 //! the same.
 //!
-//! The answer names the active controller, the members of the controller's log, and all addresses. The broker sends the controller a
-//! heartbeat, which makes it a learner of that log. A later answer shows that, and the broker creates its replica.
+//! The other broker's answer names the active controller, the brokers that replicate the controller's log, and the addresses of
+//! all brokers. The new broker then sends the controller a heartbeat. The controller adds it to its log as a *learner*, a replica
+//! without a vote. When a later answer shows that, the broker creates its replica of the controller's log.
 //!
-//! Messages, little-endian, begin with a u8. 0 is the question: id of the data folder u64. 1 is the answer: controller i32 (-1:
-//! unknown), members, then for each broker: id i32, length u16, address. 2 says that the data folder u64 is unregistered. 3 says
-//! that the cluster is at level 0.
+//! The messages for joining a cluster are little-endian, and begin with a byte for their kind:
+//! - 0, the question: the id of the sender's data folder (u64).
+//! - 1, the answer: the active controller (i32, -1 if unknown) and the members of its log. Then, for each broker, its id (i32),
+//!   the length of its address (u16), and the address.
+//! - 2: the broker with this data folder (u64) is unregistered.
+//! - 3: the cluster is at feature level 0, where no broker can join.
 
 use super::Broker;
 use crate::error::Fatal;

@@ -1,9 +1,9 @@
-//! What a real Kafka 4.3.1 has in its segments is taken, kept and given out byte for byte: `tests/golden/records` of the
-//! workspace.
+//! Tests that Ottla accepts, stores and returns the batches of a real Kafka 4.3.1 byte for byte. `tests/golden/records` has
+//! Kafka's segment files.
 //!
-//! A batch differs from Kafka's in its base offset and its leader epoch only, which a broker writes and which are outside its
-//! crc; a client sends base offset 0 and leader epoch -1. Batches of clients go through Produce. Those that no client can send
-//! (control batches, those of transactions, those with LogAppendTime) lie in the log already when the broker starts.
+//! A stored batch may differ from Kafka's only in its base offset and its leader epoch. The broker writes these two fields, and
+//! the CRC does not cover them. The tests send batches with Produce where a client could send them. They put the others into the
+//! log before the broker starts: control batches, transactional batches, and batches with LogAppendTime.
 
 use super::rig::Rig;
 use crate::api::fetch::tests::from;

@@ -2,6 +2,7 @@
 
 use super::Broker;
 use crate::ids::LogId;
+use crate::mutant::Mutant;
 use crate::partition::{Leadership, REPEAT_MS, SPREAD_MS, Tell};
 use crate::raft::{MessageKind, RaftGroup};
 use crate::time::Now;
@@ -55,8 +56,8 @@ impl Broker {
         for log_id in led {
             self.observe_leadership(now, log_id);
         }
-        let mut news = self.local.leaders.take_delta();
-        if now.monotonic >= self.repeat_at {
+        let mut news = if self.local.leaders.has_news() { self.local.leaders.take_delta() } else { None };
+        if now.monotonic >= self.repeat_at && !self.config.mutant.is(Mutant::LeadersNotRepeated) {
             self.repeat_at = now.monotonic.plus_ms(REPEAT_MS);
             news = self.local.leaders.full(self.config.broker);
         }

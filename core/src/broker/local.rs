@@ -1,7 +1,7 @@
 //! Holds the state that request handlers read: this broker's replicas, its copy of the cluster metadata, and the leader of each
 //! partition.
 //!
-//! A value of its own, so that handlers can read all of it while the broker changes a parked request.
+//! This state is a separate struct, so that handlers can borrow all of it while the broker changes a waiting request.
 
 use crate::api::{Gate, ReplyTo, View};
 use crate::controller::Controller;
@@ -10,6 +10,7 @@ use crate::mutant::Mutant;
 use crate::partition::{LeaderTable, OfflineTable, Partitions};
 use crate::raft::Replicas;
 use crate::time::Now;
+use crate::tracked::Tracked;
 use std::collections::BTreeSet;
 
 /// Replicas and metadata of a broker.
@@ -18,6 +19,7 @@ pub(crate) struct Local {
     pub(crate) broker: BrokerId,
     pub(crate) cluster_id: String,
     pub(crate) mutant: Mutant,
+    pub(crate) first_producer_epoch: i16,
     /// Whether consumers read from a replica in their own rack.
     pub(crate) is_rack_aware: bool,
     /// `replica.lag.time.max.ms`.
@@ -30,8 +32,8 @@ pub(crate) struct Local {
     pub(crate) full_logs: BTreeSet<LogId>,
     pub(crate) replicas: Replicas,
     pub(crate) controller: Controller,
-    pub(crate) partitions: Partitions,
-    pub(crate) leaders: LeaderTable,
+    pub(crate) partitions: Tracked<Partitions>,
+    pub(crate) leaders: Tracked<LeaderTable>,
     pub(crate) offline: OfflineTable,
     /// The authorizer.
     pub(crate) gate: Gate,

@@ -1,18 +1,21 @@
 //! Ends transactions in their partitions: sends markers to the partitions' leaders, and reports to the coordinator when all are
 //! written.
 //!
-//! The broker repeats a marker until the partition has answered, also when the partition gets another leader. A deleted partition
-//! needs no marker. If this broker stops coordinating the transaction, it forgets the markers, and the next coordinator sends
-//! them. A leader appends a repeated marker only once: see `partition::producers`.
+//! The coordinator's broker repeats a transaction marker until the partition's leader has answered, also when the partition gets
+//! another leader. A deleted partition needs no marker. If this broker stops coordinating the transaction, it forgets the
+//! markers, and the next coordinator sends them. A leader appends a repeated marker only once: see `partition::producers`.
 //!
-//! In each round a broker sends at most one message with markers to each other one, and one with answers.
+//! In each pass of its main loop, a broker sends each other broker at most one message with transaction markers, and one with
+//! answers to markers.
 //!
-//! Messages, little-endian. Markers: 0 u8, then for each: log u64, producer id i64, producer epoch i16, time i64, coordinator epoch i32,
-//! and a u8, which is 1 for a commit. Answers: 1 u8, then for each: log u64, producer id i64, producer epoch i16, time i64, error code
-//! i16. The time is that of the decision. Without it, a late marker or answer could be taken for that of the producer's next
-//! transaction, which has the same epoch with transaction version 0.
+//! The messages about transaction markers are little-endian:
+//! - Markers: the byte 0. Then for each marker: log id u64, producer id i64, producer epoch i16, time i64, coordinator epoch i32,
+//!   and a byte that is 1 for a commit.
+//! - Answers: the byte 1. Then for each marker: log id u64, producer id i64, producer epoch i16, time i64, error code i16.
+//! - The time says when the coordinator decided to end the transaction. With transaction version 0, a producer's next transaction
+//!   has the same epoch. So without the time, a late marker or answer could be taken for one of that transaction.
 //!
-//! Invariant: each marker without an answer belongs to one transaction, and has one place in the order in which they are sent.
+//! Invariant: each unanswered marker belongs to exactly one transaction, and is in the queue for sending exactly once.
 //!
 //! Source: Kafka `TransactionMarkerChannelManager`, `TransactionMarkerRequestCompletionHandler`.
 

@@ -1,4 +1,4 @@
-//! Messages of other brokers, and what happens to markers around a deleted topic.
+//! Tests the transaction markers that brokers send to each other, and markers for a topic that is being deleted.
 
 use super::{ANSWERS, MARKERS, Marker, REPEAT_MS, Unfinished};
 use crate::api::fetch::tests::fetch_all;

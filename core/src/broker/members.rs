@@ -1,7 +1,8 @@
 //! Applies changes of a partition's replica set to this broker's replica, and removes replicas that are no longer assigned to
 //! this broker.
 //!
-//! The controller has decided all of it. `raft/group/membership.rs` has the rules for a replica that goes on.
+//! The controller decides each change of a replica set, and this file only applies it. `raft/group/membership.rs` has the rules
+//! for a replica that stays in the set.
 
 use super::notices::listed;
 use super::{Broker, ReplicaChange};

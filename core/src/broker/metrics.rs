@@ -1,7 +1,7 @@
 //! [`BrokerMetrics`]: all metrics of a broker as one value.
 //!
-//! The core counts events; it measures no time and formats no text. Making the value visits all partitions of the cluster, so the
-//! shell makes it only for a scrape.
+//! The broker's state machine only counts events. It measures no time and formats no text. Collecting the metrics visits all
+//! partitions of the cluster, so the server does that only for a scrape.
 //!
 //! Invariants: sums include all partitions. Lists have at most [`METRICS_PARTITIONS_MAX`] entries and count the omitted ones.
 //! Counters never decrease while the broker runs; the counters of a deleted topic disappear.

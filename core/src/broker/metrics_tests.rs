@@ -1,4 +1,4 @@
-//! What an operator sees is what clients did.
+//! Tests that the broker's metrics match what its clients did.
 
 use super::rig::Rig;
 use crate::api::fetch::tests::fetch_all;

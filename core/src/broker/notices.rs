@@ -1,5 +1,5 @@
-//! Collects log messages about changes of replica sets and about replica moves. The core does no logging, so the server takes the
-//! messages after each pass of the main loop.
+//! Collects log messages about changes of replica sets and about replica moves. The broker's state machine does no logging, so
+//! the server takes the messages after each pass of the main loop.
 
 use crate::controller::balancer::Move;
 use crate::ids::BrokerId;

@@ -1,6 +1,6 @@
 //! Passes each message from another broker to the module that handles it.
 //!
-//! Does not know what the messages say. Raft takes its own messages out of a frame first.
+//! This file does not interpret the messages. Raft's own messages never get here: the replication code takes them out first.
 
 use super::Broker;
 use crate::ids::BrokerId;

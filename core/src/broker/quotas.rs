@@ -5,12 +5,13 @@
 //! |---|---|---|
 //! | `producer_byte_rate` | the bytes of a Produce request | it appends the records, and pauses |
 //! | `consumer_byte_rate` | the records in a Fetch response | the next Fetch gets no records, and it pauses |
-//! | `request_percentage` | the request's share of the time of its round | it pauses after the next request |
+//! | `request_percentage` | the request's share of the time of one pass of the main loop | it pauses after the next request |
 //! | `controller_mutation_rate` | created and deleted partitions | it refuses the next change; for older clients it pauses |
 //!
-//! Each broker measures its own clients. A cluster without quotas pays one comparison for each request.
+//! Each broker measures the rates of its own clients. In a cluster without quotas, the check costs only one comparison per
+//! request.
 //!
-//! Source: KIP-13, KIP-124, KIP-219, KIP-599.
+//! The behaviour follows KIP-13, KIP-124, KIP-219, KIP-599.
 
 use super::Broker;
 use crate::api::{ClientRequest, ReplyTo};

@@ -1,16 +1,13 @@
-//! Rebuilds a broker from its disk at startup. The host polls for the next read, performs it and returns the result, until
-//! recovery is done.
+//! Rebuilds a broker from its disk at startup. The server or simulator polls for the next read, performs it and returns the
+//! result, until recovery is done.
 //!
-//! The replication engine reads meta log and segments. The cluster's metadata follows from the controller's log: the last
-//! snapshot of the state and the committed commands behind it are applied while they are read, the others when they are known to
-//! be committed.
+//! At startup, the replication code reads the Raft state of all logs (the *meta log*) and their segments. The broker rebuilds the
+//! cluster's metadata from the controller's log. It applies the last snapshot and the committed records after it while it reads
+//! them. It applies the remaining records when it learns that they are committed.
 
-use super::before_registration::BeforeRegistration;
 use super::codecs::CodecNews;
 use super::events::controller_segment_bytes;
-use super::first_leaders::FirstLeaders;
 use super::local::Local;
-use super::parking::Parking;
 use super::retention::first_look;
 use super::stopping::Stopping;
 use super::{Broker, BrokerConfig};
@@ -24,9 +21,10 @@ use crate::limits::{FETCH_BYTES_MAX, PRODUCERS_PER_PARTITION_MAX};
 use crate::log::{ControllerRecord, ProducerRules};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
-use crate::partition::{LeaderTable, Partitions};
+use crate::partition::Partitions;
 use crate::raft::{RecoveryStep, ReplicasConfig, ReplicasRecovery};
 use crate::time::Now;
+use crate::tracked::Tracked;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -128,6 +126,7 @@ impl Recovery {
                 broker: self.config.broker,
                 cluster_id: self.config.cluster_id.clone(),
                 mutant: self.config.mutant,
+                first_producer_epoch: self.config.first_producer_epoch,
                 is_rack_aware: self.settings.text("replica.selector.class").is_some_and(|class| class.ends_with(RACK_AWARE)),
                 replica_lag_ms_max: self.settings.replica_lag_time_max_ms,
                 fetch_bytes_max: self
@@ -139,8 +138,8 @@ impl Recovery {
                 full_logs: BTreeSet::new(),
                 replicas,
                 controller,
-                partitions: Partitions::new(producer_rules(&self.settings, self.config.mutant)),
-                leaders: LeaderTable::default(),
+                partitions: Tracked::new(Partitions::new(producer_rules(&self.settings, self.config.mutant))),
+                leaders: Tracked::default(),
                 offline: Default::default(),
                 gate: crate::api::Gate::new(self.config.security.clone()),
                 listeners: self
@@ -151,20 +150,20 @@ impl Recovery {
                     .chain([crate::api::CONTROLLER_LISTENER.to_owned()])
                     .collect(),
             },
-            sessions: FetchSessions::new(
+            sessions: Tracked::new(FetchSessions::new(
                 self.settings.number(SESSION_SLOTS).and_then(|slots| usize::try_from(slots).ok()).unwrap_or(0),
                 self.config.seed,
-            ),
-            coordinators: super::coordinators::Coordinators::new(self.config.mutant),
+            )),
+            coordinators: Tracked::new(super::coordinators::Coordinators::new(self.config.mutant)),
             group_lag: Default::default(),
             markers: Default::default(),
             verification: Default::default(),
             verification_questions: Default::default(),
             config: self.config,
             settings: self.settings,
-            before_registration: BeforeRegistration::default(),
-            first_leaders: FirstLeaders::default(),
-            parking: Parking::default(),
+            before_registration: Tracked::default(),
+            first_leaders: Tracked::default(),
+            parking: Tracked::default(),
             reads: BTreeMap::new(),
             read_next: 0,
             woken: BTreeSet::new(),

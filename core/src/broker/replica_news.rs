@@ -1,8 +1,9 @@
-//! [`ReplicaNews`]: changes of leaders, in-sync replicas and replica sets, for the operator's log and the timeline.
+//! [`ReplicaNews`]: changes of leaders, in-sync replicas and replica sets, for the broker's log lines and the console's timeline.
 //!
-//! The core writes no log and formats no text here. The shell takes the news after each round, and adds names and durations.
+//! The broker's state machine writes no log lines and formats no text. The server takes these changes after each pass of the main
+//! loop, and adds names and durations.
 //!
-//! Invariant: news that the shell has not taken ≤ [`REPLICA_NEWS_MAX`].
+//! Invariant: at most [`REPLICA_NEWS_MAX`] changes wait for the server to take them.
 
 use super::Broker;
 use crate::ids::{BrokerId, LogId, Term};

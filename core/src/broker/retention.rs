@@ -1,7 +1,8 @@
 //! Advances the log start offset when retention expires old records or a client deletes records.
 //!
-//! Only the leader decides, by its clock and the timestamps of records. Its decision is an entry of the log, so replicas agree
-//! without clocks. The log start moves when that entry is committed and this broker has recorded it: see `raft::group::start`.
+//! Only the leader decides which records have expired, by its clock and their timestamps. It appends its decision to the log, so
+//! all replicas agree whatever their clocks say. The log start moves when that entry is committed and this broker has recorded
+//! it: see `raft::group::start`.
 //!
 //! Source: Kafka `LogManager.cleanupLogs`, KIP-107.
 
@@ -12,6 +13,7 @@ use crate::api::ReplyTo;
 use crate::api::delete_records::DeleteRecordsJob;
 use crate::config::BrokerSettings;
 use crate::ids::{LogId, Offset};
+use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::protocol::messages::delete_records::DeleteRecordsRequest;
 use crate::raft::Proposal;
@@ -42,7 +44,10 @@ impl Broker {
             let (settings, log) = (partition.settings(), raft.log());
             let is_limited = settings.cleanup_policy.delete;
             let (ms, bytes) = if is_limited { (settings.retention_ms, settings.retention_bytes) } else { (-1, -1) };
-            let start = log.expired(now.wall.0, ms, bytes, partition.last_stable_offset(raft)).unwrap_or(log.log_start());
+            let mutant = self.config.mutant;
+            let end =
+                if mutant.is(Mutant::RetentionPassesStable) { raft.high_watermark() } else { partition.last_stable_offset(raft) };
+            let start = log.expired(now.wall.0, ms, bytes, end, mutant).unwrap_or(log.log_start());
             // The start may stay while files can be deleted that another replica needed before.
             if raft.is_start_news(start) {
                 starts.push((partition.log_id, start));

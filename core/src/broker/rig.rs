@@ -1,6 +1,7 @@
 //! Runs one broker on an in-memory disk without delays, for tests of the responses that clients receive.
 //!
-//! Requests go through the same frames as real ones. After every round the invariants are checked.
+//! The tests send encoded requests, as real clients do. After every pass of the broker's main loop, the rig checks the broker's
+//! invariants.
 
 use super::{Broker, BrokerConfig, Recovery, RecoveryStep};
 use crate::api;
@@ -490,6 +491,7 @@ fn config(settings: &[(&str, &str)], raft: RaftSettings) -> BrokerConfig {
         seed: 7,
         raft,
         settings: settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),
+        first_producer_epoch: 0,
         mutant: Mutant::None,
     }
 }

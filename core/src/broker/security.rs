@@ -1,7 +1,7 @@
-//! Tells the host about credentials and connection quotas, and creates the first users of a cluster.
+//! Tells the network layer about credentials and connection quotas, and creates the first users of a cluster.
 //!
-//! The host hears of no credentials before the broker has registered and the first users exist. Until then a login waits. It must
-//! not fail: clients give up after a wrong password.
+//! The network layer gets no credentials until the broker has registered and the cluster's first users exist. Until then, a login
+//! waits. It must not fail, because clients give up after a wrong password.
 
 use super::Broker;
 use crate::controller::{ACCESS_LEVEL, AccessChange, ControllerRequest};

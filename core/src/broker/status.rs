@@ -1,7 +1,7 @@
 //! [`Status`] holds the broker's state that rarely changes. The server logs each change for the operator.
 //!
-//! The core writes no log. The shell reads the status after each round and logs what changed. Reading it is cheap, unlike
-//! [`Broker::metrics`].
+//! The broker's state machine writes no log lines. The server reads the status after each pass of the main loop, and logs what
+//! has changed. Reading the status is cheap, unlike [`Broker::metrics`].
 
 use super::{Broker, CompactionTotals};
 use crate::controller::{ControllerResponse, replicas_setting};

@@ -1,4 +1,5 @@
-//! Handles requests to the tally, a counting coordinator for tests and the simulator. Release builds omit this file.
+//! Handles requests to the *tally*, a minimal coordinator that only keeps counts. Only tests and the simulator use it, and
+//! release builds omit this file.
 
 use super::Broker;
 use super::coordinators::{Coordinators, Kind, OfKind};

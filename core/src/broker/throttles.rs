@@ -1,8 +1,9 @@
 //! Decides which learners (replicas that are catching up) to throttle, based on Kafka's settings (KIP-73). `raft/throttle.rs`
 //! enforces the rates.
 //!
-//! Leaders enforce both of Kafka's rates. Those that send to the same broker each take an equal part of its
-//! `follower.replication.throttled.rate`. While the balancer is on, its rate holds for new replicas without another throttle.
+//! Leaders enforce both of Kafka's replication rates, the leader's and the follower's. If several leaders send to the same
+//! broker, each takes an equal part of that broker's `follower.replication.throttled.rate`. While Ottla's balancer is on, the
+//! balancer's rate applies to new replicas that have no other throttle.
 
 use super::{Balancer, Broker};
 use crate::config::TopicSettings;

@@ -1,6 +1,7 @@
 //! [`ReplicaTotals`]: a few sums over the replicas of a broker, cheap enough to read every second.
 //!
-//! Unlike [`Broker::metrics`], this allocates nothing for a partition, and visits only those with a replica here.
+//! Unlike [`Broker::metrics`], reading the totals allocates no memory per partition, and visits only the partitions with a
+//! replica on this broker.
 
 use super::Broker;
 use crate::ids::{BrokerId, LogId};

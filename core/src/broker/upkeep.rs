@@ -1,7 +1,7 @@
 //! Runs the broker's periodic tasks ten times a second: joining the cluster, checking data folders, updating replication
 //! throttles, balancing partitions, and changing which replicas vote in Raft.
 //!
-//! Raft's ticks come often enough, so the upkeep has no deadline of its own.
+//! These periodic tasks need no timer of their own, because Raft's timer wakes the broker often enough.
 
 use super::Broker;
 use crate::output::Outputs;

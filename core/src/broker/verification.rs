@@ -1,17 +1,20 @@
 //! Holds the requests of transactional producers until the coordinator has confirmed their transactions (KIP-890).
 //!
 //! A leader appends records of a transaction only if the coordinator knows that the partition is part of it. As soon as the
-//! transaction is open in the partition, its further records need no question. `api::verification` has the rules.
+//! transaction is open in the partition, the leader accepts its further records without asking the coordinator.
+//! `api::verification` has the rules.
 //!
-//! Requests of one producer for the same partition stay in order: only the first one asks, and the others wait for it. If the first
-//! one is refused, so are the others that wait, because the client sends all of them again.
+//! Requests of one producer for the same partition stay in order: the leader asks the coordinator only about the first one, and
+//! the others wait for it. If the first one is refused, so are the others that wait, because the client sends all of them again.
 //!
-//! A marker ends the transaction that the coordinator confirmed. So the leader asks again about the requests that it still holds.
+//! A transaction marker ends the transaction that the coordinator has confirmed. So after a marker, the leader asks the
+//! coordinator again about the requests that still wait.
 //!
-//! Other requests are never here and cost nothing.
+//! Requests outside of transactions never wait for this verification, and it costs them nothing.
 //!
-//! Invariants: each held request is in the queue of each of its logs, in the order in which they came; at most one question of a
-//! request is under way; the batches of all held requests take at most [`HELD_BATCHES_BYTES_MAX`], or there is one request only.
+//! Invariants: a request that waits for verification is in the queue of each of its partitions, in the order of arrival. It has
+//! at most one open question to the coordinator. The batches of all waiting requests take at most [`HELD_BATCHES_BYTES_MAX`],
+//! unless only one request waits.
 //!
 //! Source: Kafka `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`, `VerificationStateEntry`.
 
@@ -283,7 +286,9 @@ impl Broker {
 
     /// Each request that may go on asks the coordinator, is appended, or waits for those before it.
     pub(super) fn look_at_unverified(&mut self, now: Now, out: &mut Outputs) {
-        while let Some(number) = self.verification.woken.pop_first() {
+        while self.verification.has_news()
+            && let Some(number) = self.verification.woken.pop_first()
+        {
             let Some(held) = self.verification.held.get(&number).filter(|held| held.until.is_none()) else { continue };
             let view = self.local.view_for(now, held.reply);
             let (unknown, is_behind) = self.verification.unknown(number, |claim, log_id| claim.is_known(&view, log_id));
@@ -358,8 +363,9 @@ impl Broker {
             .filter_map(|(log_id, place)| if let Place::Refused(error) = place { Some((log_id, error)) } else { None })
             .collect();
         for (log_id, error) in &refused {
-            for behind in self.verification.queues.get(&(*log_id, claim.producer.id)).into_iter().flatten() {
-                let held = self.verification.held.get_mut(behind).expect("a queue has held requests only");
+            let verification = &mut *self.verification;
+            for behind in verification.queues.get(&(*log_id, claim.producer.id)).into_iter().flatten() {
+                let held = verification.held.get_mut(behind).expect("a queue has held requests only");
                 if held.claim.producer == claim.producer {
                     held.places.insert(*log_id, Place::Refused(*error));
                 }

@@ -1,10 +1,11 @@
 //! Carries verification requests from partition leaders to transaction coordinators, and carries the answers back (KIP-890).
 //! `verification` decides when a leader asks.
 //!
-//! A question is lost if a connection fails, and so is an answer. The leader asks again.
+//! If a connection between brokers fails, a verification request or its answer may be lost. The partition leader then asks again.
 //!
-//! Messages, little-endian: 0 u8, number of the question u64, and the body of an AddPartitionsToTxn request of one transaction,
-//! in version 5. Answer: 1 u8, the number, and the body of the response.
+//! The verification messages are little-endian. A question has the byte 0, its number (u64), and the body of an
+//! AddPartitionsToTxn request of version 5 for one transaction. An answer has the byte 1, the same number, and the body of the
+//! response.
 
 use super::Broker;
 use crate::api::questions::Question;

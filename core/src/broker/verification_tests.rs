@@ -1,4 +1,5 @@
-//! Transactional producers, consumers' offsets and the coordinator on one broker. Names in the messages are those of golden cases.
+//! Tests how one broker verifies the records and offset commits of transactional producers with the coordinator. Each assertion
+//! names its case in `tests/golden`, which has Kafka's recorded answers.
 
 use super::{ANSWER_MS, Place};
 use crate::api::produce::tests::to;

@@ -1,7 +1,7 @@
 //! Asks the controller to change which replicas of a partition vote in Raft (the *voters*), and to hold unclean leader elections.
 //!
-//! The broker looks at its replicas ten times a second. It keeps no list of open requests: the next look repeats those that had no
-//! effect. `raft/group/next_change.rs` has the rules.
+//! Ten times a second, the broker checks whether one of its partitions needs other voters. It keeps no list of its requests to
+//! the controller: if a request had no effect, the next check repeats it. `raft/group/next_change.rs` has the rules.
 
 use super::Broker;
 use crate::controller::VoterRequest;

@@ -1,10 +1,11 @@
 //! Appends a marker, the batch that ends a transaction in a partition.
 //!
-//! In most logs a marker is a batch like others. But the log of a group's coordinator may have offsets of the transaction, and
-//! the marker commits or aborts them. So the coordinator gets the marker at the moment when it gets its place in the log.
+//! In most partitions, a transaction marker is a batch like any other. But a partition of `__consumer_offsets` may have offset
+//! commits of the transaction, and the marker commits or aborts them. So the broker passes the marker to the group coordinator at
+//! the moment when it appends the marker.
 //!
-//! Invariant: a coordinator gets exactly the markers that its log takes. So the broker first proposes everything that the
-//! partition has collected, and asks the producer state about the marker.
+//! Invariant: the group coordinator sees exactly those markers that get into its log. To ensure that, the broker first appends
+//! all batches that the partition has collected. Then it checks in the producer state whether the log will accept the marker.
 
 use super::Broker;
 use super::told::Told;

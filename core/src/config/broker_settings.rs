@@ -3,7 +3,8 @@
 //!
 //! Source: Kafka `AbstractKafkaConfig`, `ServerConfigs`, `ReplicationConfigs`.
 
-use super::{BrokerLayers, broker_setting, broker_value, nearest_broker_setting};
+use super::effective::broker_text;
+use super::{BrokerLayers, broker_setting, nearest_broker_setting};
 use std::collections::BTreeMap;
 
 /// Longest time between two heartbeats in milliseconds, so that the controller soon notices a broker that is back.
@@ -48,9 +49,7 @@ impl BrokerSettings {
             };
             checked.insert(name.clone(), setting.check(value)?);
         }
-        let text = |name: &str| -> String {
-            broker_value(name, BrokerLayers::of_file(&checked)).and_then(|e| e.value).unwrap_or_default()
-        };
+        let text = |name: &str| broker_text(name, BrokerLayers::of_file(&checked)).unwrap_or_default();
         let number = |name: &str| -> i64 { text(name).parse().unwrap_or(0) };
         let unsigned = |name: &str| -> u64 { u64::try_from(number(name)).unwrap_or(0) };
         let (is_auto, partitions, factor) =
@@ -88,12 +87,12 @@ impl BrokerSettings {
     /// The value of a setting as text: from the configuration, else the default. `None` for null and unknown names.
     #[must_use]
     pub fn text(&self, name: &str) -> Option<String> {
-        broker_value(name, BrokerLayers::of_file(&self.given))?.value
+        broker_text(name, BrokerLayers::of_file(&self.given)).map(str::to_owned)
     }
     /// The value of a setting as a number.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<i64> {
-        self.text(name)?.parse().ok()
+        broker_text(name, BrokerLayers::of_file(&self.given))?.parse().ok()
     }
 }
 

@@ -1,16 +1,16 @@
 //! Applies a change of settings, as AlterConfigs and IncrementalAlterConfigs do: returns all values of the resource afterwards,
 //! or Kafka's error.
 //!
-//! One invalid key refuses the whole change. Values are stored in the form that [`Setting::check`] returns. Does not know the
-//! client, whether a topic exists, or when a value takes effect.
+//! One invalid key refuses the whole change. Values are stored in the form that [`Setting::check`] returns. This code does not
+//! check the client's ACLs or whether the topic exists, and does not put the values into effect.
 //!
 //! Kafka can change listeners and their security at run time. This broker can't, so it refuses such changes instead of storing a
 //! secret without effect. It also refuses changes of settings that it reads at startup only. In patterns of client metrics
 //! subscriptions, it checks the key but not the regular expression.
 //!
 //! Source: Kafka `ConfigurationControlManager`, `ConfigAdminManager`, `DynamicBrokerConfig.validateConfigs`,
-//! `ControllerConfigurationValidator`, `ClientMetricsConfigs`, `GroupConfig`; golden `alter-*` and `legacy-alter-*`, and observed
-//! answers of Kafka 4.3.1 beyond those.
+//! `ControllerConfigurationValidator`, `ClientMetricsConfigs`, `GroupConfig`. Tests compare with the recorded answers of a real
+//! Kafka: the cases `alter-*` and `legacy-alter-*` in `tests/golden`, and further answers of Kafka 4.3.1.
 
 use super::{
     BrokerLayers, CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, Kind, Setting, Values, broker_setting, broker_value, check_overrides,

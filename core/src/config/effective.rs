@@ -1,10 +1,10 @@
 //! Finds a setting's effective value, its source, and the values that it overrides (Kafka calls them synonyms).
 //!
-//! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`; facts 28 and 29 of the golden README. A topic
-//! without an override shows `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER, and settings that the broker has in hours have no
-//! DEFAULT synonym.
+//! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`. As in Kafka, a topic without an override shows
+//! `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER, and settings that the broker has in hours have no DEFAULT synonym.
 
 use super::{Setting, broker_setting, topic_setting};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Names and values of settings.
@@ -134,16 +134,32 @@ pub fn cluster_values(layers: BrokerLayers<'_>) -> Values {
     values
 }
 
-fn add_broker_synonyms(setting: &Setting, layers: BrokerLayers<'_>, synonyms: &mut Vec<Synonym>) {
+/// The value of [`broker_value`] without its synonyms.
+pub(super) fn broker_text<'a>(name: &str, layers: BrokerLayers<'a>) -> Option<&'a str> {
+    let setting = broker_setting(name).filter(|setting| !setting.is_sensitive())?;
+    layered(setting, layers).into_iter().find_map(|(value, _)| value)
+}
+
+/// The value of [`topic_value`] without its synonyms.
+pub(super) fn topic_text<'a>(setting: &Setting, overrides: &'a Values, layers: BrokerLayers<'a>) -> Option<Cow<'a, str>> {
+    let first = overrides.get(setting.name).map(String::as_str).or_else(|| broker_text(setting.synonym?, layers));
+    first.map(Cow::Borrowed).or_else(|| resource_value(setting, overrides, Source::Topic, layers).value.map(Cow::Owned))
+}
+
+/// The value of a broker setting in each layer. The first one applies.
+fn layered<'a>(setting: &Setting, layers: BrokerLayers<'a>) -> [(Option<&'a str>, Source); 4] {
     let given = layers.file.get(setting.name).map(String::as_str);
     let implied = if setting.name == CLUSTER_WIDE { given.or(setting.default) } else { None };
-    let places = [
+    [
         (layers.own.get(setting.name).map(String::as_str), Source::DynamicBroker),
         (layers.cluster.get(setting.name).map(String::as_str).or(implied), Source::ClusterDefault),
         (given, Source::Broker),
         (setting.default, Source::Default),
-    ];
-    for (value, source) in places {
+    ]
+}
+
+fn add_broker_synonyms(setting: &Setting, layers: BrokerLayers<'_>, synonyms: &mut Vec<Synonym>) {
+    for (value, source) in layered(setting, layers) {
         if let Some(value) = value {
             synonyms.push(Synonym { name: setting.name.to_string(), value: value.to_string(), source });
         }

@@ -1,13 +1,15 @@
 //! Kafka's settings. One table per kind of resource defines type, default, valid range and documentation.
 //!
 //! Validation, DescribeConfigs and the parsed values all use these tables. They have every setting that Kafka lists, and say
-//! which ones have an effect in Ottla. Knows nothing of topics or requests: the caller passes overrides as names and values.
+//! which ones have an effect in Ottla. This module knows nothing of topics or requests: the caller passes overrides as names and
+//! values.
 //!
-//! Precedence, highest first: the topic's override; the dynamic setting of this broker; the dynamic setting of all brokers; this
-//! broker's file; the default.
+//! A setting takes its value from the first of these places that has one: the topic's override; the dynamic setting of this
+//! broker; the dynamic setting of all brokers; this broker's file; the default.
 
 mod broker_settings;
 mod broker_table;
+mod by_name;
 mod change;
 mod effective;
 mod other_tables;
@@ -17,6 +19,7 @@ mod topic_table;
 
 pub use broker_settings::BrokerSettings;
 pub use broker_table::BROKER_SETTINGS;
+pub use by_name::broker_setting;
 pub use change::{Change, ChangeFault, ConfigKind, Edit, changed, check_sizes, values_bytes};
 pub use effective::{
     BrokerLayers, Effective, Source, Synonym, Values, broker_value, cluster_values, resource_value, topic_value,
@@ -30,12 +33,6 @@ pub use topic_table::TOPIC_SETTINGS;
 #[must_use]
 pub fn topic_setting(name: &str) -> Option<&'static Setting> {
     TOPIC_SETTINGS.iter().find(|setting| setting.name == name)
-}
-
-/// A broker setting by name.
-#[must_use]
-pub fn broker_setting(name: &str) -> Option<&'static Setting> {
-    BROKER_SETTINGS.iter().find(|setting| setting.name == name)
 }
 
 /// The broker setting whose name is most similar to a mistyped one, see [`nearest_setting`].

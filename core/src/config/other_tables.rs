@@ -1,6 +1,7 @@
 //! Kafka's settings of groups, of throttles and of client metrics subscriptions, in the order in which a Kafka broker lists them.
 //!
-//! Described and kept for the sake of tools; this broker takes no metrics, so those of subscriptions have no effect.
+//! The broker describes and stores these settings, so that Kafka's tools work. It accepts no client metrics, so the settings of
+//! metrics subscriptions have no effect.
 //!
 //! Source: DescribeConfigs of Apache Kafka 4.3.1.
 

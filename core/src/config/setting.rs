@@ -1,7 +1,7 @@
 //! One setting: its name, type, default, valid range, and what it does in Ottla.
 //!
-//! Does not know where a value comes from. [`Setting::check`] validates a text, with Kafka's error messages. There are no floats:
-//! the few DOUBLE settings are compared as decimal texts.
+//! [`Setting::check`] validates a value, wherever it comes from, with Kafka's error messages. There are no floats: the few DOUBLE
+//! settings are compared as decimal texts.
 //!
 //! Source: Kafka `ConfigDef` for types, their codes and the wording.
 

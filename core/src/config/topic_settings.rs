@@ -1,11 +1,13 @@
 //! Parses the topic settings that have an effect in Ottla, and validates a topic's overrides.
 //!
-//! Overrides are replicated as texts, and each broker combines them with its own file. An override that this version can't parse
-//! (a later version may have written it) is ignored.
+//! The controller replicates a topic's overrides as texts, and each broker combines them with its own configuration. An override
+//! that this version can't parse (a later version may have written it) is ignored.
 //!
 //! Source: Kafka `LogConfig`.
 
-use super::{BrokerLayers, Values, topic_setting, topic_value};
+use super::effective::topic_text;
+use super::{BrokerLayers, Values, topic_setting};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The settings of a topic: its overrides, else this broker's values, else the defaults.
@@ -93,11 +95,11 @@ impl TopicSettings {
     /// The settings of a topic with these overrides on this broker.
     #[must_use]
     pub fn resolve(broker: BrokerLayers<'_>, overrides: &Values) -> TopicSettings {
-        let text = |name: &str| -> String {
+        let text = |name: &str| -> Cow<'static, str> {
             let setting = topic_setting(name).expect("a name of the table");
-            let value = topic_value(name, overrides, broker).and_then(|effective| effective.value);
-            let legal = value.and_then(|value| setting.check(&value).ok());
-            legal.unwrap_or_else(|| setting.default.unwrap_or_default().to_string())
+            let given = topic_text(setting, overrides, broker).filter(|value| Some(&**value) != setting.default);
+            let legal = given.and_then(|value| setting.check(&value).ok());
+            legal.map_or(Cow::Borrowed(setting.default.unwrap_or_default()), Cow::Owned)
         };
         let long = |name: &str| -> i64 { text(name).parse().expect("checked or a default") };
         let int = |name: &str| -> i32 { text(name).parse().expect("checked or a default") };
@@ -121,7 +123,7 @@ impl TopicSettings {
             min_compaction_lag_ms: long("min.compaction.lag.ms"),
             max_compaction_lag_ms: long("max.compaction.lag.ms"),
             delete_retention_ms: long("delete.retention.ms"),
-            compression_type: match text("compression.type").as_str() {
+            compression_type: match &*text("compression.type") {
                 "uncompressed" => CompressionType::Uncompressed,
                 "gzip" => CompressionType::Gzip,
                 "snappy" => CompressionType::Snappy,
@@ -131,7 +133,7 @@ impl TopicSettings {
             },
             gzip_level: int("compression.gzip.level"),
             zstd_level: int("compression.zstd.level"),
-            timestamp_type: match text("message.timestamp.type").as_str() {
+            timestamp_type: match &*text("message.timestamp.type") {
                 "LogAppendTime" => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,
             },

@@ -1,6 +1,8 @@
-//! The bytes of ACLs, credentials, tokens and quotas, in commands, snapshots and requests to the controller.
+//! Encodes and decodes ACLs, credentials, tokens and quotas: in metadata records, in metadata snapshots, and in requests to the
+//! controller.
 //!
-//! Texts, lists and options as in `command.rs`; a *blob* is a list of u8; enums have Kafka's numbers, as u8:
+//! The format encodes texts, lists and options as `command.rs` does. A *blob* is a list of bytes. An enum is one byte with
+//! Kafka's number:
 //! ```text
 //! edit:   u8 1 add ACL (acl), 2 remove ACL (acl),
 //!         3 credential (user text, mechanism, option (iterations i32, salt blob, stored key blob, server key blob)),

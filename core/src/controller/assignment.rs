@@ -1,10 +1,12 @@
 //! Holds a partition's current replicas, and the target replicas of its reassignment.
 //!
-//! A reassignment sets the target and adds its brokers as learners. The log's leader then asks for one change of the voters after
-//! the other (`raft/group/next_change.rs`). When only the target votes, the other replicas go. A cancellation is a reassignment
-//! back to the origin. In the controller's log, the target names the controllers, and all other brokers stay learners.
+//! A reassignment sets the target replicas, and adds the new brokers as *learners*: replicas that copy the log and do not vote in
+//! Raft. The partition's leader then asks the controller to change the voters, one at a time (`raft/group/next_change.rs`). When
+//! only the target replicas vote, the controller removes the others. Cancelling a reassignment reassigns the partition to its
+//! original replicas. For the controller's own log, the target names the controllers, and all other brokers stay learners.
 //!
-//! Bytes, as a part with a length: members (see `log/members.rs`), origin list i32, target list i32.
+//! The encoded form of an assignment begins with its length. Then come the current members (see `log/members.rs`), the list of
+//! original replicas (i32 each), and the list of target replicas (i32 each).
 
 use super::bytes_io::{ByteReader, ByteWriter};
 use super::command::{read_replicas, write_replicas};

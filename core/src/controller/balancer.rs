@@ -1,4 +1,5 @@
-//! Plans moves that empty a broker, or even out disks and leaders. The cluster's balancer and `ottla cluster` both use it.
+//! Plans replica moves that empty a broker, or that even out the disk usage and the leaders of all brokers. The cluster's
+//! balancer and `ottla cluster` both use it.
 //!
 //! The plan is greedy: each move is the one that helps most. It never takes a partition to fewer racks, except to empty a broker.
 

@@ -1,7 +1,8 @@
 //! Bounded reading and writing of the controller's own binary formats.
 //!
-//! Integers are little-endian; a text is its length in bytes (u16) and UTF-8; a list is its length (u32) and its items. A reader
-//! never allocates more than its bytes can hold. It returns `None` for bytes that are cut, too long or not UTF-8.
+//! In these formats, integers are little-endian; a text is its length in bytes (u16) and UTF-8; a list is its length (u32) and
+//! its items. A reader never allocates more than its bytes can hold. It returns `None` for bytes that are cut, too long or not
+//! UTF-8.
 
 /// Appends to a byte vector.
 #[derive(Debug, Default)]

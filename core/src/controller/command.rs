@@ -1,9 +1,11 @@
 //! Defines the controller's *commands* (Kafka's metadata records) and their binary format.
 //!
-//! A command holds results, so that every broker applies it alike: the leader has drawn the ids, placed the replicas and chosen
-//! the blocks. [`super::ClusterState::apply`] decides whether a command is legal.
+//! A command contains the results of a decision, so that every broker applies it in the same way. The active controller has
+//! already chosen the topic ids, the replicas and the blocks of producer ids. [`super::ClusterState::apply`] decides whether a
+//! command is legal.
 //!
-//! Bytes, little-endian (texts: u16 length and UTF-8; lists: u32 length and items; options: u8 0 or 1 and the value):
+//! The binary format of a command is little-endian. A text is its length (u16) and UTF-8, a list is its length (u32) and its
+//! items, and an option is the byte 0, or the byte 1 and the value:
 //! ```text
 //! 0         1      2                10               18
 //! +---------+------+----------------+----------------+----------
@@ -35,10 +37,11 @@
 //! From level 2 on:
 //! kind 21 EditAccess      edits list (see `access_bytes.rs`), incarnation u64, number u64
 //! ```
-//! Kinds 14 and 15 are free.
+//! No command has the kind 14 or 15. These numbers are free for new commands.
 //!
-//! The leader recognises its own command by term and proposal number when the command is committed. Every broker ignores bytes of
-//! an unknown version or kind. So a later version must not propose a new kind before all brokers know it.
+//! When a command is committed, the active controller recognises it as its own by the Raft term and the proposal number. Every
+//! broker ignores a command of an unknown version or kind. So a later version must not propose a new kind before all brokers know
+//! it.
 
 use super::access_bytes;
 use super::assignment::Assignment;

@@ -1,4 +1,5 @@
-//! Commands survive their encoding, and those of earlier versions stay readable.
+//! Tests that metadata records (*commands*) are the same after encoding and decoding, and that those of earlier releases stay
+//! readable.
 
 use super::*;
 use proptest::prelude::*;

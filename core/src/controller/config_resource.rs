@@ -1,6 +1,7 @@
 //! The resources other than topics whose settings a client can change at run time.
 //!
-//! Bytes: kind u8, then for 1 a broker's id i32, for 2 nothing, for 3 and 4 a name (text).
+//! The encoded form of a resource begins with a byte for its kind. Kind 1 is followed by a broker id (i32), kind 2 by nothing,
+//! and kinds 3 and 4 by a name.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 use crate::config::ConfigKind;

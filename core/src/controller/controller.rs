@@ -1,16 +1,16 @@
 //! The part of the controller that runs on each broker. It sends client requests and heartbeats to the active controller. While
 //! this broker is the active controller, [`Lead`] makes the decisions.
 //!
-//! The controller does no I/O: time is an argument, and the broker takes proposals and messages out with [`Controller::poll`].
+//! The controller does no I/O: time is an argument, and the broker fetches the controller's outputs with [`Controller::poll`].
 //! The controller repeats a request until its deadline, because messages may be lost and leaders change ([`Questions`]). It
 //! answers a client only after this broker has applied the change: the client's next request here then sees it.
 //!
-//! A broker that lacks the first commands of the log begins with a snapshot of the state. It comes from its own disk at a start
-//! ([`RecoveredState`]), or from the leader ([`Controller::restore`]). The controller reports the same changes as if it had
-//! applied the commands.
+//! A broker that lacks the first records of the metadata log begins with a snapshot of the metadata. The snapshot comes from its
+//! own disk at a start ([`RecoveredState`]), or from the leader ([`Controller::restore`]). The controller reports the same
+//! changes as if it had applied those records.
 //!
-//! Invariants: `applied` ascends; the controller answers each asker exactly once, and gives out each producer id at most once
-//! (blocks are disjoint, and one life of one broker uses a block).
+//! Invariants: the index of the last applied record (`applied`) never goes back. The controller answers each request exactly
+//! once. It gives out each producer id at most once: blocks of ids do not overlap, and a restarted broker gets a new block.
 //!
 //! Source: Kafka's `BrokerLifecycleManager`, `ForwardingManager`, `RPCProducerIdManager` for the roles.
 
@@ -35,6 +35,7 @@ use crate::protocol::ErrorCode;
 use crate::raft::Quorum;
 use crate::random::keyed;
 use crate::time::{Instant, Now};
+use crate::tracked::Tracked;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
@@ -67,9 +68,11 @@ pub struct ControllerConfig {
 /// A revision of the controller's state, see [`Controller::revision`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ControllerRevision {
-    applied: Index,
-    /// Term, next proposal's number, proposals in flight.
-    lead: Option<(Term, u64, usize)>,
+    state: u64,
+    /// Term, next proposal's number, proposals in flight, revision of the state with them.
+    lead: Option<(Term, u64, usize, u64)>,
+    /// The next producer id, the end of its block, and whether a client waits for one.
+    ids: (i64, i64, bool),
 }
 
 /// This broker's part in the controller.
@@ -80,7 +83,7 @@ pub struct Controller {
     registration: Registration,
     profile: Profile,
     founding: Founding,
-    state: ClusterState,
+    state: Tracked<ClusterState>,
     applied: Index,
     leader: Option<BrokerId>,
     term: Term,
@@ -126,7 +129,7 @@ impl Controller {
             },
             founding: Founding { voters: config.voters, level: config.profile.level_max, mutant: config.mutant },
             profile: config.profile,
-            state: ClusterState::default(),
+            state: Tracked::default(),
             applied: Index(0),
             leader: None,
             term: Term(0),
@@ -339,7 +342,7 @@ impl Controller {
             // A broker that takes over the state of another one does not lead.
             self.hand_out(now, lead.resign());
         }
-        let before = std::mem::replace(&mut self.state, state);
+        let before = std::mem::replace(&mut *self.state, state);
         self.applied = index;
         let mut changes = Vec::new();
         for change in self.state.changes_since(&before) {
@@ -394,8 +397,8 @@ impl Controller {
     /// When [`Controller::tick`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let ids = self.ids.waiting.front().map(|(_, deadline)| *deadline);
-        [self.asked.next_deadline(), ids, Some(self.next_heartbeat)].into_iter().flatten().min()
+        let next = self.ids.waiting.front().map_or(self.next_heartbeat, |(_, deadline)| self.next_heartbeat.min(*deadline));
+        Some(self.asked.next_deadline().map_or(next, |at| at.min(next)))
     }
 
     /// Takes out the requests to the broker, in order.
@@ -407,7 +410,8 @@ impl Controller {
     /// nothing new to check while the revision stays the same.
     #[must_use]
     pub fn revision(&self) -> ControllerRevision {
-        ControllerRevision { applied: self.applied, lead: self.lead.as_ref().map(Lead::revision) }
+        let ids = (self.ids.next, self.ids.end, !self.ids.waiting.is_empty());
+        ControllerRevision { state: self.state.revision(), lead: self.lead.as_ref().map(Lead::revision), ids }
     }
 
     /// Asserts the invariants of the module docs. It walks the whole state, so only simulation and tests call it.

@@ -1,8 +1,9 @@
-//! The topics of Kafka's coordinators, and how a broker creates them.
+//! Defines Kafka's internal topics, `__consumer_offsets` and `__transaction_state`, and how a broker creates them.
 //!
-//! Clients may read, configure and delete them. They can't write to them or delete their records, because the coordinators trust
-//! what they read there. A Metadata request may create one; its partitions and settings then come from the broker settings made
-//! for it, not from `num.partitions`: a client finds the partition of its consumer group by their number.
+//! Clients may read, configure and delete internal topics. They can't write to them or delete their records, because the
+//! coordinators trust what they read there. A Metadata request may create an internal topic. The topic then gets its partitions
+//! and settings from its own broker settings, not from `num.partitions`, because the number of partitions decides which broker
+//! coordinates a group.
 //!
 //! Source: Kafka `Topic.isInternal`, `AutoTopicCreationManager.creatableTopic`; answers of a real Kafka 4.3.1.
 

@@ -1,14 +1,15 @@
 //! The active controller decides requests, fences brokers whose heartbeats stop, and appends metadata records (*commands*) to the
 //! metadata log (log 0).
 //!
-//! The leader decides against `shadow`: the applied state, plus all proposals of this term that are not applied yet. So of two
-//! requests for one topic name only the first succeeds, even before raft commits it. Each proposal is legal after all before it.
-//! A response waits until the last proposal is applied that it may depend on, so a lost proposal never makes it wrong.
+//! The active controller decides each request against `shadow`: the applied metadata, plus its own records that are not applied
+//! yet. So if two requests create the same topic, only the first succeeds, even before Raft commits it. A response waits until
+//! all records that it may depend on are applied. So the response stays true even if a record gets lost.
 //!
-//! A [`Lead`] begins when its broker can serve as leader, and ends when the broker loses the leadership. Each begins with a full
-//! session for every broker.
+//! A [`Lead`] exists while its broker is the active controller. A new active controller grants every broker a full session
+//! timeout before it fences any.
 //!
-//! Invariant: `shadow` = applied state + `in_flight`, in order; proposal numbers ascend in `in_flight`.
+//! Invariant: `shadow` equals the applied metadata plus the uncommitted records in `in_flight`, in their order. The proposal
+//! numbers in `in_flight` ascend.
 
 use super::command::{Command, ProposalId, Registration, RequestId};
 use super::plan_access::plan_access;
@@ -29,6 +30,7 @@ use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::random::{keyed, keyed_uuid};
 use crate::time::Instant;
+use crate::tracked::Tracked;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -75,7 +77,7 @@ pub(super) struct Lead {
     term: Term,
     seed: u64,
     settings: BrokerSettings,
-    shadow: ClusterState,
+    shadow: Tracked<ClusterState>,
     in_flight: VecDeque<InFlight>,
     next_number: u64,
     waiting: Vec<Waiting>,
@@ -117,7 +119,7 @@ impl Lead {
             term,
             seed,
             settings,
-            shadow: state.clone(),
+            shadow: Tracked::new(state.clone()),
             in_flight: VecDeque::new(),
             next_number: 0,
             waiting: Vec::new(),
@@ -330,16 +332,16 @@ impl Lead {
     }
 
     /// Changes with every proposal made, applied or lost.
-    pub(super) fn revision(&self) -> (Term, u64, usize) {
-        (self.term, self.next_number, self.in_flight.len())
+    pub(super) fn revision(&self) -> (Term, u64, usize, u64) {
+        (self.term, self.next_number, self.in_flight.len(), self.shadow.revision())
     }
 
     pub(super) fn check_invariants(&self, state: &ClusterState) {
-        let mut expect = state.clone();
+        let mut expect = std::borrow::Cow::Borrowed(state);
         for entry in &self.in_flight {
-            expect.apply(&entry.command);
+            expect.to_mut().apply(&entry.command);
         }
-        assert_eq!(expect, self.shadow, "the shadow is the applied state and what is in flight");
+        assert_eq!(*expect, *self.shadow, "the shadow is the applied state and what is in flight");
         assert!(self.in_flight.iter().map(|e| e.number).is_sorted(), "proposals keep their order");
     }
 
@@ -360,7 +362,7 @@ impl Lead {
     }
 
     fn rebuild_shadow(&mut self, state: &ClusterState) {
-        self.shadow = state.clone();
+        *self.shadow = state.clone();
         for entry in &self.in_flight {
             self.shadow.apply(&entry.command);
         }

@@ -1,4 +1,4 @@
-//! The controller decides about the members of logs.
+//! Tests how the controller decides which brokers have a replica of a log, and which of them vote.
 
 use super::command::{Command, NewPartition, Registration, RequestId};
 use super::lead::{Founding, Lead};

@@ -1,9 +1,10 @@
 //! The messages between the controllers of two brokers.
 //!
-//! Messages may be lost, repeated or late. So a broker repeats a request until its deadline, always with the same [`RequestId`],
-//! and the leader responds once the change is applied. A heartbeat repeats the whole registration of its broker.
+//! Messages between brokers may be lost, repeated or late. So a broker repeats a request until its deadline, always with the same
+//! [`RequestId`], and the active controller responds once the change is applied. A heartbeat repeats the whole registration of
+//! its broker.
 //!
-//! Bytes, little-endian, encoded as in [`super::command`]:
+//! The binary format of these messages is little-endian, with texts and lists as in [`super::command`]:
 //! ```text
 //! 0         1      2
 //! +---------+------+-------
@@ -18,7 +19,7 @@
 //! kind 6 voters          directory u128, list of requests (see `plan_voters.rs`)
 //! ```
 //!
-//! `request_bytes.rs` has the bytes of requests and responses.
+//! `request_bytes.rs` defines the binary format of the requests and responses inside these messages.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 use super::command::{Registration, RequestId};

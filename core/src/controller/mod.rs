@@ -1,18 +1,20 @@
 //! The controller: keeps the brokers, topics, partitions and settings of the cluster.
 //!
-//! Every broker has the whole [`ClusterState`]. It comes from a snapshot and the commands of log 0 after it, in order. Any broker
-//! takes a [`ControllerRequest`] and forwards it to the leader of that log, and only the leader checks it and proposes commands.
-//! The controller knows no sockets, no versions of Kafka's protocol, and no raft: it hands out [`ControllerOutput`], and the
-//! broker calls [`Controller::apply`] with committed commands.
+//! Every broker has all metadata of the cluster ([`ClusterState`]). It builds them from a snapshot and the later records
+//! (*commands*) of the metadata log, which is log 0. Any broker accepts a [`ControllerRequest`] and forwards it to the active
+//! controller, the leader of that log. Only the active controller checks the request and proposes commands. This module knows no
+//! sockets, no versions of Kafka's protocol, and no Raft. It returns [`ControllerOutput`], and the broker calls
+//! [`Controller::apply`] with each committed command.
 //!
-//! The controller chooses a leader only in an unclean election. Otherwise each partition's own raft group elects one
-//! (`partition::LeaderTable`).
+//! Unlike Kafka's controller, this one chooses a partition's leader only in an unclean election. Otherwise each partition's own
+//! raft group elects one (`partition::LeaderTable`).
 //!
 //! # To add a change of the cluster
 //!
 //! 1. `request.rs`: a [`ControllerRequest`] and a [`ControllerResponse`]; `request_bytes.rs`: their bytes, because a broker may
 //!    forward them.
-//! 2. `plan_<change>.rs`: what the leader decides, and the commands that follow; one arm in `lead.rs` calls it.
+//! 2. `plan_<change>.rs`: the active controller's decision, and the metadata records (commands) that follow from it; one arm in
+//!    `lead.rs` calls it.
 //! 3. If no existing command fits, add a [`Command`] with a new number to `command.rs`, and apply it in `state.rs`.
 
 mod access_bytes;

@@ -1,12 +1,12 @@
 //! Chooses the brokers for the replicas of a new partition.
 //!
-//! Among the brokers with room, the choice depends only on the log id,
-//! which grows by one with every partition of the cluster. So leaders go round over all
-//! brokers, and the next topic continues where the last one ended. After each round the followers are one broker further from
-//! their leader: when a broker fails, its load spreads over the others. Two replicas share a rack only if there are too few
-//! racks. A broker with a full disk gets a replica only if there are too few others, and a cordoned one never.
+//! Among the brokers with free disk space, the choice depends only on the partition's log id, which grows by one with every new
+//! partition of the cluster. So the brokers get leaders in turn, and the next topic continues where the last one ended. Each time
+//! all brokers have had a turn, the followers shift by one more broker. So when a broker fails, its load spreads over the others.
+//! Two replicas share a rack only if there are too few racks. A broker with a full disk gets a replica only if there are too few
+//! others, and a cordoned one never.
 //!
-//! A client may also choose the brokers. This file checks its lists.
+//! A client may also assign the replicas itself. This file validates such assignments.
 //!
 //! Source: Kafka `StripedReplicaPlacer`, which begins at a random broker, and `ReplicationControlManager` for the rules about
 //! lists.

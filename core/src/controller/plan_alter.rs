@@ -4,7 +4,8 @@
 //! A command holds the new value of each changed setting, so a repeated request does no harm. `config::changed` checks the
 //! values. The broker that took the request has checked that the client changes no other broker's settings.
 //!
-//! Source: Kafka `ConfigurationControlManager`; the cases are named in golden `alter-*` and `legacy-alter-*`.
+//! Source: Kafka `ConfigurationControlManager`. Tests compare with the recorded answers of a real Kafka: the cases `alter-*` and
+//! `legacy-alter-*` in `tests/golden`.
 
 use super::command::Command;
 use super::config_resource::ConfigResource;

@@ -1,9 +1,9 @@
 //! Plans changes of the cluster itself: controllers are added and removed, and brokers are unregistered.
 //!
-//! A broker repeats its request, so a change that is done already succeeds. The handlers in `api/` refuse what a client asks for
-//! without need.
+//! A broker may repeat its request to the controller, so a change that is already done counts as a success. If a client asks for
+//! a change that is already done, the handlers in `api/` refuse it.
 //!
-//! Source: KIP-853, KIP-631.
+//! The behaviour follows KIP-853, KIP-631.
 
 use super::command::Command;
 use super::request::Refusal;

@@ -1,8 +1,10 @@
 //! The controller turns CreateTopics into a metadata record (*command*) or an error for each topic.
 //!
-//! The leader plans against a state with all its proposals. So of two requests for one name only the first succeeds.
+//! The active controller checks a request against the metadata and all its uncommitted records. So if two requests create the
+//! same topic, only the first succeeds.
 //!
-//! Source: Kafka `ReplicationControlManager.createTopics`; the cases are named in golden `create-*`.
+//! Source: Kafka `ReplicationControlManager.createTopics`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `create-*` in `tests/golden`.
 
 use super::command::{Command, NewPartition, RequestId};
 use super::mentions::Mentions;

@@ -1,6 +1,7 @@
 //! The controller turns DeleteTopics into a metadata record (*command*) or an error for each topic.
 //!
-//! Source: Kafka `ControllerApis.deleteTopics`; the cases are named in golden `delete-*`.
+//! Source: Kafka `ControllerApis.deleteTopics`. Tests compare with the recorded answers of a real Kafka: the cases `delete-*` in
+//! `tests/golden`.
 
 use super::command::{Command, RequestId};
 use super::mentions::Mentions;

@@ -1,10 +1,11 @@
 //! The controller turns CreatePartitions into a metadata record (*command*) or an error for each topic.
 //!
-//! Source: Kafka `ReplicationControlManager.createPartitions`; the cases are named in golden `grow-*`. Two differences:
+//! Source: Kafka `ReplicationControlManager.createPartitions`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `grow-*` in `tests/golden`. Ottla differs from Kafka in two ways:
 //!
-//! - Kafka's handler fails if a request asks for too many partitions. This one refuses them as CreateTopics does.
-//! - Topics of coordinators keep their number of partitions. With another number, most groups would have another coordinator,
-//!   which does not know their committed offsets.
+//! - Kafka's handler fails if a CreatePartitions request asks for too many partitions. Ottla refuses them as CreateTopics does.
+//! - `__consumer_offsets` and `__transaction_state` keep their number of partitions. With another number, most groups would have
+//!   another coordinator, which does not know their committed offsets.
 
 use super::command::{Command, NewPartition, RequestId};
 use super::internal_topics::is_internal_topic;

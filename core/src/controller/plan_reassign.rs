@@ -1,9 +1,12 @@
-//! Plans AlterPartitionReassignments: sets the target of each partition, or refuses it. `assignment.rs` says how replicas then move.
+//! Plans AlterPartitionReassignments: sets the target replicas of each partition, or refuses it. `assignment.rs` says how
+//! replicas then move.
 //!
-//! Another order of the same brokers applies at once. At level 0, that is the only change.
+//! A reassignment that only reorders the same brokers takes effect at once. At feature level 0, the controller accepts no other
+//! reassignment.
 //!
-//! Source: Kafka `ReplicationControlManager.alterPartitionReassignments`, KIP-455, KIP-860; the cases are named in golden
-//! `reassign-*`. A repeated request succeeds, because the partition has that target already.
+//! Source: Kafka `ReplicationControlManager.alterPartitionReassignments`, KIP-455, KIP-860. Tests compare with the recorded
+//! answers of a real Kafka: the cases `reassign-*` in `tests/golden`. A repeated reassignment succeeds, because the partition
+//! already has those target replicas.
 
 use super::assignment::Assignment;
 use super::command::Command;

@@ -1,12 +1,13 @@
 //! The controller decides a replica's request to change which replicas of its partition vote in Raft. Kafka's controller decides
 //! AlterPartition in a similar way.
 //!
-//! A request names the epoch of the members that the replica knows, and counts only if that is the present one. It gets no
-//! answer: the replica sees the command, or asks again. Only one broker's vote changes until a leader has settled that. So any two
-//! majorities that can be at work have a voter in common.
+//! Each change of a partition's replicas or voters gets a new epoch. A replica's request names the epoch that it knows, and
+//! counts only if that is still the current one. The controller sends no response: the replica sees the change in the metadata,
+//! or asks again. Only one broker may gain or lose its vote until the leader confirms (*settles*) that change. So the old and the
+//! new majority always have a voter in common.
 //!
-//! Bytes of a request: log u64, epoch u64, then u8 1 promote (broker i32), 2 demote (broker i32), 3 settle (term u64), 4 unclean,
-//! 5 lost, 6 recovered.
+//! An encoded request has the log id (u64), the epoch (u64), and a byte for its kind. The kinds are 1 promote and 2 demote, each
+//! with a broker id (i32); 3 settle, with a Raft term (u64); 4 unclean election; 5 replica lost; 6 replica recovered.
 
 use super::assignment::Assignment;
 use super::bytes_io::{ByteReader, ByteWriter};
@@ -60,7 +61,9 @@ fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: 
         _ if !members.is_voter(from) => return None,
         VoterChange::Settle(term) => {
             members.pending.take()?;
-            members.term = members.term.max(term);
+            if !mutant.is(Mutant::SettledTermForgotten) {
+                members.term = members.term.max(term);
+            }
         }
         VoterChange::Promote(broker) | VoterChange::Demote(broker) => {
             if members.pending.replace(broker).is_some_and(|other| other != broker) && !mutant.is(Mutant::TwoVotersAtOnce) {

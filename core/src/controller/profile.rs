@@ -1,14 +1,15 @@
 //! A broker reports its profile (roles and abilities) to the controller, in addition to its registration. This file also defines
 //! the feature levels.
 //!
-//! A *level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has finalized
-//! that level, and it can finalize only what all its brokers know. So a release runs beside the one before it.
-//! - Level 0: the brokers are those of `controller.quorum.voters`, and the members of logs never change.
-//! - Level 1: brokers join and leave, and members change.
+//! A *feature level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has
+//! finalized that level, and it can finalize only what all its brokers know. So a release runs beside the one before it.
+//! - Level 0: the brokers are those of `controller.quorum.voters`, and the replicas of a partition never change.
+//! - Level 1: brokers join and leave, and replicas can move.
 //! - Level 2: the controller's log has ACLs, SCRAM users, delegation tokens and quotas.
 //!
-//! Bytes of a profile, as a part with a length: highest level u16, address text, then u8 for broker, controller, and full disk.
-//! A broker whose folders are all cordoned adds a u8 that is 1.
+//! An encoded profile begins with its length. Then come the highest feature level that the broker knows (u16), its address
+//! (text), and three flags of one byte: is a broker, is a controller, has a full disk. If all its data folders are cordoned, one
+//! more byte with the value 1 follows.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 

@@ -4,12 +4,12 @@
 //! and the broker that asks repeats it until the answer comes or the time is over. The asked broker recognises a repeated
 //! question by its id.
 //!
-//! An answer may tell of a log entry that this broker has not applied yet. It stays here until then: a client that sees the
-//! answer must find in this broker's state what it tells.
+//! The active controller's answer may depend on a metadata record that this broker has not applied yet. The broker holds the
+//! answer back until it has applied that record. So a client that gets the answer also finds the change on this broker.
 //!
-//! Knows neither brokers nor messages: the owner sends the questions.
+//! This file only keeps the list of open questions. Its caller sends them.
 //!
-//! Invariant: each question leaves exactly once, answered or expired.
+//! Invariant: each question ends exactly once, with an answer or with a timeout.
 
 use super::command::RequestId;
 use crate::ids::Index;

@@ -1,6 +1,6 @@
 //! Holds the cluster metadata that a broker finds on its disk: the last snapshot, and the committed metadata records after it.
 //!
-//! A start applies each command as it reads it, so that memory never holds all of them.
+//! At startup, the broker applies each metadata record as soon as it reads it, so that it never holds all of them in memory.
 
 use super::command::Command;
 use super::state::ClusterState;

@@ -1,7 +1,7 @@
 //! The requests to the controller, and its responses.
 //!
-//! They do not depend on versions of Kafka's protocol: the handlers in `api/` translate. A request names topics as the client
-//! did. The controller's leader alone chooses brokers, ids and errors, so two brokers never decide differently.
+//! These requests do not depend on versions of Kafka's protocol, because the handlers in `api/` translate them. A request names
+//! topics as the client did. Only the active controller chooses brokers, ids and errors, so two brokers never decide differently.
 //!
 //! Source: Kafka `ReplicationControlManager` for the errors, KIP-516 for topic ids.
 

@@ -1,15 +1,17 @@
 //! Holds the cluster metadata: the result of applying all records (*commands*) of the metadata log (log 0) in order.
 //!
-//! [`ClusterState::apply`] depends on the state and the command alone, so all brokers come to the same state. They all ignore an
-//! illegal command. Such a command comes from a race of two leaders, or from a later version.
+//! [`ClusterState::apply`] depends only on the current metadata and the record (*command*), so all brokers come to the same
+//! state. They all ignore an illegal command. Such a command comes from a race of two leaders, or from a later version.
 //!
-//! Invariants: `names`, `collisions` and `topics` hold the same topics; `logs` holds exactly their partitions; every log id is
-//! below `next_log`; every list of replicas has at least one broker, each once, and all are registered; `next_log ≥ 1`; no two
-//! logs and no two producers have the same id; a topic that is created again has no leader epoch of the topic before it, unless
-//! the controller missed more than [`LEADER_EPOCHS_AHEAD`](crate::limits::LEADER_EPOCHS_AHEAD) elections; `bytes` is the size of
-//! all topics and settings in a snapshot.
+//! Invariants of the cluster metadata:
+//! - The maps `names`, `collisions` and `topics` have the same topics, and `logs` has exactly their partitions.
+//! - Every log id is below `next_log`, which is at least 1. No two logs and no two producers have the same id.
+//! - Every partition has at least one replica. Its replicas are on different brokers, which are all registered.
+//! - A recreated topic reuses no leader epoch of the deleted one, unless the controller missed more than
+//!   [`LEADER_EPOCHS_AHEAD`](crate::limits::LEADER_EPOCHS_AHEAD) elections.
+//! - `bytes` is the size of all topics and settings in a snapshot.
 //!
-//! Source: the role of Kafka's `MetadataImage`.
+//! This state has the same role as Kafka's `MetadataImage`.
 
 mod access;
 mod bytes;

@@ -23,6 +23,8 @@ pub struct Context<'a> {
     pub settings: &'a BrokerSettings,
     /// Whether the log can take records now.
     pub room: Result<(), ErrorCode>,
+    /// The epoch in which a new transactional id begins.
+    pub first_producer_epoch: i16,
     /// The deliberate bug, if one is active.
     pub mutant: Mutant,
 }

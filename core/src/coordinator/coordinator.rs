@@ -1,8 +1,9 @@
 //! The trait that each kind of coordinator implements, so that the [`super::Runtime`] can host it.
 //!
-//! The records of one log define the state, and nothing else does: only [`Coordinator::replay`] changes it, both live and when a
-//! new leader loads the log. Requests that wait inside the coordinator, such as a member that waits for a rebalance, and timers
-//! are not part of the state. [`Coordinator::Live`] keeps them, and the broker drops it when it loses the leadership.
+//! A coordinator's state follows from the records of its partition, and from nothing else: only [`Coordinator::replay`] changes
+//! it, both live and when a new leader loads the log. Requests that wait inside the coordinator, such as a member that waits for
+//! a rebalance, and timers are not part of the state. [`Coordinator::Live`] keeps them, and the broker drops it when it loses the
+//! leadership.
 
 use super::{Context, CoordinatorChange};
 use crate::protocol::ErrorCode;

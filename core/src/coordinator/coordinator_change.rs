@@ -1,6 +1,7 @@
-//! [`CoordinatorChange`]: what happened to a group or a transaction, for the operator's log.
+//! [`CoordinatorChange`]: what happened to a group or a transaction, for the broker's log lines.
 //!
-//! Decisions collect these changes beside their records, and never read them. A heartbeat without news collects none.
+//! The coordinator collects these changes while it decides a request, but no decision depends on them. A heartbeat that changes
+//! nothing adds none.
 //!
 //! Source: the log lines of Kafka's `GroupMetadataManager`, `GroupCoordinatorService` and `TransactionCoordinator`.
 

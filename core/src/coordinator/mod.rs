@@ -14,7 +14,7 @@
 //! | `pattern` | regular expressions of clients |
 //! | `tally` | a small coordinator for tests and the simulator: it proves the runtime |
 //!
-//! Does not know connections, frames, raft and disks. The broker performs the [`Effect`]s.
+//! The coordinators know nothing of connections, Raft or disks. They return [`Effect`]s, and the broker performs them.
 
 mod answers;
 mod context;

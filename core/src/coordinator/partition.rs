@@ -1,7 +1,7 @@
 //! Maps a group id or a transactional id to a partition of `__consumer_offsets` or `__transaction_state`. The leader of that
 //! partition is the coordinator.
 //!
-//! Kafka chooses the same partition, so its tools find the records there.
+//! Ottla chooses the same partition as Kafka does, so Kafka's tools find the records of a group or transaction there.
 //!
 //! Source: Kafka `GroupCoordinatorService.partitionFor`, `TransactionStateManager.partitionFor`.
 

@@ -1,12 +1,12 @@
 //! [`Pattern`]: a regular expression in RE2's syntax, as Kafka's clients send it, for names of topics and transactional ids.
 //!
-//! The crate `regex` has RE2's syntax but for a few details, and like RE2 it needs linear time. [`translated`] changes the
-//! details:
+//! The crate `regex` has RE2's syntax but for a few details, and like RE2 it needs linear time. [`translated`] rewrites a pattern
+//! for these details:
 //!
 //! - `\Q…\E` quotes text; Java's `Pattern.quote` writes it.
 //! - In a class such as `[a[&&b]`, the characters `[`, `&`, `-` and `~` have no further meaning.
 //!
-//! Names of topics are ASCII, so `\w`, `\d` and `(?i)` are too, and `\p{…}` is refused.
+//! Topic names are ASCII. So in a pattern, `\w`, `\d` and `(?i)` apply only to ASCII, and the broker refuses `\p{…}`.
 //!
 //! A pattern matches a whole name. Its size is bounded by [`PATTERN_BYTES_MAX`] and [`COMPILED_PATTERN_BYTES_MAX`].
 

@@ -1,8 +1,8 @@
-//! [`Rig`]: a coordinator of any kind with one log, for tests. It has a clock, a log, topics and clients.
+//! [`Rig`]: runs a coordinator of any kind in tests, with a fake clock, log, topics and clients.
 //!
-//! Questions and timers go through the real [`Runtime`], and every batch is committed at once. The rig checks after each batch
-//! that a new coordinator would load the same state, from the whole log and from a compacted one. It also checks that each
-//! request gets one answer. The log is read one batch at a time.
+//! In the test rig, requests and timers go through the real [`Runtime`], and every batch is committed at once. The rig checks
+//! after each batch that a new coordinator would load the same state, from the whole log and from a compacted one. It also checks
+//! that each request gets one answer. The log is read one batch at a time.
 
 use super::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Effect, Producer, Runtime};
 use crate::config::BrokerSettings;
@@ -101,7 +101,16 @@ impl World {
         self.decisions += 1;
         let random = keyed(7, &[self.decisions]);
         let (cluster, settings) = (&self.cluster, &self.settings);
-        Context { now: self.now, random, broker: BrokerId(1), cluster, settings, room: self.room, mutant: self.mutant }
+        Context {
+            now: self.now,
+            random,
+            broker: BrokerId(1),
+            cluster,
+            settings,
+            room: self.room,
+            first_producer_epoch: 0,
+            mutant: self.mutant,
+        }
     }
 
     fn command(&mut self, command: Command) {

@@ -7,9 +7,10 @@
 //!              └──────────── lead ◄── forgotten ◄──┘
 //! ```
 //!
-//! 1. A decision is made by the newest state. Its records change the state at once, so that the next decision sees them.
-//! 2. An answer waits until everything decided before it is committed. That holds for reads, too. A deposed leader may answer
-//!    reads with an older state until it knows of its successor.
+//! 1. The coordinator decides each request by its newest state. The records of the decision change the state at once, so that the
+//!    next decision sees them.
+//! 2. A response waits until the records of all earlier decisions are committed. That holds for reads, too. A deposed leader may
+//!    answer reads with an older state until it knows of its successor.
 //! 3. When the leadership is lost, or a batch does not get into the log, the coordinator forgets everything. Nothing is rolled
 //!    back. The next leader loads the log.
 //! 4. Loading takes one slice of the log at a time. Until it is done, clients get COORDINATOR_LOAD_IN_PROGRESS.
@@ -18,10 +19,11 @@
 //! 6. A marker that ends a transaction changes the state like the records of a decision: when it is appended, and again when the
 //!    log is loaded. So it has to come through [`Runtime::append_marker`].
 //!
-//! Invariants: every question that was asked is answered exactly once; numbers of writes ascend, also over several leaderships.
+//! Invariants: the coordinator answers every request exactly once. The numbers of its writes ascend, also when the broker loses
+//! and regains the leadership.
 //!
-//! Source: Kafka `CoordinatorRuntime`. There state has versions and is rolled back; here it is loaded again, which is rare and
-//! simpler.
+//! Source: Kafka `CoordinatorRuntime`. After a failed write, Kafka rolls the coordinator's state back. Ottla loads it from the
+//! log again, which is simpler and rarely needed.
 
 use super::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Decision, Producer};
 use crate::ids::{LogId, Offset};

@@ -1,4 +1,4 @@
-//! The runtime with a log that is a vector, and commits that come when the test says so.
+//! Tests the code that runs coordinators, with a log in memory. The test decides when a record is committed.
 
 use super::super::tally::{Ask, Tally};
 use super::*;
@@ -15,7 +15,16 @@ const LOG: LogId = LogId(7);
 fn with_context<T>(room: Result<(), ErrorCode>, at: u64, run: impl FnOnce(&Context<'_>) -> T) -> T {
     let (cluster, settings) = (ClusterState::default(), BrokerSettings::default());
     let now = Now { monotonic: Instant(at), ..Now::default() };
-    run(&Context { now, random: 0, broker: BrokerId(1), cluster: &cluster, settings: &settings, room, mutant: Mutant::None })
+    run(&Context {
+        now,
+        random: 0,
+        broker: BrokerId(1),
+        cluster: &cluster,
+        settings: &settings,
+        room,
+        first_producer_epoch: 0,
+        mutant: Mutant::None,
+    })
 }
 
 fn caller(request: u64) -> Caller {

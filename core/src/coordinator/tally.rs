@@ -1,8 +1,8 @@
 //! Implements a minimal coordinator that only keeps counts. Tests and the simulator use it to check the code that runs
 //! coordinators.
 //!
-//! It is as small as a coordinator can be, and needs everything that the runtime promises: a count that forgets an answered
-//! addition, or counts one twice, gives two clients the same number.
+//! This coordinator, the *tally*, is as small as possible, but it depends on every guarantee of the code that runs coordinators.
+//! If a count forgets an acknowledged addition, or counts one twice, the clients notice it by the numbers that they get.
 
 use super::{Caller, Context, Coordinator, CoordinatorRecord, Decision};
 use crate::protocol::ErrorCode;

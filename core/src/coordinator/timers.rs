@@ -1,9 +1,9 @@
 //! [`Timers`]: deadlines by key, in memory only. Setting, moving and cancelling one costs O(log n); nothing is scanned.
 //!
-//! Heartbeats move deadlines away all the time. A timer that moves to a later time keeps its place in the order until that place
-//! is due, and only then gets its new one.
+//! Each heartbeat postpones a session timeout, so that must be cheap. A postponed timer keeps its old place in the queue. Only
+//! when that place is due does it move to its new deadline.
 //!
-//! Invariant: each timer has one place in the order, at its deadline or earlier.
+//! Invariant: each timer is in the queue once, at its deadline or earlier.
 
 use crate::time::Instant;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! Defines the data types for multiple data folders (`log.dirs`). The storage layer (the *host*) decides which folder holds a
 //! log, and moves logs between folders.
 //!
-//! The core knows only which logs it can't use. The first folder has the meta log and the controller's log, so the broker stops if
-//! that one fails.
+//! The broker's state machine does not know where its logs are, only which of them are offline. The first data folder has the
+//! Raft state of all logs (the *meta log*) and the controller's log. So the broker stops if that folder fails.
 //!
 //! Source: KIP-112, KIP-113, KIP-1066; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
 

@@ -1,13 +1,14 @@
 //! The *archive* is the older, clean part of a compacted log. Compaction writes it into separate files, and its offsets may have
 //! gaps.
 //!
-//! An archived file is a sequence of plain Kafka batches. Its sparse index has rows of about [`ROW_BYTES`]. Each row knows where
-//! its last batch ends, so a read from an offset in a gap finds the next batch.
+//! A file of the archive is a sequence of plain Kafka batches. Its sparse index has one row for about every [`ROW_BYTES`] bytes.
+//! Each row knows where its last batch ends, so a read from an offset in a gap finds the next batch.
 //!
-//! Does not know raft's indexes: `base_index` of a file is the index of the Compact entry that made it. With the base offset, it
-//! identifies the file among all files of the log.
+//! The batches of a compacted file have no positions (*indexes*) in Raft's log. Instead, the file's `base_index` is the index of
+//! the entry that ordered its compaction. Together with the base offset, it identifies the file among all files of the log.
 //!
-//! Invariants: files and rows ascend; `row.offset < row.end <= next row.offset`.
+//! Invariants: the files of an archive, and the rows of their sparse indexes, are sorted by offset and do not overlap:
+//! `row.offset < row.end <= next row.offset`.
 
 use super::archive_list::ArchiveList;
 use super::batch::Batch;

@@ -1,12 +1,12 @@
 //! Encodes and decodes the index (`.idx`) of a file that compaction wrote (an *archived file*). At startup, the broker reads the
 //! index instead of the whole file.
 //!
-//! Binary form, little-endian:
+//! The index file is little-endian, and has these parts:
 //! - version u32 = 1001, CRC-32C u32 of everything after it;
 //! - length of the file u64, hash of its batches u64;
 //! - the rows of the sparse index, up to the end of the file: offset i64, end i64, position u64, timestamp i64, CRC u32.
 //!
-//! If the index is damaged, the start reads the archived file.
+//! If the index file is damaged, the broker reads the whole compacted file at startup instead.
 
 use super::archive::{ArchivedFile, ArchivedRow};
 use super::manifest::FileRange;

@@ -1,14 +1,15 @@
 //! Lists the files and leader epochs of a log's compacted part (the *archive*). The broker stores this list on disk, and sends it
 //! to followers that copy the log.
 //!
-//! Binary form, little-endian: length u32 of everything after it, then parts. A part has a tag u16, a length u32 and its bytes.
-//! - Tag 1: the files, as in a manifest.
+//! The encoded list is little-endian. It has its length (u32), and then its parts. A part has a tag u16, a length u32 and its
+//! bytes.
+//! - Tag 1: the files, as in the description of a snapshot (`manifest.rs`).
 //! - Tag 2: leader epochs, each with the term u64, its first index u64 and the offset i64 of the next record.
 //! - Tag 3 is for the members of the partition.
 //!
-//! A list with another tag is from a later version, and this one can't use it.
+//! If the list has a part with any other tag, a later release wrote it, and this release can't use it.
 //!
-//! Invariant: the list is empty if the log start is in the live part.
+//! Invariant: the list of compacted files is empty if the log start offset lies in the uncompacted (*live*) part of the log.
 
 use super::log_start::LogStart;
 use super::manifest::{FILES_MAX, FileRange};

@@ -1,10 +1,11 @@
 //! Defines the Compact entry. A leader appends it to a partition's log to make every replica compact that log.
 //!
-//! Each such entry begins a segment, on every replica. Replicas compact the records before one of these borders, so they all
-//! compact the same ones. When the entry is committed, each replica computes the result for itself (see `compaction`).
+//! Each Compact entry begins a new segment, on every replica. A compaction always ends at such a segment boundary, so all
+//! replicas compact the same records. When the entry is committed, each replica compacts its own files (see `compaction`).
 //!
-//! The payload, big-endian: version u8 = 1, `until` u64, time i64, retention of tombstones i64. A version that computes another
-//! result needs another number.
+//! The payload of a Compact entry is big-endian: a version byte (1), the point `until` where the compaction ends (u64), the
+//! leader's time (i64), and the retention time of tombstones (i64). A release that would compute a different result must use
+//! another version.
 
 use crate::ids::Index;
 use bytes::{Buf, BufMut, Bytes, BytesMut};

@@ -1,22 +1,26 @@
 //! Compacts a log: keeps only the newest record of each key, in the already compacted part (the *archive*) and in the segments up
 //! to a given point.
 //!
-//! A value without I/O. [`Compaction::poll`] says what the broker has to read or write next, and [`Compaction::work`] computes.
-//! The work takes longer than other clients can wait, so the host does it beside the core.
+//! A compaction does no I/O itself. [`Compaction::poll`] says what the broker has to read or write next, and [`Compaction::work`]
+//! computes. That computation takes longer than clients can wait, so the server runs it outside the broker's main loop.
 //!
-//! The result follows from the records and the Compact entry alone, so all replicas get the same one, whatever their segments,
-//! memory and pace are. The phases are:
+//! The result of a compaction depends only on the records and on the leader's order to compact (the Compact entry), so all
+//! replicas get the same one, whatever their segments, memory and pace are. The phases are:
 //! 1. *Outcomes*, if there are records of transactions: finds out which were aborted.
-//! 2. *Keys*: notes the newest offset of each key in the segments. If the table is full, takes half of the keys.
-//! 3. *Copy*: writes every batch without its replaced records. If keys are left, 2 and 3 follow for them, over the result.
+//! 2. *Keys*: notes the newest offset of each key in the segments. If the keys do not fit into memory, it goes on with half of
+//!    them.
+//! 3. *Copy*: writes every batch without its replaced records. If keys are left over, phases 2 and 3 run again for them, on the
+//!    result.
 //!
-//! In the last pass, tombstones go that earlier compactions gave a delete horizon which has passed. So do markers of committed
-//! transactions without records. Records without keys go, too: they are older than the topic's `cleanup.policy=compact`.
+//! The last pass of a compaction also removes three things. It removes tombstones whose delete horizon, set by an earlier
+//! compaction, has passed. It does the same with the markers of committed transactions that have no records left. And it removes
+//! records without a key, which date from before the topic got `cleanup.policy=compact`.
 //!
 //! Invariants: the newest record of each key stays, and every record that stays keeps its offset. The files of the log stay as
 //! they are; the caller replaces them when the result is durable.
 //!
-//! Every file is compared with its hash while it is read, because damage would get into the archive with a correct CRC.
+//! The compaction checks every file against its hash while it reads the file. Otherwise it would copy damaged records into the
+//! new files, and give them a correct CRC.
 //!
 //! Source: Kafka `Cleaner`.
 

@@ -1,10 +1,10 @@
 //! The leader epochs of a log and where each begins: serves raft's `term(index)` and Kafka's OffsetForLeaderEpoch.
 //!
-//! Does not know the entries. Invariants: terms and start indexes strictly ascend; start offsets never descend. The first row is
-//! the dummy entry with which every log begins (term 1, index 1, offset 0), and no client sees it.
+//! Invariants of the list of leader epochs: Raft terms and start indexes strictly ascend, and start offsets never descend. The
+//! first row stands for the dummy entry with which every log begins (term 1, index 1, offset 0). No client sees it.
 //!
-//! Source: KIP-101, `LeaderEpochFileCache`. As there, clients do not see epochs without records (their start offset equals that
-//! of the next row).
+//! Source: KIP-101, `LeaderEpochFileCache`. As in Kafka, clients do not see a leader epoch without records, whose start offset
+//! equals that of the next epoch.
 
 use crate::ids::{Index, LeaderEpoch, Offset, Term};
 

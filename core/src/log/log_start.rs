@@ -1,13 +1,14 @@
 //! Defines the log start offset, and the Raft entry with which a leader advances it on all replicas.
 //!
 //! The leader proposes a *log start entry* with the first offset that consumers can still read. When the entry is committed, each
-//! replica works out the new start for its own segments, records it, shows it when the record is durable, and then deletes whole
-//! segments before it. So a log start never goes back, not even after a crash, and no follower's clock decides anything. A
-//! follower that lacks deleted entries gets a snapshot.
+//! replica works out the new start for its own segments, and writes it to disk. When that write is durable, the replica shows the
+//! new start to clients, and deletes whole segments before it. So a log start never goes back, not even after a crash, and no
+//! follower's clock decides anything. A follower that lacks deleted entries gets a snapshot.
 //!
-//! The payload of the entry is the offset: i64, big-endian.
+//! The payload of a log start entry is the new log start offset, as a big-endian i64.
 //!
-//! Invariant: `base_offset <= offset`, unless the log has an archive (see `archive_list`).
+//! Invariant: the base offset of the first segment is at most the log start offset, unless the log has a compacted part (see
+//! `archive_list`).
 
 use crate::ids::{Index, Offset, Term};
 use bytes::{Buf, BufMut, Bytes, BytesMut};

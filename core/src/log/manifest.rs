@@ -1,17 +1,21 @@
 //! A *manifest* describes a snapshot: the segments that a lagging follower copies from its leader. It lists those segments, and
 //! holds the state that the follower can't read from them.
 //!
-//! All entries of a manifest are committed, so the bytes never change. The leader copies nothing to make a snapshot, and the
-//! follower fetches the segments at its own pace. Each range has the hash over all entries before it, which identifies it: a
-//! range that two manifests have in common is copied once. Everything else, such as terms and the sparse index, is read from the
-//! segments during the copy.
+//! A manifest lists only committed entries, so their bytes never change. The leader copies nothing to make a snapshot, and the
+//! follower fetches the segments at its own pace. A hash over all earlier entries identifies each listed segment, so the follower
+//! copies a segment only once, even if two manifests list it. The follower rebuilds everything else, such as leader epochs and
+//! the sparse index, from the segments.
 //!
-//! Binary form, little-endian: version u32 = 1, or 2 for a log with an archive; start (see [`LogStart::encode`]), last index u64,
-//! its term u64, offset end i64, chain u64, ranges (count u32, each base offset i64, base index u64, length u64, chain u64), and
-//! in version 2 the archive (see `archive_list`). The rest of the bytes is the producer state (see `producer_bytes`), or nothing
-//! if there are no producers. In the controller's log it is the cluster's state (see `controller/state/bytes.rs`).
+//! An encoded manifest is little-endian, and has these parts:
+//! - the version (u32): 1, or 2 for a log with a compacted part;
+//! - the log start (see [`LogStart::encode`]);
+//! - the Raft index and term of the last entry (u64 each), the end offset (i64), and the hash over all entries (u64);
+//! - the number of segments (u32), and for each: base offset i64, base index u64, length u64, hash over all earlier entries u64;
+//! - in version 2, the list of compacted files (see `archive_list`);
+//! - the producer state (see `producer_bytes`), or nothing if there are no producers. The controller's log has the cluster's
+//!   metadata here (see `controller/state/bytes.rs`).
 //!
-//! Invariant: the ranges are in the order of the log, and the first one begins where the log starts.
+//! Invariant: a manifest lists the segments in the order of the log, and the first one begins where the log starts.
 
 use super::archive_list::ArchiveList;
 use super::log_start::LogStart;

@@ -1,12 +1,15 @@
 //! Lists the *members* of a log: the brokers that have a replica, and which of them vote in Raft.
 //!
-//! The controller decides them, and numbers its decisions with an epoch. A value of this type is a committed fact, so a broker may
-//! learn it from any other one. `core/decisions/2026-12-25-the-controller-decides-the-members.md` proves the rules.
+//! The controller decides the members of each log, and numbers its decisions with an epoch. Such a list is always committed, so a
+//! broker may learn it from any other broker. `core/decisions/2026-12-25-the-controller-decides-the-members.md` proves the rules.
 //!
-//! Bytes, little-endian: version u8 = 1, epoch u64, term u64, pending i32 (-1: none), count u16, then for each member: broker i32,
-//! since u64, folder u64, and a u8 that is 1 for a voter.
+//! The encoded list of members is little-endian. It has a version byte (1), the epoch (u64), the Raft term in which the last
+//! change of voters was completed (u64), the broker whose vote is changing (`pending`, i32, -1 for none), and the number of
+//! members (u16). Each member has its broker id (i32), the epoch in which it joined (`since`, u64), the id of its broker's first
+//! data folder (u64), and a byte that is 1 for a voter.
 //!
-//! Invariants: members ascend by broker; at least one voter is not pending; `pending` is a member; `since <= epoch`.
+//! Invariants: members are sorted by broker id. The broker whose vote is changing (`pending`) is a member, and at least one other
+//! member votes. No member has joined after the current epoch.
 
 use crate::ids::{BrokerId, Term};
 use bytes::{Buf, BufMut};

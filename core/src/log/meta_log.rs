@@ -1,10 +1,11 @@
 //! The *meta log* is one small local file in which a broker records the Raft terms, votes, replica sets and truncations of all
 //! its logs. It is not the cluster's metadata log.
 //!
-//! All records of a round are written with one append. A file begins with a checkpoint of the whole state. When it is full, the
-//! next file begins with the next checkpoint, and the broker deletes the old file once that is durable. Knows nothing of raft.
+//! The broker writes all records of one pass of its main loop to the meta log with one append. Each file of the meta log begins
+//! with a checkpoint of the whole state. When a file is full, the broker begins the next one, and deletes the old file once the
+//! new checkpoint is durable. This module only stores the records, and does not run Raft.
 //!
-//! A file on a byte ruler, little-endian:
+//! The diagram shows a file of the meta log with its byte positions. All numbers are little-endian:
 //!
 //! ```text
 //!  0        8         12       16       24          28       32
@@ -17,13 +18,15 @@
 //!  | u32    | u32    | u64      | u64     | `length` bytes
 //! ```
 //!
-//! `records`: number of frames in the checkpoint. Without all of them the file is ignored. `salt`: a random number that is part
-//! of every frame's CRC, so that a frame of another file never fits. `sequence`: number of the frame in the file, from 0, without
-//! gaps. `durable`: how many frames were known to be durable when this one was written. If a valid frame says so of a damaged
-//! one, the damage is no torn tail. A frame's CRC field is the upper half of a hash of (salt, CRC-32C, length) of everything
-//! after it.
+//! Each record of the meta log is in one *frame*. The fields mean:
+//! - `records`: the number of frames in the checkpoint. The broker ignores a file that lacks any of them.
+//! - `salt`: a random number that is part of every frame's CRC, so that a frame of another file never fits.
+//! - `sequence`: the number of the frame in the file, from 0, without gaps.
+//! - `durable`: how many frames were known to be durable when this one was written. If a damaged frame was among them, the damage
+//!   is real, and not just a write that a crash interrupted.
+//! - A frame's CRC field is the upper half of a hash of the salt, and of the CRC-32C and the length of the rest of the frame.
 //!
-//! Invariant: rounds become durable in order, also across files.
+//! Invariant: the appends to the meta log become durable in their order, also across files.
 
 use super::meta_state::{MetaRecord, MetaState};
 use crate::disk::FileName;

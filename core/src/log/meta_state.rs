@@ -1,13 +1,14 @@
 //! At startup, a broker rebuilds this state from its *meta log*, the local file with the Raft state of all its logs. For each log
 //! it holds the replica set, term, vote, recovery point (*durable mark*) and unfinished truncations.
 //!
-//! A *truncation* removes entries that the leader does not have (Raft section 5.3). Its record (`TruncationOpened`) is durable
-//! before the first file changes. A second record (`TruncationClosed`) follows when the files are truncated. Until that is
-//! durable, the replica acknowledges nothing that it appended after the truncation. So startup can repeat an open truncation,
-//! because it only drops unacknowledged entries. It must never repeat a closed one.
+//! A *truncation* removes entries that the leader does not have (Raft section 5.3). The broker first writes the record
+//! `TruncationOpened` to the meta log, and changes no segment until that is durable. A second record (`TruncationClosed`) follows
+//! when the files are truncated. Until that is durable, the replica acknowledges nothing that it appended after the truncation.
+//! So startup can repeat an open truncation, because it only drops unacknowledged entries. It must never repeat a closed one.
 //!
-//! An *install* replaces a log by a copy from another broker. It has a number in the same sequence and follows the same rules.
-//! Its record lists files that are already durable under the names of copies, and startup repeats an open install.
+//! An *install* replaces a log by a copy from another broker. The meta log records its beginning and its end as for a truncation,
+//! and numbers both in one sequence. The first record lists the copied files, which are already durable under temporary names. At
+//! startup, the broker repeats an install that has not ended.
 
 use super::archive_list::ArchiveList;
 use super::log_start::LogStart;

@@ -1,4 +1,4 @@
-//! Records of the meta log survive their encoding and a checkpoint.
+//! Tests that the records of the meta log, the broker's file of Raft state, are the same after encoding and after a checkpoint.
 
 use super::*;
 use crate::ids::Offset;

@@ -1,7 +1,7 @@
 //! Stores logs on disk: one log per partition replica, and one *meta log* with the Raft state of all replicas on the broker.
 //!
-//! Everything here is a state machine: it plans reads and writes as values, and the host performs them. Knows neither raft's
-//! types nor clients.
+//! This module does no I/O. It plans reads and writes as values, and the server or simulator performs them. It knows neither the
+//! types of the Raft library nor clients.
 //!
 //! | file | what |
 //! |---|---|

@@ -1,8 +1,8 @@
 //! The binary form of the producer state, in snapshots and in the file beside the segments.
 //!
-//! Little-endian: version u32 = 2, CRC-32C u32 of everything after it, log time i64. Then two lists. Each begins with its length
-//! in bytes, u32, and each of its items with its own length, u16. Readers skip what follows the fields that they know, so a later
-//! version can add some.
+//! The encoded producer state is little-endian. It has the version (u32, 2), a CRC-32C of the rest (u32), and the greatest
+//! timestamp of the log (i64). Two lists follow, as shown below. Each begins with its length in bytes, u32, and each of its items
+//! with its own length, u16. Readers skip what follows the fields that they know, so a later version can add some.
 //!
 //! ```text
 //! producers: id i64, epoch i16, time of its last entry i64, first offset of its open transaction i64 (-1: none),
@@ -13,8 +13,8 @@
 //! aborted:   producer i64, first offset i64, offset of the marker i64, last stable offset i64
 //! ```
 //!
-//! Version 1 knew no transactions: after the time came the producers without lengths, as id, epoch, time, number of batches,
-//! batches.
+//! Version 1 of the format had no transactions and no lengths. After the log's time came the producers, each as id, epoch, time,
+//! number of batches, and the batches.
 
 use super::producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 use super::producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, TransactionEnd};

@@ -1,8 +1,8 @@
-//! An entry of the log that changes the state of its producer: records, or the marker that ends a transaction.
+//! Describes a batch that changes the state of its producer: a batch of records, or the marker that ends a transaction.
 //!
-//! It has everything that the producer state needs, so that the batch is read only once.
+//! The description has everything that the producer state needs, so that the broker parses each batch only once.
 //!
-//! Invariant: the offset and index of the batch are final.
+//! Invariant: the batch already has its final offset, and its final position (*index*) in Raft's log.
 
 use super::producer_window::ProducedBatch;
 use crate::ids::Index;

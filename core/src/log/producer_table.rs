@@ -1,30 +1,31 @@
 //! The producer state of a partition, as in Kafka's `ProducerStateManager`: the last batches of each producer with an id, for
 //! idempotent writes, and the transactions of the partition.
 //!
-//! The state results from the entries of the log up to an index. It is the same on every replica, whether it was kept up to date
-//! or rebuilt from the segments. Only the list of aborted transactions begins at each replica's own log start.
+//! The producer state follows from the batches of the log up to some point. It is the same on every replica, whether it was kept
+//! up to date or rebuilt from the segments. Only the list of aborted transactions begins at each replica's own log start.
 //!
-//! The log itself decides when a producer expires, where Kafka reads a local clock. The log's *time* is the greatest timestamp of
-//! any producer's batch so far. Each entry stamps its producer with that time, and not with its own timestamps, so that a
-//! producer of old data does not expire at once (KAFKA-9144). A producer expires when the log's time has moved on by
-//! `expiration_ms`. The table checks that in steps of a sixteenth of that time. If there are too many producers, a sixteenth of
-//! them expires, those that wrote longest ago. An expired producer may start with any sequence, as in Kafka. A producer with an
-//! open transaction never expires.
+//! Kafka expires producer ids by the broker's clock. Ottla uses the timestamps in the log, so that all replicas agree. The log's
+//! *time* is the greatest timestamp of any producer's batch so far. Each batch marks its producer as active at that time, and not
+//! at the batch's own timestamps, so that a producer of old data does not expire at once (KAFKA-9144). A producer expires when
+//! the log's time has moved on by `expiration_ms`. The table checks that in steps of a sixteenth of that time. If there are too
+//! many producers, a sixteenth of them expires, those that wrote longest ago. An expired producer may start with any sequence, as
+//! in Kafka. A producer with an open transaction never expires.
 //!
-//! Timestamps can move on by days in a moment, when producers import old data. A producer that expires then may still repeat a batch,
-//! and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers that wrote last never expire by time.
+//! Producer ids expire by the timestamps in the log, and these can advance by days in a moment when producers import old data. A
+//! producer that expires then may still repeat a batch, and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers
+//! that wrote last never expire by time.
 //!
-//! A client can push the log's time forward by at most `message.timestamp.after.max.ms` (an hour by default). Markers have the
-//! time of a broker, which no setting limits, so they do not push it.
+//! A client can push the log's time, by which producer ids expire, ahead by at most `message.timestamp.after.max.ms` (an hour by
+//! default). Transaction markers carry a broker's time, which no setting limits. So they do not advance the log's time.
 //!
-//! Consumers that read only committed records need the *aborted transactions* of what they read. Those that ended before the log
-//! start are forgotten. Open and aborted transactions have a bound, so the leader asks [`ProducerTable::has_room`] before a new
-//! one.
+//! Consumers with `read_committed` need the list of *aborted transactions* among the records that they read. The table forgets
+//! transactions that ended before the log start offset. Open and aborted transactions have a bound, so the leader asks
+//! [`ProducerTable::has_room`] before a new one.
 //!
-//! Does not know the commit index. The owner applies only entries that will never be truncated.
+//! The table does not know which batches are committed. Its owner must apply only batches that will never be truncated.
 //!
-//! Invariants: `heard_ms ≤ time_ms` of every producer. `open` has exactly the producers with an open transaction. Aborted
-//! transactions are in the order of their markers.
+//! Invariants: no producer was last active (`heard_ms`) after the log's time (`time_ms`). The set `open` has exactly the
+//! producers with an open transaction. Aborted transactions are in the order of their markers.
 
 use super::producer_entry::{EntryKind, ProducerEntry};
 use super::producer_window::{ProducerStatus, ProducerWindow};

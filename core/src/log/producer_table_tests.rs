@@ -1,4 +1,4 @@
-//! When producers expire, and which aborted transactions a consumer learns.
+//! Tests when producer ids expire, and which aborted transactions a consumer gets in its Fetch response.
 
 use super::*;
 use crate::limits::PRODUCERS_PER_PARTITION_MAX;

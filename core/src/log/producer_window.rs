@@ -1,13 +1,14 @@
 //! The state of one producer: its epoch, its transaction, and its last batches by sequence number.
 //!
-//! A repeated batch has exactly the same range of sequences and the same epoch as one of the last batches. The first entry of a
-//! newer epoch removes those of older ones. This code does not judge batches: they are in the log already.
+//! A batch is a duplicate if it has the same epoch and exactly the same sequence numbers as one of the producer's last batches.
+//! The first batch of a newer epoch replaces those of older epochs. This code only remembers batches that are already in the log,
+//! and rejects none.
 //!
-//! A transaction is open from the first batch with the transactional bit to the next marker. With transaction version 2 (KIP-890)
-//! the marker has the next epoch, so it also refuses late batches of the transaction that it ended.
+//! A producer's transaction is open from its first transactional batch to its next marker. With transaction version 2 (KIP-890)
+//! the marker has the next epoch, so the leader then refuses late batches of the transaction that it ended.
 //!
-//! Sequences are numbered per producer id, epoch and partition, from 0 to 2147483647 and then from 0 again. A batch may cross
-//! that border. Source: KIP-98; Kafka `ProducerStateEntry`, `DefaultRecordBatch.incrementSequence`.
+//! Sequences are numbered per producer id, epoch and partition, from 0 to 2147483647 and then from 0 again. A batch may wrap
+//! around in the middle. Source: KIP-98; Kafka `ProducerStateEntry`, `DefaultRecordBatch.incrementSequence`.
 
 use super::producer_entry::{EntryKind, ProducerEntry};
 use crate::ids::{Index, Offset};

@@ -1,8 +1,8 @@
 //! Tracks whether a replica remembers its *promises*: the votes that it cast and the entries that it acknowledged.
 //!
-//! Raft is safe only while no voter forgets either. A broker that lost its disk has forgotten both. `raft/recalls.rs` says how
-//! its replicas find out what they may have promised. The meta log keeps the result ([`Promises`]), so that a crash does not undo
-//! it.
+//! Raft is safe only while no voter forgets its votes or its acknowledgements. A broker that lost its disk has forgotten both.
+//! `raft/recalls.rs` says how its replicas find out what they may have promised. The broker writes the result ([`Promises`]) to
+//! its file of Raft state, so that a crash does not undo it.
 
 use crate::ids::{Index, Term};
 

@@ -1,18 +1,21 @@
 //! The log of one partition replica, as segments of plain Kafka batches. It is also raft's log: the raft entry at `index` is
 //! exactly one batch.
 //!
-//! The log is a value. It plans appends, truncations and reads, and the caller reports what the disk did. It does not know raft's
-//! types or the leader, and of commits only what [`ReplicaLog::settle`] says. Entries that take no offset are private control
-//! batches (see `batch`).
+//! The log does no I/O. It plans appends, truncations and reads, and the caller reports what the disk did. It does not know the
+//! Raft library or the leader, and learns of commits only through [`ReplicaLog::settle`]. Raft's own entries take no Kafka
+//! offset: the log stores them as control batches that no client sees (see `batch`).
 //!
-//! Raft sees only the segments, the *live part*. If the log is compacted, its older records are in the archive (see `archive`).
+//! Raft sees only the uncompacted segments of a log, its *live part*. In a compacted log, the older records are in separate
+//! files, the *archive* (see `archive`).
 //!
-//! Invariants, of the live part:
-//! - `settled <= last_index` and `written_index <= last_index`.
-//! - Offsets are dense: each batch starts where the one before it ended. Terms never descend. Segments are contiguous in index
+//! Invariants of the uncompacted (*live*) part of a log:
+//! - Neither the last committed entry (`settled`) nor the last written one (`written_index`) is after the last entry
+//!   (`last_index`).
+//! - Offsets have no gaps: each batch starts where the one before it ended. Terms never descend. Segments are contiguous in index
 //!   and offset.
-//! - The tail in memory ends at `last_index` and has at least everything above `written_index`.
-//! - `first segment's base offset <= log start <= settled end`, or the log start is in the archive.
+//! - The entries in memory end with the last entry, and include all that are not written yet.
+//! - The log start offset lies between the first segment's base offset and the end of the committed entries, or in the compacted
+//!   part.
 
 mod archived;
 mod by_time;

@@ -1,24 +1,24 @@
 //! Rebuilds a log from its segments at startup.
 //!
-//! Reads the segments in order and checks each batch: structure, CRC, dense offsets, ascending terms. The first error ends the
-//! log:
-//! - At or below the recorded durable mark it is damage, and the broker must not start.
-//! - Above the mark it is a torn tail: writes that the broker never acknowledged. The scan truncates them and everything after
-//!   them.
+//! At startup, the scan reads the segments in order. It checks each batch for its structure, its CRC, gaps in the offsets, and
+//! ascending Raft terms. The first error ends the log:
+//! - If the error is at or below the recovery point (the *durable mark*), the disk is damaged, and the broker must not start.
+//! - Above the recovery point, a crash has interrupted writes that the broker never acknowledged (a *torn tail*). The scan
+//!   truncates them and everything after them.
 //!
-//! Entries above the mark are read past the page cache, which may show entries that an fsync failed to write and that no later
-//! fsync will write. An open truncation (see `meta_state`) ends the log before its index in any case. The scan only plans
-//! repairs; the group waits for them before its first append.
+//! The scan reads the entries above the recovery point directly from the disk. The page cache might show entries that a failed
+//! fsync never wrote, and that no later fsync will write. If a crash interrupted a truncation (see `meta_state`), the log ends at
+//! that point in any case. The scan only plans the repairs. The replica waits for them before its first append.
 //!
 //! **Complete segments.** A complete, committed segment has an index file. The scan reads that instead of the segment, as long as
 //! all earlier segments have one too and the recorded producer state includes them. The broker finds damage in such a segment
 //! when it reads the segment for a client or follower.
 //!
-//! **The controller's log.** Its producer file has the cluster's state instead, and commands up to that point are not applied
-//! again. The caller takes state and commands while the scan runs, so that startup never has all of them in memory.
+//! **The controller's log.** In place of producer state, it has a snapshot of the cluster's metadata. The broker applies that
+//! snapshot and the later records while the scan runs, so that it never has all of them in memory.
 //!
-//! **Snapshots.** An open install (see `meta_state`) is performed again: the scan reads its segments, whichever name they have,
-//! and ignores all others. The same scan also checks a log while it is copied from another broker.
+//! **Snapshots.** If a crash interrupted the installation of another broker's segments (see `meta_state`), the scan completes it.
+//! It reads only the copied segments, under their temporary or final names. It also checks a log during the copy.
 
 mod archive;
 mod repairs;
@@ -567,7 +567,7 @@ impl LogScan {
     pub(crate) fn finish(mut self) -> Scanned {
         self.forget_indexes();
         self.log.drop_empty_segment();
-        self.remove.extend(self.archive.take_unusable());
+        self.remove.extend(self.archive.take_unusable().into_iter().filter(|_| !self.mutant.is(Mutant::HalfIndexKept)));
         self.log.set_archive(self.archive.finish());
         // An empty file at the end is a segment whose first append was lost. The next append needs its name.
         for (number, found) in self.files.iter().enumerate() {

@@ -1,7 +1,8 @@
 //! One segment of a log: a file of batches, and a sparse index of it in memory.
 //!
-//! Does not have the bytes. Batch k of the file has index `base_index + k`. A row of the index describes the batches up to the
-//! next row, about [`INDEX_INTERVAL_BYTES`] of them. Invariant: `written <= length`.
+//! This struct does not hold the segment's bytes. Batch k of the file has the position `base_index + k` in Raft's log. Each row
+//! of the sparse index describes the batches up to the next row, about [`INDEX_INTERVAL_BYTES`] bytes of them. Invariant: the
+//! written bytes never exceed the segment's length.
 
 use super::batch::Batch;
 use crate::disk::FileName;

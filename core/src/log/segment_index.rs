@@ -1,6 +1,6 @@
 //! The index file (`.idx`) of a complete segment. Startup reads it instead of the segment.
 //!
-//! Binary form, little-endian:
+//! The index file is little-endian, and has these parts:
 //! - version u32 = 3, CRC-32C u32 of everything after it;
 //! - length of the segment u64, greatest and first timestamp i64, hash of all entries before the segment u64 and after it u64,
 //!   end offset i64, last index u64, time of the Compact entry with which the segment begins i64 (-1 for none; not in version 2);
@@ -8,8 +8,8 @@
 //! - the rows of the sparse index, up to the end of the file: offset i64, index u64, position u64, timestamp i64, offset of the
 //!   timestamp i64, position of the mark u32 (2^32 - 1 for none), CRC of the mark u32.
 //!
-//! The file does not say what the entries mean. So the code that writes it makes sure that log starts and producer state are
-//! recorded elsewhere. If the file is damaged, the start reads the segment.
+//! The index file has neither the log start offset nor the producer state. So the broker writes it only after it has stored both
+//! elsewhere. If the index file is damaged, the broker reads the segment at startup instead.
 //!
 //! Source: Kafka's `.index`, `.timeindex` and `leader-epoch-checkpoint`.
 

@@ -1,7 +1,7 @@
 //! Keeps the newest entries of a log in memory, so that followers and consumers at the end of the log need no disk read.
 //!
-//! A contiguous run that ends with the last entry of the log. If it exceeds its budget, the oldest entries go, but never one that
-//! is not in the page cache yet.
+//! The entries in memory (the *tail*) have no gaps, and end with the last entry of the log. If they exceed their memory budget,
+//! the broker drops the oldest ones, but never one that is not in the page cache yet.
 
 use crate::ids::{Index, Offset};
 use bytes::Bytes;

@@ -1,8 +1,8 @@
 //! Finds a record by its timestamp, for ListOffsets. The search runs outside the broker's main loop, because it decompresses
 //! batches.
 //!
-//! Works on bytes that were read before, and knows neither logs nor leaders. The caller checks the result against the log's
-//! present state. Source: Kafka `FileRecords.searchForTimestamp`, KIP-79, KIP-734.
+//! The search works on batches that the broker has already read, and knows neither logs nor leaders. The caller checks the result
+//! against the log's present state. Source: Kafka `FileRecords.searchForTimestamp`, KIP-79, KIP-734.
 
 use super::replica_log::RecordRun;
 use crate::ids::{LeaderEpoch, Offset};

@@ -1,13 +1,14 @@
 //! Tracks appended batches, in log order, while a request or coordinator waits for their acknowledgement.
 //!
-//! An asker waits until the leader has written its batch (acks=1), or until the batch is committed and enough replicas hold it
-//! (acks=all). It stops waiting when too few replicas are in sync, when this broker stops leading, or when the log is truncated
-//! below the batch. Knows nothing of connections or wire formats.
+//! A request or coordinator waits until the leader has written its batch (acks=1), or until the batch is committed and enough
+//! replicas hold it (acks=all). It stops waiting when too few replicas are in sync, when this broker stops leading, or when the
+//! log is truncated below the batch. This queue knows nothing of connections or wire formats.
 //!
-//! A repeated batch waits like the one it repeats, for the same index.
+//! If an idempotent producer sends a batch again, the duplicate waits for the acknowledgement of the original batch.
 //!
-//! Invariants: indexes ascend within a queue, strictly except for repeated batches; each asker leaves exactly once.
-//! Source: Kafka's `DelayedProduce`; here order makes a queue enough, no watch lists.
+//! Invariants: each queue of waiting batches is in the order of the log, and only a duplicate has the same position as another
+//! batch. Each waiting request leaves its queue exactly once. Kafka's `DelayedProduce` needs watch lists for this task; here the
+//! order of the log makes a queue enough.
 
 use super::Asker;
 use crate::ids::{Index, Offset, Term};

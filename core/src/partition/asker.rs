@@ -1,9 +1,10 @@
 //! [`Asker`] identifies the client request or coordinator that waits for an append or a disk read, so that the broker can deliver
 //! the result.
 //!
-//! Clients wait with a parked request. A coordinator waits inside this broker: for its own records, or for the log that it loads.
+//! A client's request waits as in Kafka's purgatory (it is *parked*). A coordinator waits for the append of its own records, or
+//! for a read of the partition that it loads.
 //!
-//! Knows neither requests nor coordinators. If they have ended when the answer comes, the broker drops it.
+//! An `Asker` is only an id. If its request or coordinator is gone when the result arrives, the broker drops the result.
 
 use crate::ids::{BrokerId, LogId, Offset};
 

@@ -1,14 +1,15 @@
 //! Each broker keeps a table with the leader of every partition, to answer Metadata requests. This file also defines the message
 //! with which leaders update the tables of other brokers.
 //!
-//! Every broker answers Metadata for all partitions, also for those without a replica on it. So each leader sends all brokers the
-//! logs that it leads: the changes every [`SPREAD_MS`], and all of them every [`REPEAT_MS`] and when a broker connects, because a
-//! message may get lost. The table does not know topics, endpoints or replica sets; those come from the controller.
+//! Every broker answers Metadata for all partitions, also for those without a replica on it. So each leader tells all brokers
+//! which partitions it leads. It sends the changes every [`SPREAD_MS`], and the whole list every [`REPEAT_MS`] and when a broker
+//! connects, because a message may get lost. The table does not know topics, endpoints or replica sets; those come from the
+//! controller.
 //!
-//! Invariant: the term of an entry never goes back. Within one term there is at most one leader (Raft section 5.2), so the
-//! higher term wins and, within a term, the leader's latest message.
+//! Invariant: a partition's Raft term (its leader epoch) never goes back in this table. A term has at most one leader (Raft
+//! section 5.2). So a message with a higher term wins, and within a term, the leader's latest message wins.
 //!
-//! Message, little-endian, entries back to back:
+//! A leader's message has one entry for each partition, back to back. All numbers are little-endian:
 //! ```text
 //! 0        8       16      20          22
 //! +--------+-------+-------+-----------+----------------+
@@ -16,7 +17,8 @@
 //! | u64    | u64   | i32   | u16       | i32 each       |
 //! +--------+-------+-------+-----------+----------------+
 //! ```
-//! `leader` is -1 for none. Source: the role of Kafka's `LeaderAndIsr` in metadata, KIP-951 for the hints made of it.
+//! The field `leader` is -1 if the partition has no leader. The table has the role of `LeaderAndIsr` in Kafka's metadata. The
+//! broker also takes the leader hints of KIP-951 from it.
 
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Term};
 use bytes::{Buf, BufMut, Bytes, BytesMut};

@@ -1,9 +1,9 @@
 //! Tracks the replicas that are offline because a data folder failed on a running broker. Metadata responses report them.
 //!
-//! A broker with a failed data folder repeats its list, and the others forget a list that they no longer hear. So a lost message
-//! and a restart need no rule. Nothing but Metadata depends on the table.
+//! A broker with a failed data folder keeps sending the list of its offline replicas. The other brokers forget a list that stops
+//! coming. So lost messages and restarts need no special handling. Only Metadata responses depend on this table.
 //!
-//! Message: the ids of the logs, u64 little-endian each.
+//! The message about offline replicas has the ids of their logs, each as a little-endian u64.
 
 use crate::ids::{BrokerId, LogId};
 use crate::time::Instant;

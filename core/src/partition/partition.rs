@@ -5,7 +5,7 @@
 //!
 //! The partition's raft group owns the log and the high watermark, and knows which broker leads.
 //!
-//! Invariant: a batch is in exactly one state: collected in this round, appended to the log, or answered.
+//! Invariant: a batch is in exactly one state: collected in this pass of the main loop, appended to the log, or answered.
 
 use super::{AckQueue, Asker, Producers, Round, Traffic};
 use crate::config::{CompressionType, TimestampType, TopicSettings};
@@ -165,6 +165,12 @@ impl Partition {
     #[must_use]
     pub fn has_pending(&self) -> bool {
         !self.pending.is_empty()
+    }
+
+    /// Whether any asker waits for a batch.
+    #[must_use]
+    pub fn has_askers(&self) -> bool {
+        !self.acks.is_empty() || !self.pending.is_empty()
     }
 
     /// Everybody who waits for a batch, collected or appended.

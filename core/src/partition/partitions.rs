@@ -1,12 +1,13 @@
 //! Holds all partitions that have a replica on this broker, indexed by log id.
 //!
-//! What belongs to one partition lives in [`Partition`] and goes with it. This file adds the two work lists of a round:
-//! partitions that collect batches, and partitions whose acks=all askers wait for more replicas than a commit proves.
+//! The state of each partition is in its [`Partition`]. This file adds two work lists for the broker's main loop. One has the
+//! partitions that have collected batches to append. The other has the partitions where requests with acks=all wait for more
+//! replicas than a Raft commit proves.
 //!
-//! At a start the logs are there before this broker knows which topics they belong to. Until then only their producers are kept
-//! here.
+//! At startup, the broker loads its logs before it knows which topics they belong to. Until it knows that, this struct keeps only
+//! the producer state of each log.
 //!
-//! Invariant: a log has either a partition or producers without one.
+//! Invariant: each log has either a [`Partition`], or only its producer state while its topic is unknown, but never both.
 
 use super::{Partition, PendingBatch, Producers, Traffic};
 use crate::ids::LogId;

@@ -1,17 +1,19 @@
 //! Tracks the producer ids and transactions of one partition. The leader uses this state to accept an entry, detect a duplicate,
 //! or reject it.
 //!
-//! A [`ProducerTable`] has the committed entries. A list of deltas, by raft index, has those that are not committed: a commit
-//! moves the oldest deltas into the table, a truncation drops the newest. Followers keep both, too, but never judge: they append
-//! what the leader sends. The leader judges by both parts, in the order of the log, entries of the same round included.
+//! The producer state has two parts. A [`ProducerTable`] covers the committed batches. A list of *deltas* has one element for
+//! each uncommitted batch. A commit moves the oldest deltas into the table, and a truncation drops the newest. The leader checks
+//! each new batch against both parts, in the order of the log. Followers keep both parts, too, but append whatever the leader
+//! sends.
 //!
-//! Does not know the log or the clients. The broker reports every entry with a producer id, every commit and every truncation.
+//! The producer state does not read the log itself. The broker reports to it every batch with a producer id, every commit and
+//! every truncation.
 //!
-//! Invariants: `commit < index of the first delta < … < index of the last ≤ last index of the log`; `newest` names exactly the
-//! producers that have a delta; `opening` counts the deltas that open a transaction.
+//! Invariants: the deltas (the changes by uncommitted batches) are in the order of the log, between the last committed entry and
+//! the last entry. `newest` names exactly the producers that have a delta. `opening` counts the deltas that open a transaction.
 //!
-//! Source: KIP-98, KIP-360, KIP-890; Kafka `ProducerAppendInfo`, `ProducerStateEntry`. Rules as observed of Kafka 4.3.1 (`idem-*`,
-//! `txn-produce-*` and `tv2-produce-*` of the wire goldens):
+//! Source: KIP-98, KIP-360, KIP-890; Kafka `ProducerAppendInfo`, `ProducerStateEntry`. The leader follows these rules, as Kafka
+//! 4.3.1 does in the cases `idem-*`, `txn-produce-*` and `tv2-produce-*` of `tests/golden`:
 //!
 //! | the producer's newest entry here | its next batch | verdict |
 //! |---|---|---|
@@ -23,8 +25,9 @@
 //! | of the same epoch | the next sequence; 0 follows 2147483647 | new |
 //! | of the same epoch | any other | OUT_OF_ORDER_SEQUENCE_NUMBER |
 //!
-//! A new batch outside of transactions gets INVALID_TXN_STATE while the producer has a transaction open. One that opens a
-//! transaction gets POLICY_VIOLATION if the partition has no room for it; the client then aborts. Coordinators number no batches.
+//! A producer with an open transaction gets INVALID_TXN_STATE for a new batch that is not transactional. A batch that opens a
+//! transaction gets POLICY_VIOLATION if the partition has reached its limit of transactions, and the client then aborts. The
+//! batches that coordinators write have no sequence numbers.
 //!
 //! | the producer here | a marker | verdict |
 //! |---|---|---|
@@ -34,9 +37,9 @@
 //! | had its last marker in the same epoch, and with the same time or a later one | a coordinator's | repeated |
 //! | anything else | any | new |
 //!
-//! A coordinator sends a marker again until it has an answer. So a marker may come when the producer's next transaction has begun,
-//! and it must not end that one. The epochs don't tell: with transaction version 0, all transactions of a producer have the same one. So
-//! each marker has the time when the coordinator decided the end, and these times ascend.
+//! A coordinator sends a transaction marker again until it has an answer. So a marker may come when the producer's next
+//! transaction has begun, and it must not end that one. The epochs don't tell: with transaction version 0, all transactions of a
+//! producer have the same one. So each marker has the time when the coordinator decided the end, and these times ascend.
 
 use super::Asker;
 use crate::ids::{Index, Offset};

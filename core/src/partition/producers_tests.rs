@@ -1,5 +1,5 @@
-//! Rules case by case (names of the golden cases in the comments), and any sequence of events against a model that remembers
-//! everything.
+//! Tests the rules for idempotent and transactional producers case by case. The comments name the cases in `tests/golden`, which
+//! has Kafka's recorded answers. Random sequences of events are compared with a model that forgets nothing.
 
 use super::*;
 use crate::random::Random;

@@ -1,8 +1,8 @@
 //! The leader sorts the batches of one Raft proposal into new batches, duplicates and rejected batches.
 //!
-//! Batches are judged when the proposal is made and not when the request comes in, because only then the order of the log is
-//! known. Of several batches in one round each is judged after those before it. A new batch is remembered at the place it will
-//! get. A repeated one waits for the entry it repeats and is answered with that entry's offset.
+//! The leader checks sequence numbers when it hands batches to Raft, not when a request arrives, because only then is their order
+//! in the log known. It checks each batch against the ones before it, also within one proposal. It remembers a new batch with the
+//! position that the batch will get. A duplicate waits for the original batch, and is answered with that batch's offset.
 //!
 //! Source: Kafka `UnifiedLog.analyzeAndValidateProducerState`; the rules are in `partition::producers`.
 

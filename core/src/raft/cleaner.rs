@@ -1,12 +1,13 @@
 //! A broker compacts one log at a time, because compactions share its disk and memory. A compaction pauses for as long as it
 //! waited for the disk. Its computation needs no pause, because it runs on a low-priority thread.
 //!
-//! A compaction needs as much free space as the result. When space runs out, it ends and deletes its files, because metadata, votes and
-//! deletions need the rest. The next one begins after [`ROOM_PAUSE_MS`].
+//! A compaction needs as much free disk space as its result takes. When space runs out, it stops and deletes its new files,
+//! because metadata, votes and deletions need the rest. The next one begins after [`ROOM_PAUSE_MS`].
 //!
-//! Knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
+//! This file only schedules compactions, and knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
 
 use crate::ids::LogId;
+use crate::mutant::Mutant;
 use crate::time::Instant;
 
 /// Milliseconds without a compaction after one that found too little free space. It would probably fill the disk again.
@@ -66,9 +67,9 @@ impl Cleaner {
     }
 
     /// Whether a compaction has to end for lack of space.
-    pub(crate) fn is_out_of_room(&mut self, now: Instant) -> bool {
+    pub(crate) fn is_out_of_room(&mut self, now: Instant, mutant: Mutant) -> bool {
         if self.is_disk_full {
-            self.pause_until = now.plus_ms(ROOM_PAUSE_MS);
+            self.pause_until = now.plus_ms(if mutant.is(Mutant::CompactionRestsLong) { 600_000 } else { ROOM_PAUSE_MS });
         }
         self.is_disk_full
     }

@@ -1,10 +1,11 @@
 //! Messages between a leader and a follower that copies its segments (a snapshot).
 //!
-//! The follower asks for one part after the other, and repeats a question that got no answer. The leader answers with bytes, or
-//! not at all if it has none yet. Either side can end the copy. Each message names group, term and last entry of the snapshot, so
-//! that a late message is recognized.
+//! The follower asks for one part of the segments after the other, and repeats a request that got no answer. The leader answers
+//! with bytes, or not at all if it has none yet. Either side can end the copy. Each message names the log, the Raft term and the
+//! last entry of the snapshot, so that a late message is recognized.
 //!
-//! Binary form, little-endian: kind u8, group u64, term u64, last index u64, then of
+//! These messages are little-endian. Each has its kind (u8), the log id (u64), the Raft term (u64) and the snapshot's last index
+//! (u64). The rest depends on the kind:
 //! - 1 `Ask`: base offset i64 and base index u64 of the segment, position u64, length u32;
 //! - 2 `Part`: base index u64, position u64, CRC-32C u32 of the bytes, the bytes;
 //! - 3 `Over`: 1 if the snapshot was installed, else 0.

@@ -1,6 +1,7 @@
 //! Numbers the disk operations of the replication layer, and remembers which part of that layer waits for each.
 //!
-//! The numbers ascend, so the owners form a queue whose front is the oldest open operation.
+//! The operations get ascending numbers, so a simple queue is enough to find the code that waits for each. Its front is the
+//! oldest open operation.
 
 use crate::disk::{DiskAction, DiskOp};
 use crate::ids::{BrokerId, DiskId, LogId};

@@ -5,7 +5,7 @@
 //! every batch, and drops the whole frame if anything is wrong. Raft's protobuf form never leaves the process, so the broker
 //! never parses protobuf from outside.
 //!
-//! On a byte ruler, little-endian:
+//! The diagram shows a frame with its byte positions. All numbers are little-endian:
 //!
 //! ```text
 //!  0         1        2    4            8
@@ -23,22 +23,24 @@
 //!  | = 2 |      |         | u32     |
 //! ```
 //!
-//! `type`: the number of raft's message type. `flags`: 1 = rejected, 2 = campaign by transfer. `payload` depends on the type:
+//! In the header of a Raft message, `type` is the Raft library's number for the message type. In `flags`, 1 means rejected, and 2
+//! marks a vote request after a leadership transfer. The payload depends on the type:
 //! - An append has the batches of its entries back to back, byte for byte as in the leader's segment. Entry k has index `index +
 //!   1 + k` and the term in its batch.
-//! - A snapshot has its manifest (`log/manifest.rs`). `index` and `log term` are those of its last entry.
+//! - A snapshot has its list of segments (`log/manifest.rs`). `index` and `log term` are those of its last entry.
 //! - Other messages have none.
 //!
-//! The sender's epoch of the members is in `reject hint` of messages about votes, and in `commit term` of all others. In a leader's
-//! messages, `reject hint` is the epoch in which the receiving replica began (`group/membership.rs`).
+//! Each change of a partition's replicas has an epoch, and Raft messages carry the sender's epoch in a field that they do not
+//! otherwise need. Messages about votes use `reject hint`, and all others use `commit term`. In a leader's messages, `reject
+//! hint` has the epoch in which the receiving replica was added (`group/membership.rs`).
 //!
-//! Sender and receiver are those of the connection.
+//! A frame does not name its sender and its receiver. The connection that carries it identifies both.
 
 use super::ControlMessage;
 use crate::ids::{BrokerId, LogId, NUMBER_MAX, Term};
 use crate::limits::PEER_FRAME_BYTES_MAX;
 use crate::log::walk_run;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
 
 const VERSION: u8 = 1;
@@ -55,6 +57,8 @@ const TRANSFER_CONTEXT: &[u8] = b"CampaignTransfer";
 /// memory.
 const SMALL_RUN_BYTES: usize = 4 * 1024;
 const LARGE_FRAME_BYTES: usize = 64 * 1024;
+/// The decoder reserves memory for at most so many messages before it has checked them.
+const MESSAGES_RESERVED_MAX: usize = 64;
 
 /// Why the broker dropped a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +76,8 @@ pub(crate) enum PeerMessage {
 /// A frame under construction.
 #[derive(Debug, Default)]
 pub(crate) struct FrameBuilder {
-    headers: BytesMut,
+    /// Keeps its memory from one frame to the next.
+    headers: Vec<u8>,
     payloads: Vec<Bytes>,
     bytes: usize,
 }
@@ -89,9 +94,7 @@ impl FrameBuilder {
 
     fn begin(&mut self) {
         if self.headers.is_empty() {
-            // Most frames have one message.
-            self.headers.reserve(FRAME_HEADER + RAFT_HEADER);
-            self.headers.put_slice(&[VERSION, 0, 0, 0, 0, 0, 0, 0]);
+            self.headers.extend_from_slice(&[VERSION, 0, 0, 0, 0, 0, 0, 0]);
             self.bytes = FRAME_HEADER;
         }
     }
@@ -126,10 +129,8 @@ impl FrameBuilder {
         header[4..8].copy_from_slice(&size.to_le_bytes());
         let numbers =
             [log_id.0, message.term, message.index, message.log_term, message.commit, message.commit_term, message.reject_hint];
-        for (field, number) in header[8..].chunks_exact_mut(8).zip(numbers) {
-            field.copy_from_slice(&number.to_le_bytes());
-        }
-        self.headers.put_slice(&header);
+        header[8..].copy_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
+        self.headers.extend_from_slice(&header);
         self.bytes += RAFT_HEADER + length;
         true
     }
@@ -137,8 +138,8 @@ impl FrameBuilder {
     /// Adds a message of another module.
     pub(crate) fn other(&mut self, kind: u8, body: Bytes) {
         self.begin();
-        self.headers.put_slice(&[TAG_OTHER, kind, 0, 0]);
-        self.headers.put_u32_le(u32::try_from(body.len()).expect("the outbox bounds messages"));
+        self.headers.extend_from_slice(&[TAG_OTHER, kind, 0, 0]);
+        self.headers.extend_from_slice(&u32::try_from(body.len()).expect("the outbox bounds messages").to_le_bytes());
         self.bytes += OTHER_HEADER + body.len();
         if !body.is_empty() {
             self.payloads.push(body);
@@ -147,11 +148,12 @@ impl FrameBuilder {
 
     /// Takes out the frame's slices. The builder is empty afterwards.
     pub(crate) fn finish(&mut self) -> Vec<Bytes> {
-        let mut headers = self.headers.split();
+        let headers = &mut self.headers;
         let length = u32::try_from(headers.len() - FRAME_HEADER).expect("a frame's headers are below 4 GiB");
         headers[4..8].copy_from_slice(&length.to_le_bytes());
         let mut slices = Vec::with_capacity(1 + self.payloads.len());
-        slices.push(headers.freeze());
+        slices.push(Bytes::copy_from_slice(headers));
+        headers.clear();
         slices.append(&mut self.payloads);
         self.bytes = 0;
         slices
@@ -170,9 +172,9 @@ pub(crate) fn decode(from: BrokerId, to: BrokerId, frame: &Bytes) -> Result<Vec<
     if headers_length > frame.len() - FRAME_HEADER {
         return Err(FrameError("its headers are cut short"));
     }
-    let headers = frame.slice(FRAME_HEADER..FRAME_HEADER + headers_length);
+    let headers = &frame[FRAME_HEADER..FRAME_HEADER + headers_length];
     let mut payloads = frame.slice(FRAME_HEADER + headers_length..);
-    let mut messages = Vec::new();
+    let mut messages = Vec::with_capacity(headers_length.div_ceil(RAFT_HEADER).min(MESSAGES_RESERVED_MAX));
     let mut at = 0;
     while at < headers.len() {
         let size = match headers[at] {
@@ -218,8 +220,8 @@ fn decode_raft(header: &[u8], payload: &Bytes) -> Result<(LogId, Message), Frame
         return Err(FrameError("a header has unknown flags"));
     }
     let mut numbers = [0u64; 7];
-    for (number, field) in numbers.iter_mut().zip(header[8..].chunks_exact(8)) {
-        *number = u64::from_le_bytes(field.try_into().expect("chunks of eight"));
+    for (number, field) in numbers.iter_mut().zip(header[8..].as_chunks().0) {
+        *number = u64::from_le_bytes(*field);
         if *number > NUMBER_MAX {
             return Err(FrameError("a number is out of range"));
         }
@@ -390,7 +392,7 @@ mod tests {
         let frame = sample();
         let mut random = Random::stream(1, 1);
         for _ in 0..20_000 {
-            let mut bytes = BytesMut::from(&frame[..]);
+            let mut bytes = bytes::BytesMut::from(&frame[..]);
             for _ in 0..random.between(1, 4) {
                 let at = usize::try_from(random.below(bytes.len() as u64)).expect("small");
                 bytes[at] = u8::try_from(random.below(256)).expect("a byte");

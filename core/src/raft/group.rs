@@ -1,19 +1,19 @@
 //! Runs Raft for one replica: drives TiKV's `raft` crate as a state machine over a [`ReplicaLog`]. A Raft *group* is the replicas
 //! of one log. This file knows nothing of topics, consumers or other Raft groups.
 //!
-//! A message waits for the disk writes that it depends on. Raft wants some messages sent only after a term, a vote or an entry is
-//! durable. Each set of such messages sits in a *ticket* until the appends, records of the meta log and truncations that it
-//! depends on are durable. Tickets complete in order. A leader sends its appends at once, in parallel with its own write.
+//! A Raft message waits for the disk writes that it depends on. A replica may send some messages only after a term, a vote or an
+//! entry is durable. A *ticket* holds such messages back until all their writes and truncations are durable. Tickets complete in
+//! order. A leader sends its appends at once, in parallel with its own write.
 //!
-//! Three rules around raft 0.7:
+//! This file works around three habits of the Raft library, version 0.7:
 //! - Raft draws its election timeout from a thread-local generator, so two runs of one seed would differ. After every call into
 //!   raft, the group sets the timeout to a hash of (seed, group, peer, term, role, retry).
 //! - Raft panics if a replica becomes leader while entries are not durable. So election ticks, campaigns and `TimeoutNow` wait
-//!   until no ticket is open.
+//!   until all writes of the replica are durable.
 //! - A raft follower would forward proposals. So the group proposes only while it leads.
 //!
-//! Invariants: `shown_commit` and `high_watermark` never go back. A term or a vote leaves the broker only after it is durable.
-//! Committed entries are never truncated.
+//! Invariants: the commit index that the broker sees (`shown_commit`) and the high watermark never go back. A term or a vote
+//! leaves the broker only after it is durable. Committed entries are never truncated.
 //!
 //! Source: Raft thesis chapters 3, 9.6 and 10.2; raft-rs 0.7.0 `raw_node.rs`.
 
@@ -58,6 +58,7 @@ use crate::ids::{BrokerId, DiskId, Index, LogId, Offset, Term};
 use crate::log::{
     CatchUpPlan, CompactCommand, Members, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
 };
+use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::time::{Instant, Now};
 use bytes::Bytes;
@@ -252,7 +253,7 @@ impl RaftGroup {
             // at once.
             skip_bcast_commit: id != LogId::CONTROLLER,
             // Raft 0.7 may join entries that do not follow each other, and joined appends would have no bound.
-            batch_append: false,
+            batch_append: config.mutant.is(Mutant::AppendsJoined),
             max_committed_size_per_ready: 256 * 1024,
             ..raft::Config::default()
         };
@@ -465,6 +466,7 @@ impl RaftGroup {
 
     /// The replica's state, for the simulator's checks.
     #[must_use]
+    #[inline]
     pub fn view(&self) -> LogView {
         let raft = &self.raw.raft;
         let log = self.log();

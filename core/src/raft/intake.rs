@@ -3,10 +3,12 @@
 //! Every append stays in memory until it is fsynced. Each leader sends up to 32 appends ahead. If a disk hangs or is full, 10,000
 //! partitions would need more memory than any machine has.
 //!
-//! At the bound, the broker drops appends and says so in its heartbeat answers. The leader then sends no records until a later
-//! answer says that there is room. Raft probes the follower and sends the missing entries again.
+//! When its followers have reached this memory limit, the broker drops further appends, and says so in its responses to Raft's
+//! heartbeats. The leader then sends no records until a later response says that there is room again. Raft then sends the missing
+//! entries.
 //!
-//! Knows neither groups nor raft. `held + arrived ≤ APPENDS_UNSYNCED_BYTES_MAX`, or there is a single append.
+//! This file only counts bytes. The entries that followers have received and not fsynced take at most
+//! `APPENDS_UNSYNCED_BYTES_MAX` bytes, unless a single append is larger.
 
 use crate::limits::{APPENDS_UNSYNCED_BYTES_MAX, PEER_APPEND_BYTES_MAX};
 

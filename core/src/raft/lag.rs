@@ -4,7 +4,7 @@
 //! New records arrive all the time, so the leader remembers one end of its log (the *mark*) until the follower has reached it. If
 //! the mark moved with every answer, a follower under load would never reach it, even if it keeps up.
 //!
-//! Does not know raft. The group tells it what followers answer.
+//! This file does not use the Raft library. The leader's replica passes it the responses of the followers.
 
 use crate::ids::{BrokerId, Index};
 use crate::log::Members;

@@ -1,7 +1,7 @@
 //! Replication: one raft group per partition, and one for the controller's log. [`Replicas`] owns all groups of a broker.
 //!
-//! Drives tikv raft as a pure state machine over [`crate::log::ReplicaLog`]: no thread, no socket, no file. Inside this module
-//! Raft's words hold (term, index, vote); elsewhere Kafka's (leader epoch, offset).
+//! This module drives TiKV's Raft library as a pure state machine over [`crate::log::ReplicaLog`], without threads, sockets or
+//! files. It uses Raft's words (term, index, vote). The rest of the broker uses Kafka's (leader epoch, offset).
 //!
 //! | file | what |
 //! |---|---|

@@ -47,8 +47,8 @@ impl Lane {
     }
 
     fn flush(&mut self, to: BrokerId, class: PeerClass, out: &mut Outputs) {
-        for frame in self.full.drain(..) {
-            out.push(Output::Peer { to, class, frame });
+        if !self.full.is_empty() {
+            self.full.drain(..).for_each(|frame| out.push(Output::Peer { to, class, frame }));
         }
         if !self.open.is_empty() {
             out.push(Output::Peer { to, class, frame: self.open.finish() });
@@ -66,6 +66,8 @@ struct PeerFrames {
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     peers: BTreeMap<BrokerId, PeerFrames>,
+    /// Whether any lane has a message.
+    has_frames: bool,
 }
 
 impl Outbox {
@@ -75,22 +77,30 @@ impl Outbox {
         let is_data = matches!(message.get_msg_type(), MessageType::MsgAppend | MessageType::MsgSnapshot);
         let lane = if is_data { &mut peer.data } else { &mut peer.control };
         lane.raft(log_id, &mut message, payload);
+        self.has_frames |= !lane.is_empty();
     }
 
     pub(crate) fn other(&mut self, to: BrokerId, kind: u8, body: Bytes) {
-        self.peers.entry(to).or_default().control.other(kind, body);
+        let lane = &mut self.peers.entry(to).or_default().control;
+        lane.other(kind, body);
+        self.has_frames |= !lane.is_empty();
     }
 
     /// Adds a part of a snapshot. It goes to the data lane, so that urgent messages do not wait for it.
     pub(crate) fn bulk(&mut self, to: BrokerId, kind: u8, body: Bytes) {
-        self.peers.entry(to).or_default().data.other(kind, body);
+        let lane = &mut self.peers.entry(to).or_default().data;
+        lane.other(kind, body);
+        self.has_frames |= !lane.is_empty();
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.peers.values().all(|peer| peer.control.is_empty() && peer.data.is_empty())
+        !self.has_frames
     }
 
     pub(crate) fn flush(&mut self, out: &mut Outputs) {
+        if !core::mem::take(&mut self.has_frames) {
+            return;
+        }
         for (to, peer) in &mut self.peers {
             peer.control.flush(*to, PeerClass::Control, out);
             peer.data.flush(*to, PeerClass::Data, out);

@@ -1,11 +1,13 @@
 //! Orders the disk operations of one replica, such as appends, truncations and segment deletions.
 //!
-//! Appends go to the disk at once and in order. A truncation waits for all appends and reads before it, and for its record in the
-//! meta log; everything after it waits for the truncation. The same holds for an install, which replaces the files by copies from
-//! another broker. Segments before the log start are deleted independently of all that, as soon as no read that began earlier is
-//! open. A group's first append waits for its folder, or for the repairs of recovery.
+//! A replica's appends go to the disk at once and in order. A truncation waits for all earlier appends and reads, and until the
+//! broker has durably recorded that it begins. All later operations wait for the truncation. The same holds for the installation
+//! of a snapshot, which replaces the files by copies from another broker. The broker deletes segments before the log start offset
+//! independently, as soon as no earlier read is open. The first append waits for the log's folder, or for the repairs after a
+//! restart.
 //!
-//! Invariants: writes complete in order, whatever order the disk reports; `durable <= written`.
+//! Invariants: a replica's writes count as complete in their order, whatever order the disk reports. An entry never counts as
+//! durable before it counts as written.
 
 use super::disk_queue::{DiskQueue, Owner};
 use crate::disk::{DiskAction, FileName};

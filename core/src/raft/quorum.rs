@@ -1,6 +1,7 @@
 //! Reports how far each Raft voter has replicated the leader's log, for DescribeQuorum. No decision depends on this report.
 //!
-//! Positions are exclusive ends that count entries, including the first dummy entry, as Kafka shows offsets of its metadata log.
+//! DescribeQuorum shows Raft positions as Kafka shows the end offsets of its metadata log. A position is the number of entries,
+//! including the dummy entry with which each log begins.
 //!
 //! Source: Kafka `LeaderState.describeQuorum`, KIP-595, KIP-836 (times).
 

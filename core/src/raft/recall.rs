@@ -1,14 +1,16 @@
 //! A broker that lost its disk uses these messages to ask the other voters about its earlier votes and acknowledgements.
 //! `recalls.rs` explains when and why.
 //!
-//! Binary form, little-endian, one message for many groups: kind u8, folder u64, life u64, count u16, then `count` times
-//! - kind 1 `Ask`: group u64, round u32, last index u64, and a u8 that is 1 if the replica takes no part in raft yet, else 0.
-//!   `folder` is the id of the asker's data folder, `life` a random number that identifies the asker's start;
-//! - kind 3: the same with the epoch of the asker's members, u64, after each question. Used if one of them is not 0;
-//! - kind 2 `Tell`: group u64, round u32, answer u8, term u64, term and index u64 of the last entry. The answers are 1 = knows
-//!   nothing, 2 = knows nothing but heard that the group has a past, 3 = knows term and log end, 4 = the same, and the asker's
-//!   replica is new. `folder` is that of the answering broker, `life` is the one of the question. After `count` follows a u64
-//!   that identifies the answering broker's start, so that the asker notices a restart between two answers.
+//! These messages are little-endian, and each covers many logs. A message has its kind (u8), `folder` (u64), `life` (u64) and
+//! `count` (u16). Then it has `count` items, whose form depends on the kind:
+//! - Kind 1, `Ask`: log id u64, round u32, last index u64, and a byte that is 1 if the replica takes no part in Raft yet, else 0.
+//!   `folder` is the id of the asking broker's data folder. `life` is a random number that identifies this start of that broker.
+//! - Kind 3 is the same, but each item ends with the epoch of the log's replica set (u64). A broker uses it if one such epoch is
+//!   not 0.
+//! - Kind 2, `Tell`: log id u64, round u32, answer u8, term u64, and term and index of the last entry (u64 each). The answers are
+//!   1 = knows nothing, 2 = knows nothing but heard that the log has a past, 3 = knows term and log end, 4 = the same, and the
+//!   asking replica is new. `folder` is that of the answering broker, and `life` repeats that of the question. A u64 after
+//!   `count` identifies this start of the answering broker, so that the asking broker notices a restart between two answers.
 
 use crate::ids::{Index, LogId, NUMBER_MAX, Term};
 use crate::limits::RECALL_ITEMS_MAX;

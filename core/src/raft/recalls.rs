@@ -1,13 +1,13 @@
 //! Brings back the replicas of a broker that lost its disk.
 //!
-//! Such a broker has the same raft id as before, but it has forgotten its votes and the entries that it acknowledged. If it took
-//! part as if nothing had happened, a term could have two leaders, and an acknowledged entry could be lost. So its replicas first
-//! *ask all other voters* of their group what they may have promised. Until all have answered, a replica does not vote, does not
-//! run for leader, and acknowledges nothing.
+//! A broker that lost its disk has the same raft id as before, but it has forgotten its votes and the entries that it
+//! acknowledged. If it took part as if nothing had happened, a term could have two leaders, and an acknowledged entry could be
+//! lost. So its replicas first *ask all other voters* of their group what they may have promised. Until all have answered, a
+//! replica does not vote, does not run for leader, and acknowledges nothing.
 //!
-//! Each voter answers with its term and with the end of its log in memory. The replica asks in rounds. It needs two complete
-//! rounds in a row in which no voter has restarted. Then there was a moment between the rounds at which all voters ran, and the
-//! answers of the second round cover what they had at that moment:
+//! Each voter answers the replica that lost its disk with its Raft term and with the end of its log in memory. The replica asks
+//! in rounds. It needs two complete rounds in a row in which no voter has restarted. Then there was a moment between the rounds
+//! at which all voters ran, and the answers of the second round cover what they had at that moment:
 //! - *Votes.* A candidate stores its term before it asks for votes, and every candidate is one of the voters that answered. So
 //!   the lost replica voted in no term above the highest one in the answers, `T`. The replica continues in `T` as if it had voted
 //!   for itself.
@@ -17,30 +17,36 @@
 //!   the highest log end in the answers, the *floor*. A candidate whose log reaches the floor has the entry: by log matching if
 //!   its last term is that of the floor, and because its leader was elected under the same rule if its last term is later.
 //!
-//! The replica then follows, and acknowledges what it has on disk. Until its own log reaches the floor, it votes only for
-//! candidates whose log reaches it, and does not run for leader. After that it is a normal replica again.
+//! After these questions, the replica follows the leader, and acknowledges what it has on disk. The highest log end in the
+//! answers is its *floor*. Until its own log reaches the floor, it does not run for leader, and votes only for candidates whose
+//! log reaches the floor. After that it is a normal replica again.
 //!
-//! One round is not enough. Between two answers of one round, a leader may commit an entry by counting the lost copy. The entry
-//! may reach the disk of a voter that has answered already, and the leader may then lose it in a power cut.
+//! A replica that lost its disk must ask the other voters twice: one round of questions is not enough. Between two answers of one
+//! round, a leader may commit an entry by counting the acknowledgement of the lost disk. The entry may reach the disk of a voter
+//! that has answered already, and the leader may then lose it in a power cut.
 //!
-//! The floor may be an entry that was never committed and that another broker lost in a power cut. So the replica keeps asking
-//! while its log is below the floor, and uses the lower of two floors. Each of them is safe.
+//! The highest log end in the answers (the *floor*) may be an entry that was never committed and that another broker lost in a
+//! power cut. So the replica keeps asking while its log is below the floor, and uses the lower of two floors. Each of them is
+//! safe.
 //!
-//! Frames that a broker sent before a restart never arrive after those that it sent later (`net/src/peer.rs`). So no
-//! acknowledgement and no vote request of the lost replica reaches a voter that has answered.
+//! Messages that a broker sent before a restart never arrive after those that it sent later (`net/src/peer.rs`). So no
+//! acknowledgement and no vote request from before the loss of the disk reaches a voter that has already answered the replica's
+//! questions.
 //!
-//! **Members that change.** The replica asks the voters before and after the pending change, and these answer only if they have
-//! the same members. New members begin the rounds again. A partition's replica also waits until its broker has the controller's log
-//! up to the registration of the new folder, so it knows all members that the lost replica knew. If it was the only voter, no
-//! learner can replace it, and the partition waits for an unclean election.
+//! **Replica sets that change.** If a change of the voters is under way, the replica that lost its disk asks both the old and the
+//! new voters. They answer only if they know the same replica set. When the set changes, the replica begins its questions again.
+//! A partition's replica also waits until its broker has the controller's log up to the registration of the new data folder. So
+//! it knows every replica set that it knew before the loss. If it was the only voter, no other replica can replace it, and the
+//! partition waits for an unclean election.
 //!
-//! **New clusters.** Every empty disk gets a replica of the controller's group, also in a cluster that starts for the first time.
-//! At first none of them may vote. Such a replica is *born*, with all rights, when all other voters know nothing either. After
-//! [`BOOTSTRAP_WAIT_MS`] a majority that knows nothing, itself included, is enough, if no voter knows anything. The replica
-//! stores the ids of the empty data folders that it counted, and tells exactly those brokers that they may be born too: they have
-//! promised nothing since.
+//! **New clusters.** A broker with an empty disk can't tell whether it has lost its disk or the cluster is new. So at first its
+//! replica of the controller's log may not vote. It gets all rights (it is *born*) when all other voters answer that they know
+//! nothing either. After [`BOOTSTRAP_WAIT_MS`], a majority of such voters, itself included, is enough, if no voter knows
+//! anything. The replica stores the ids of the empty data folders that it counted. It tells exactly those brokers that they may
+//! vote, too, because they have promised nothing since.
 //!
-//! If two of three brokers lost their disks, both ask for ever. The majority is lost, and no voter can replace its knowledge.
+//! If two of three brokers lose their disks, neither ever votes again. The majority is lost, and the remaining voter can't know
+//! everything that the two had promised.
 
 use super::recall::{Ask, RecallMessage, Told};
 use crate::ids::{BrokerId, Index, LogId, Term};

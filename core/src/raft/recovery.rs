@@ -1,11 +1,12 @@
 //! Restores all replicas from disk at startup. The broker first reads their Raft state from its local *meta log*, then the
 //! segments of each replica.
 //!
-//! Recovery only plans. It asks the host for reads, and the repairs (torn tails, open truncations, left-over files) leave with
-//! the first outputs. A group takes part in raft only after its repairs and a fresh checkpoint of the meta log are durable.
+//! The recovery does no I/O itself. It asks the server or simulator for reads. The broker's first outputs then contain the
+//! repairs: they truncate incomplete writes, finish interrupted truncations, and delete left-over files. A replica takes part in
+//! Raft only after its repairs and a fresh checkpoint of the broker's Raft state are durable.
 //!
 //! After a failed fsync, the page cache may show bytes that never reached the disk, and the next fsync succeeds without writing
-//! them. So the broker reads the meta log, and all entries that no record calls durable, from the disk itself. See
+//! them. So the broker reads its file of Raft state, and all entries above each log's recovery point, directly from the disk. See
 //! `core/decisions/2026-12-17-a-start-reads-past-the-page-cache.md`.
 
 use super::group::Start;

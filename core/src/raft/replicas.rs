@@ -1,13 +1,13 @@
 //! Replicates all logs of one broker. This *engine* owns one Raft state machine per replica, the local file with their Raft state
 //! (the *meta log*), their disk operations, and their messages to other brokers.
 //!
-//! The engine works in rounds. An input only marks its group dirty. [`Replicas::end_round`] then visits each dirty group once,
-//! writes the records of all groups with one append to the meta log, and sends all messages for a peer together. The engine knows
-//! neither topics nor clients.
+//! The replication engine works in passes (*rounds*). An input only marks its Raft group as having work. [`Replicas::end_round`]
+//! then visits each such group once. It writes the Raft state of all groups with one append, and sends all messages for another
+//! broker together. The engine knows neither topics nor clients.
 //!
-//! Each group gets a tick every `tick_ms`. The groups are spread over the phases of a tick, so that 10,000 groups make no burst.
-//! After a pause of the process, a group gets one tick and not many, because messages that arrived during the pause are still
-//! unread.
+//! Each Raft group gets a timer tick every `tick_ms`. The ticks of different groups are spread over that interval, so that 10,000
+//! groups make no burst. After a pause of the process, a group gets one tick and not many, because messages that arrived during
+//! the pause are still unread.
 
 mod cleaning;
 mod completing;
@@ -304,7 +304,9 @@ impl Replicas {
                         continue;
                     }
                     self.dropped.refused += u64::from(!group.step(&self.config, now.monotonic, from, message));
-                    self.touch(id);
+                    if !core::mem::replace(&mut group.is_dirty, true) {
+                        self.dirty.push(id);
+                    }
                 }
             }
         }
@@ -369,14 +371,14 @@ impl Replicas {
                 self.tails.adjust();
             }
             for (id, group) in &mut self.groups {
-                if id.0 % phases != phase {
+                if phases > 1 && id.0 % phases != phase {
                     continue;
                 }
                 if group.tick(&self.config, now.monotonic) && !group.is_dirty {
                     group.is_dirty = true;
                     self.dirty.push(*id);
                 }
-                group.mark(&mut self.meta);
+                group.mark(&mut self.meta, self.config.mutant);
                 self.tails.count(group.limit_tail(self.tails.share()));
             }
         }
@@ -406,7 +408,7 @@ impl Replicas {
             hash_order(&mut dirty);
         }
         let mut made = Vec::new();
-        for id in dirty.drain(..) {
+        for &id in &dirty {
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.is_dirty = false;
             group.visit(&mut Round {
@@ -433,6 +435,7 @@ impl Replicas {
             }
         }
         self.intake.end_round();
+        dirty.clear();
         self.dirty = dirty;
         self.forget_removed();
         self.begin_asking(now, &made);

@@ -1,6 +1,6 @@
 //! Defines the replication settings: those of each Raft group, and those that all replicas of a broker share.
 //!
-//! Does not know where the values come from. A group asserts `heartbeat_ticks < election_ticks` when it is created.
+//! The caller supplies these settings. When it creates a Raft group, the group asserts `heartbeat_ticks < election_ticks`.
 
 use crate::ids::BrokerId;
 use crate::log::ProducerRules;

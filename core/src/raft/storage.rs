@@ -1,13 +1,14 @@
 //! Implements [`raft::Storage`], through which the Raft library reads a log, on top of a [`ReplicaLog`].
 //!
-//! Raft looks only at size and kind of committed entries. So callers that can't wait get *stubs*: index and term without payload.
-//! That is safe because the group took everything it needs when it appended the entry, and no entry changes raft's members
-//! (see `group/membership.rs`).
+//! The Raft library looks only at the size and kind of committed entries. So where it can't wait for a disk read, it gets
+//! *stubs*: entries with an index and a term, but without their batch. That is safe, because the replica took all that it needs
+//! from an entry when it appended the entry. Also, no entry changes the voters (see `group/membership.rs`).
 //!
-//! Followers that lag behind the entries in memory are served from the disk. The first request is noted in `wanted` and answered
-//! with "not yet". Raft asks again when the range was read. Snapshots work the same way (`group/lending.rs`).
+//! If a follower needs entries that are no longer in memory, the leader reads them from the disk. The storage notes the Raft
+//! library's first request in `wanted`, and answers "not yet". The library asks again when the read is complete. Snapshots work
+//! the same way (`group/lending.rs`).
 //!
-//! Entry 1 in term 1 is a dummy with which every group is born.
+//! Every Raft log begins with a dummy entry, which has index 1 and term 1.
 
 use crate::ids::{BrokerId, Index, Term};
 use crate::log::{Members, ReplicaLog};

@@ -1,7 +1,8 @@
 //! Bounds the entries that all logs of a broker keep in memory together.
 //!
-//! Each log may keep the same *share*. Once per tick, the engine counts what they keep. Above [`TAILS_BYTES_MAX`] the share falls,
-//! and far below it rises again. So a few busy logs among many idle ones keep their full tails.
+//! Each log may keep the same number of bytes in memory, its *share*. At each timer tick, the broker adds up what all logs keep.
+//! If the sum is above [`TAILS_BYTES_MAX`], it lowers the share. If the sum is far below, it raises the share again. So a few
+//! busy logs among many idle ones can keep many entries in memory.
 
 use crate::limits::TAILS_BYTES_MAX;
 

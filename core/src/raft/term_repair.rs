@@ -1,11 +1,13 @@
-//! Repairs replicas whose term is so high that no election can reach it. Runs while the broker is stopped (`ottla log repair`).
+//! Repairs replicas whose Raft term is so high that no election can reach it. Runs while the broker is stopped (`ottla log
+//! repair`).
 //!
-//! Earlier versions stored any term that another program sent them. A leader epoch has 31 bits, so no leader of such a term ever
-//! wrote an entry, and the replica may forget its vote in it. The new term must be above every term in which the broker may have
-//! cast an honest vote. Such votes belong to elections after the last entry. [`TERMS_SKIPPED`] terms above that entry are half a
-//! year of failed elections, one each second. See `core/decisions/2026-12-17-impossible-terms-are-repaired-offline.md`.
+//! Earlier releases of Ottla stored any Raft term that another program sent them. A leader epoch has 31 bits, so no leader of
+//! such a term ever wrote an entry, and the replica may forget its vote in it. The new term must be above every term in which the
+//! broker may have cast an honest vote. Such votes belong to elections after the last entry. [`TERMS_SKIPPED`] terms above that
+//! entry are half a year of failed elections, one each second. See
+//! `core/decisions/2026-12-17-impossible-terms-are-repaired-offline.md`.
 //!
-//! Performs no I/O: the caller reads the requested ranges and writes one file, a new meta log.
+//! The repair does no I/O itself. The caller reads the requested ranges, and writes one new file with the broker's Raft state.
 
 use super::recovery::{RecoveryStep, ReplicasRecovery};
 use super::{RaftSettings, ReplicasConfig};

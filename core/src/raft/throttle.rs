@@ -1,10 +1,12 @@
 //! Limits the bytes per second that leaders send to *learners*, the replicas that are catching up and do not vote (KIP-73).
 //!
-//! A throttled learner has one append on its way, and its answer makes the leader send the next one. So the engine holds the
-//! answers, and releases one whenever the earlier bytes are paid for. That costs no memory for records. Requests for parts of a
-//! snapshot wait in the same queue. Each broker has a queue, and they take turns.
+//! The leader has one append on its way to a throttled replica, and sends the next one when the response arrives. So the broker
+//! throttles by delaying these responses: it passes one on whenever the rate allows more bytes. That needs no memory for records.
+//! Requests for parts of a snapshot wait in the same queue. There is one queue for each receiving broker, and the queues take
+//! turns.
 //!
-//! Invariant: a learner has at most one held message, and is in its broker's queue exactly then.
+//! Invariant: the throttle delays at most one message of each replica. The replica is in its broker's queue exactly while it has
+//! such a message.
 
 use super::copy_message::{CopyMessage, SnapshotName};
 use crate::ids::{BrokerId, LogId};

@@ -1,7 +1,7 @@
 //! The header of a Kafka v2 record batch, and the few fields in it that a broker may write.
 //!
-//! All integers are big-endian two's complement. The record bytes that follow are `record_count` records (`walker`), compressed
-//! as one stream if the codec bits say so.
+//! All integers of the batch header are signed and big-endian. After the header come `record_count` records (see `walker`),
+//! compressed as one stream if the codec bits say so.
 //!
 //! ```text
 //! byte  0        8     12    16 17    21  23    27        35        43        51  53    57    61
@@ -26,11 +26,11 @@
 //! | 53..57 | base sequence | of the first record, -1 for none |
 //! | 57..61 | record count | records |
 //!
-//! Invariants: `total_len == batch_length + 12 >= 61`. The CRC does not cover base offset and epoch, so a leader can write them
-//! without computing it again.
+//! A batch has at least 61 bytes, and 12 more than its length field says. The CRC does not cover base offset and epoch, so a
+//! leader can write them without computing it again.
 //!
-//! Source: Kafka protocol guide, "Record Batch"; KIP-98 (producer fields), KIP-101 (epoch). Does not know which values are valid:
-//! see `check`.
+//! Source: Kafka protocol guide, "Record Batch"; KIP-98 (producer fields), KIP-101 (epoch). The module `check` decides which
+//! values are valid.
 
 use crate::ids::{LeaderEpoch, Offset};
 use core::fmt;

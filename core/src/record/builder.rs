@@ -1,7 +1,7 @@
 //! Builds record batches as a client does, for tools and tests.
 //!
-//! Base offset 0, leader epoch -1, offsets 0 to n - 1, timestamps relative to that of the first record. Does not know limits: it
-//! builds batches of any shape, also those that a broker refuses.
+//! A built batch has base offset 0, leader epoch -1, and the offsets 0 to n - 1. Its timestamps are relative to that of the first
+//! record. The builder enforces no limits, so it can also build batches that a broker refuses.
 
 use super::batch::{BatchHeader, Codec, TRANSACTIONAL, crc_of};
 use super::compression::compress;

@@ -1,8 +1,8 @@
 //! Checks the batch that a producer sends for a partition, as far as that is possible without the topic's settings.
 //!
 //! [`check`] runs in the connection's task and needs only the bytes. It returns a [`CheckedBatch`] or the [`BatchFault`] for the
-//! client. The batch is still uniquely owned, so the leader writes offset and epoch in place, without a copy. Checks that depend
-//! on the topic come later and use the facts collected here: see [`super::TopicRules`].
+//! client. No other value shares the batch's memory, so the leader writes offset and epoch in place, without a copy. Checks that
+//! depend on the topic come later and use the facts collected here: see [`super::TopicRules`].
 //!
 //! The order of the checks is part of the contract, because it decides which error a batch with two faults gets.
 //!
@@ -22,12 +22,12 @@
 //! | body does not decompress | | UNKNOWN_SERVER_ERROR; more than the bound: INVALID_RECORD |
 //! | records do not fill the body, or (compressed only) have other offsets than 0..n | | INVALID_RECORD |
 //!
-//! Two odd ones are Kafka's: UNKNOWN_SERVER_ERROR for undecodable data, and offset deltas that are checked in compressed batches
-//! only. Kafka finds the faults of the upper half before it looks for the partition's leader, and the others afterwards:
-//! [`BatchFault::outranks_leadership`].
+//! Two odd rules come from Kafka: it answers UNKNOWN_SERVER_ERROR if it can't decompress a batch, and it checks offset deltas
+//! only in compressed batches. Kafka also reports some faults of a batch before it checks that it leads the partition, and the
+//! others afterwards. [`BatchFault::outranks_leadership`] tells them apart.
 //!
-//! Does not know topics, producer state or transactions. Source: observed answers of Kafka 4.3.1 (`produce-*` and `idem-*` of the
-//! golden), KIP-98, KIP-467 (record errors).
+//! These checks know nothing of topics, producer state or transactions. They follow KIP-98, KIP-467 (record errors), and the
+//! recorded answers of Kafka 4.3.1 (the cases `produce-*` and `idem-*` in `tests/golden`).
 
 use super::batch::{BatchHeader, Codec, HeaderFault, patch_offset_and_epoch, verify_crc};
 use super::compression::{CompressionFault, decompress_body};

@@ -1,4 +1,5 @@
-//! One case per observed answer of Kafka 4.3.1 to a Produce partition, with the names of the golden.
+//! Tests the validation of produced batches, with one case for each recorded answer of Kafka 4.3.1. The cases have the same names
+//! as in `tests/golden`.
 
 use super::*;
 use crate::record::{BatchBuilder, Draft, TimestampKind, TopicRules, compress, crc_of};

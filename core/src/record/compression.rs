@@ -7,11 +7,12 @@
 //! | lz4 | frame format | anything after the frame |
 //! | zstd | RFC 8878 | several frames |
 //!
-//! Invariants: the output never exceeds `bytes_max` by more than one read of the decoder. No memory is allocated for a claimed
-//! size, with two exceptions: a snappy block, whose claim is first compared with the best possible ratio, and the window of a
-//! zstd frame, which is at most 2^27 bytes.
+//! Invariants: the decompressed data never exceeds `bytes_max` by more than one read of the decoder. No memory is allocated for a
+//! claimed size, with two exceptions: a snappy block, whose claim is first compared with the best possible ratio, and the window
+//! of a zstd frame, which is at most 2^27 bytes.
 //!
-//! Does not know batches. Source: the formats named above; xerial framing as written by snappy-java.
+//! This module handles plain bytes, not batches. It follows the specifications of gzip, snappy, lz4 and zstd, and the xerial
+//! framing that snappy-java writes.
 
 use super::batch::Codec;
 use crate::limits::COMPRESSION_ZSTD_LEVEL_MAX;

@@ -4,7 +4,8 @@
 //! transaction's producer. The record's key is version 0 (i16) and type (i16: 0 = abort, 1 = commit); the value is version 0
 //! (i16) and the coordinator's epoch (i32).
 //!
-//! Source: KIP-98; golden `records/txn*`, `records/k-txn`.
+//! The behaviour follows KIP-98. Tests compare with the recorded answers of a real Kafka: the cases `records/txn*`,
+//! `records/k-txn` in `tests/golden`.
 
 use super::batch::{BatchHeader, CONTROL};
 use super::builder::BatchBuilder;

@@ -14,7 +14,7 @@
 //! | `scan` | checks the batches of a log, for recovery and tools |
 //! | `builder` | builds batches, for tools and tests |
 //!
-//! Does not know partitions, producer state, files or requests.
+//! This module handles single batches. It knows nothing of partitions, producer state, files or requests.
 
 mod batch;
 mod builder;

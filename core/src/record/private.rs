@@ -1,7 +1,7 @@
 //! Ottla's own batches: raft entries that take no Kafka offset. They have the same format as all other batches in a segment.
 //!
-//! A private batch is a v2 batch (`batch`) with the control bit and a last offset delta of -1, which no Kafka client or broker
-//! writes. It has no timestamps, no producer, and one record:
+//! Ottla stores each of Raft's own entries as a *private batch*. That is a Kafka v2 batch (see `batch`) with the control bit and
+//! a last offset delta of -1, which no Kafka client or broker writes. It has no timestamps, no producer, and one record:
 //!
 //! ```text
 //! key    | version: i16 = 0 | kind: i16 = 0x4f00 + n |      big-endian, so that Kafka's dump tool shows an unknown control type
@@ -16,8 +16,8 @@
 //! | log start | 0x4f03 | the new log start offset: i64 (see `log/log_start.rs`) |
 //! | compact | 0x4f04 | how far the log is compacted (see `log/compact_command.rs`) |
 //!
-//! Invariant: each content has exactly one encoding. [`decode_private`] accepts only the bytes that [`encode_private`] writes,
-//! because replicas compare logs byte by byte. Does not know the meaning of payloads.
+//! Invariant: each private batch has exactly one valid encoding. [`decode_private`] accepts only the bytes that
+//! [`encode_private`] writes, because replicas compare logs byte by byte. This file does not interpret the payloads.
 
 use super::batch::{BatchHeader, CONTROL, crc_of, verify_crc};
 use super::varint;
@@ -139,7 +139,8 @@ fn header(total: usize, base_offset: Offset, epoch: LeaderEpoch) -> BatchHeader 
 /// The bytes of the record before the payload. The header count follows the payload, one zero byte.
 fn record(kind: PrivateKind, payload_bytes: usize) -> Vec<u8> {
     let payload_bytes = i32::try_from(payload_bytes).expect("payloads are bounded far below 2 GiB");
-    let mut inner = vec![0, 0, 0]; // attributes, timestamp delta, offset delta
+    let mut inner = Vec::with_capacity(16);
+    inner.extend_from_slice(&[0, 0, 0]); // attributes, timestamp delta, offset delta
     varint::put_i32(&mut inner, 4);
     inner.extend_from_slice(&KEY_VERSION.to_be_bytes());
     inner.extend_from_slice(&kind.number().to_be_bytes());

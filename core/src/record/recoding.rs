@@ -1,9 +1,9 @@
-//! Recompresses batches for topics that set `compression.type`, before the core sees them.
+//! Recompresses batches for topics that set `compression.type`, before the broker's main loop sees them.
 //!
 //! Compression costs far more than all other topic rules, so the connection's task does it when it has checked a batch
-//! ([`CheckedBatch::recode`]). The core tells the shell which topics set a codec ([`crate::output::Output::Codecs`]), and the
-//! shell keeps the list ([`Codecs`]). The list may be out of date, so [`CheckedBatch::apply_topic_rules`] looks at the present
-//! setting again.
+//! ([`CheckedBatch::recode`]). The broker's state machine tells the network layer which topics set a codec
+//! ([`crate::output::Output::Codecs`]), and the network layer keeps the list ([`Codecs`]). The list may be out of date, so
+//! [`CheckedBatch::apply_topic_rules`] looks at the present setting again.
 
 use super::batch::Codec;
 use super::check::{CheckedBatch, Recoded};

@@ -5,10 +5,10 @@
 //!   the append.
 //! - It recompresses the body if the topic sets `compression.type` and the connection has not done that yet (`recoding`).
 //!
-//! All other batches stay as they are, and their CRC is not computed again.
+//! The leader leaves all other batches as they are, and does not compute their CRC again.
 //!
-//! Order of the checks: size, then key and timestamp of each record, then size against the segment. If one record has a timestamp
-//! error and others lack keys, the response reports timestamps. Does not know where settings come from. Source: observed answers
+//! The leader first checks the size of the batch, then the key and timestamp of each record, and then that the batch fits into a
+//! segment. If one record has a timestamp error and others lack keys, the response reports timestamps. Source: observed answers
 //! of Kafka 4.3.1; KIP-32, KIP-937 (timestamp bounds), KIP-467.
 
 use super::batch::{BatchHeader, Codec, crc_of, set_max_timestamp, stamp_log_append_time};

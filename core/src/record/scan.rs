@@ -1,10 +1,10 @@
 //! Validates each record batch of a log, and checks that its offset and leader epoch continue from the previous batch.
 //!
 //! Recovery, `ottla log` and the simulator read files in their own ways and share these checks. The caller decides what a fault
-//! means: a torn tail to truncate, or damage that stops the broker.
+//! means: an incomplete write that it truncates, or damage that stops the broker.
 //!
-//! The CRC covers neither base offset nor epoch, so [`Continuity`] checks them. The base offset must be where the last batch
-//! ended (private batches take no offset), and the epoch must not go back.
+//! A batch's CRC covers neither its base offset nor its leader epoch, so [`Continuity`] checks them. The base offset must be
+//! where the last batch ended (Raft's own entries take no offset), and the epoch must not go back.
 
 use super::batch::{BatchHeader, HeaderFault, crc_of};
 use crate::ids::{LeaderEpoch, Offset};

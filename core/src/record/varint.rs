@@ -1,7 +1,7 @@
 //! Zigzag varints as records use them: 1 to 5 bytes for 32 bits, 1 to 10 for 64.
 //!
-//! Seven bits per byte, least significant first. The high bit says that another byte follows. Drops bits beyond the width, as
-//! Kafka's reader does. Source: Kafka protocol guide, "Protocol Primitive Types" (VARINT, VARLONG).
+//! A varint has seven bits in each byte, least significant first. The high bit says that another byte follows. The reader drops
+//! bits beyond the width, as Kafka's reader does. Source: Kafka protocol guide, "Protocol Primitive Types" (VARINT, VARLONG).
 
 /// Takes a 32-bit varint from the front. `None` if it is cut short or longer than five bytes.
 #[inline]

@@ -1,20 +1,20 @@
 //! Reads the records of an uncompressed batch body one after the other, as slices of it.
 //!
-//! One record, all numbers zigzag varints except the first attribute byte:
+//! One record has the following fields. All numbers are zigzag varints, except for the byte with the attributes:
 //!
 //! ```text
 //! | length | attributes (1 byte, unused) | timestamp delta (64 bit) | offset delta | key length | key | value length | value |
 //! | header count | { key length | key | value length | value } ... |
 //! ```
 //!
-//! The length counts the bytes after itself. A negative length of a key or value means null, also for the value of a header. The
-//! key of a header is never null, may repeat and can be any bytes.
+//! The length of a record counts the bytes after itself. A negative length of a key or value means null, also for the value of a
+//! header. The key of a header is never null, may repeat and can be any bytes.
 //!
 //! Hostile bytes lead to a [`RecordFault`], never to a panic or an endless loop. The reader allocates nothing, compares every
 //! length with the bytes that are left, and takes at least one byte for each record.
 //!
-//! Does not know the batch header, so timestamps and offsets are deltas here. Source: Kafka protocol guide, "Record"; refuses the
-//! same bytes as the reader of Kafka 4.3.1.
+//! The reader does not see the batch header, so it returns timestamps and offsets as deltas. It follows the section "Record" of
+//! Kafka's protocol guide, and refuses the same bytes as the reader of Kafka 4.3.1.
 
 use super::varint;
 use core::fmt;

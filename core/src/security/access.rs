@@ -1,9 +1,10 @@
 //! [`Access`]: the ACLs, SCRAM users, delegation tokens and quotas of a cluster. [`AccessEdit`] is one change of them.
 //!
-//! The state depends on the edits and their order alone. Each of the four parts has its own limit, so that one part can't take the
-//! room of another: users who create tokens can't keep an operator from adding an ACL.
+//! The state depends only on the edits and their order. ACLs, users, tokens and quotas each have their own size limit, so that
+//! one of them can't take the room of another: users who create tokens can't keep an operator from adding an ACL.
 //!
-//! Invariant: `bytes` is the sum of [`AccessEdit::bytes`] over [`Access::edits`], for each part.
+//! Invariant: for ACLs, users, tokens and quotas each, `bytes` is the total size ([`AccessEdit::bytes`]) of the edits that would
+//! rebuild them ([`Access::edits`]).
 
 use super::{Acl, Acls, DelegationToken, Logins, QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas};
 use super::{ScramCredential, ScramMechanism};

@@ -1,6 +1,6 @@
 //! [`Acl`]: one rule of access, and [`AclFilter`]: selects such rules. The numbers of the enums are those of Kafka's protocol.
 //!
-//! Source: KIP-11, KIP-140, KIP-290.
+//! The behaviour follows KIP-11, KIP-140, KIP-290.
 
 use core::fmt;
 

@@ -1,9 +1,9 @@
 //! [`Acls`]: all ACLs of a cluster, indexed by resource and then by principal. A look-up does not visit the ACLs of other
 //! resources or principals.
 //!
-//! Does not know what follows from an ACL: [`super::Requester`] decides.
+//! This index only finds ACLs. [`super::Requester`] decides whether they allow an operation.
 //!
-//! Invariant: no map or set in the index is empty.
+//! Invariant: the index of ACLs contains no empty map or set.
 
 use super::acl::{Acl, AclFilter, PatternType, ResourceType, WILDCARD};
 use core::ops::Bound;

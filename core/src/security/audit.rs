@@ -1,7 +1,8 @@
-//! [`AuditEvent`]: one line of the audit log. [`AuditQueue`] keeps the events of a round until the host takes them.
+//! [`AuditEvent`]: one line of the audit log. [`AuditQueue`] keeps the events until the server writes them, after each pass of
+//! the broker's main loop.
 //!
-//! A flood of denied requests must neither hide a change nor fill the audit log. So changes have their own room, and each user has a
-//! budget for its other events.
+//! A flood of denied requests must neither hide a change nor fill the audit log. So the queue reserves room for changes, and
+//! limits the other events of each user.
 
 use super::{Operation, ResourceType};
 use crate::limits::{AUDIT_DENIALS_MAX, AUDIT_EVENTS_MAX};

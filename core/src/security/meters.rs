@@ -1,9 +1,9 @@
 //! [`Meters`]: measure how much of their quotas clients have used, and how long they must wait.
 //!
-//! A meter is the time until which its clients have used up their rate. A client that was idle may use the rate of the whole
-//! window at once, as in Kafka. After that, it waits until its use has become its rate again.
+//! Each meter stores one time: until when its clients have used up their quota. As in Kafka, a client that was idle may use the
+//! quota of a whole time window at once. After that, it waits until its average is back at the quota.
 //!
-//! Invariant: at most [`QUOTA_METERS_MAX`] meters, and one more for each kind.
+//! Invariant: the broker keeps at most [`QUOTA_METERS_MAX`] meters, plus one for each kind of quota.
 
 use super::QuotaKind;
 use crate::limits::QUOTA_METERS_MAX;

@@ -1,4 +1,5 @@
-//! [`SecurityNews`]: what the core tells its host about credentials and quotas. Connections authenticate without the core.
+//! [`SecurityNews`]: the credentials and quotas that the broker's state machine passes to the network layer. Connections then
+//! authenticate clients without asking the state machine.
 
 use super::{DelegationToken, ScramCredential, ScramMechanism};
 use crate::ids::ConnectionId;

@@ -1,8 +1,8 @@
 //! [`Quotas`]: the rates that users, client ids and addresses may use on each broker.
 //!
-//! Does not measure anything: [`super::Meters`] does.
+//! This file only stores the quotas. [`super::Meters`] measures how much clients use.
 //!
-//! Source: KIP-13, KIP-55, KIP-124, KIP-546, KIP-599, KIP-612.
+//! The behaviour follows KIP-13, KIP-55, KIP-124, KIP-546, KIP-599, KIP-612.
 
 use super::ConnectionRates;
 use core::fmt;

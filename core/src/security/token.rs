@@ -2,7 +2,7 @@
 //!
 //! The controller's log has no token's password. Each broker computes it from the token's id and `delegation.token.secret.key`.
 //!
-//! Source: KIP-48, KIP-373.
+//! The behaviour follows KIP-48, KIP-373.
 
 use super::ScramMechanism;
 use core::fmt;

@@ -1,4 +1,5 @@
-//! Makes an event of a change by a client. Texts that clients choose are cut, and can't begin a new line of the log.
+//! Turns a client's change, such as a new topic, into an event. It shortens texts that the client chose, and keeps them from
+//! forging a new log line.
 
 use crate::coordinator_chronicle::cut;
 use crate::event::Event;

@@ -1,6 +1,7 @@
 //! [`DiskProbe`]: notices a slow or silent disk by timing one append at a time, from its issue until it is durable.
 //!
-//! Timing every operation would cost each produce request a map entry. A disk that stalls also stalls the append that is timed.
+//! The probe times only one append at a time, because timing all would cost each Produce request an entry in a map. A disk that
+//! stalls also stalls the append that is timed.
 
 use super::rows::Rows;
 use crate::event::Event;

@@ -1,9 +1,9 @@
 //! [`Partitions`]: makes events of the changes of leaders and replicas, with the time that a partition had no leader, and why.
 //!
-//! It knows only this broker's view. Every replica reports an election, and the console keeps the winner's report. A time without
-//! a leader begins when the connection to the old leader broke, or with the last message of a silent one.
+//! These events show only this broker's view. Every replica reports an election, and the console keeps the winner's report. A
+//! time without a leader begins when the connection to the old leader broke, or with the last message of a silent one.
 //!
-//! Invariant: it has entries only for replicas on this broker.
+//! Invariant: this file tracks only partitions that have a replica on this broker.
 
 use super::rows::{Rows, Sort};
 use crate::event::Event;

@@ -1,8 +1,9 @@
-//! [`Rows`]: writes events to the log, and keeps those of the timeline until the node takes them. A flood becomes counts.
+//! [`Rows`]: writes events to the log, and keeps the events for the console's timeline until the main loop takes them. If too
+//! many come at once, it only counts them.
 //!
-//! Each [`Sort`] has its own budget, so that ten thousand elections can't hide that a client deleted a topic.
+//! Each kind of event ([`Sort`]) has its own rate limit, so that ten thousand elections can't hide that a client deleted a topic.
 //!
-//! Invariant: rows of one sort in one second ≤ [`EVENT_ROWS_MAX`].
+//! Invariant: in one second, the timeline gets at most [`EVENT_ROWS_MAX`] events of one kind.
 
 use crate::event::{Event, Field, Place};
 use crate::event_line::Recorded;

@@ -1,4 +1,4 @@
-//! Makes clients wait: new connections above a quota, connections that the core has paused, and logins that have failed.
+//! Makes clients wait: new connections above a quota, connections that the broker throttles, and logins that have failed.
 
 use super::{ACCEPT_PAUSE_MS, Client, Clients};
 use crate::arrivals::Arrival;

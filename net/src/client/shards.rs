@@ -1,8 +1,8 @@
-//! [`Shards`]: carries the node's outputs to the threads that serve client connections.
+//! [`Shards`]: carries the responses and other outputs of the broker's main loop to the threads that serve client connections.
 //!
-//! A shard is one [`Clients`] registry on one thread. Shard 0 runs on the node's own thread, and the node calls it directly. Each
-//! other shard gets the [`Order`]s of a round as one batch, in the order of their issue. A mailbox needs no bound of its own: its replies
-//! answer requests, which each connection bounds.
+//! A *shard* is the set of client connections ([`Clients`]) of one thread. Shard 0 runs on the thread of the broker's main loop,
+//! which calls it directly. Each other shard gets the [`Order`]s of one pass of that loop as one batch, in their order. The queue
+//! of a shard needs no limit of its own, because each connection limits its open requests.
 
 use super::census::Census;
 use super::{Clients, EVICTED};

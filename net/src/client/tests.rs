@@ -1,4 +1,4 @@
-//! The registry of clients keeps its bounds, alone and beside those of other threads.
+//! Tests that the limits of client connections hold, on one thread and across several threads.
 
 use super::reader::{hand_over, note_bytes, shake_hands};
 use super::*;

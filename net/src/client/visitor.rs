@@ -1,4 +1,5 @@
-//! Serves the connection of a console's user, for whom a broker of the cluster vouches (`peer/gateway.rs`).
+//! Serves a connection that another broker opens for a user of its console. That broker has already authenticated the user
+//! (`peer/gateway.rs`).
 
 use super::reader::read;
 use super::{Clients, write};

@@ -1,9 +1,10 @@
 //! [`Login`]: runs the SASL [`Session`] of a [`Connection`], and bounds the memory of a client that has not logged in (a stranger).
 //!
-//! - The connection answers SASL frames itself, and only while the core has none of its requests. So they take no request numbers, and
-//!   the replies stay in order.
-//! - A stranger that waits holds [`LOGIN_BYTES_OWN`] at most, plus its part of a pool of [`crate::limits::LOGIN_POOL_BYTES_MAX`]. Only
-//!   received bytes count. A frame that arrives in one piece needs no pool, so a full pool does not keep others from logging in.
+//! - The connection answers SASL messages itself, and only while the broker has none of its other requests. So the responses stay
+//!   in order.
+//! - A client that has not logged in may hold [`LOGIN_BYTES_OWN`] bytes of memory, plus a part of a shared pool of
+//!   [`crate::limits::LOGIN_POOL_BYTES_MAX`] bytes. Only received bytes count. A message that arrives in one piece needs no
+//!   memory from the pool, so a full pool does not keep other clients from logging in.
 
 use super::{Connection, ConnectionFault, written_bytes};
 use crate::frame::BadSize;

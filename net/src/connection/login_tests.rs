@@ -1,4 +1,4 @@
-//! A connection keeps its requests from the core until its client has logged in, and bounds the memory of strangers.
+//! Tests that a connection passes on no request until its client has logged in, and limits the client's memory until then.
 
 use super::*;
 use crate::limits::{CONNECTIONS_MAX, LOGIN_BYTES_OWN, LOGIN_POOL_BYTES_MAX, LOGIN_RETRY_MS_MAX};

@@ -1,4 +1,4 @@
-//! Gives the host of a node the means to serve a console.
+//! Lets the server connect the web console to a running broker.
 
 use super::Node;
 use crate::host::Host;

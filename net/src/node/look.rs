@@ -1,4 +1,4 @@
-//! Gathers the metrics of a node's own thread.
+//! Collects the metrics that belong to the thread of the broker's main loop.
 
 use super::Node;
 use crate::host::{Disk, Host};

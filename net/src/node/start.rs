@@ -1,4 +1,4 @@
-//! [`NodeSettings`] and [`Node::start`]: put a node together, and start its connections.
+//! [`NodeSettings`] and [`Node::start`]: set up a broker's main loop (the *node*), and start its connections.
 
 use super::Node;
 use crate::chronicle::Chronicle;

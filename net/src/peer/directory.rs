@@ -1,7 +1,7 @@
 //! Opens and closes connections to other brokers when they join or leave the cluster.
 //!
-//! The core names the brokers of the cluster. A new broker knows only an address: it asks who listens there, and connects. The other
-//! side takes it as a guest, and connects back to the address in its hello.
+//! The broker's state machine says which brokers the cluster has. A new broker knows only one address: it asks which broker
+//! listens there, and connects to it. That broker accepts it as a guest, and connects back to the address in its first message.
 
 use super::{Link, Peers, Standing, dial, within};
 use crate::handshake::Stream;

@@ -1,11 +1,13 @@
 //! [`Gateway`]: lets the console of one broker act on every broker for a user who has logged in, without the user's password.
 //!
-//! A gateway connection is a third class on the brokers' port. The dialling broker proves that it is one of the cluster, as for the other
-//! classes, and names the user in a [`Visit`]. The other broker answers with an empty frame, or with its reason to refuse. From then on
-//! the connection is that of an ordinary client, or it carries questions.
-//! - Connections with questions ≤ [`QUESTIONERS_MAX`]; a further one closes the oldest. Each has one question open.
+//! A gateway connection is a third kind of connection between brokers, beside those for control messages and data. The connecting
+//! broker proves that it belongs to the cluster, as on the others, and names the console's user in a [`Visit`]. The other broker
+//! answers with an empty frame, or with its reason to refuse. From then on, the connection carries either Kafka requests, as for
+//! an ordinary client, or the console's queries (*questions*).
+//! - At most [`QUESTIONERS_MAX`] connections carry queries, one at a time. A further connection closes the oldest.
 //!
-//! This file does not know HTTP, nor the content of a question. A node without a gateway, as in the simulator, refuses the class.
+//! This file knows neither HTTP nor the content of the console's queries. A broker without a gateway, as in the simulator,
+//! refuses gateway connections.
 
 use super::{Peers, Standing, within};
 use crate::client::Clients;

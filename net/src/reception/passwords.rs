@@ -1,7 +1,9 @@
-//! [`Passwords`]: checks a name and a password that a user has typed into the console, and seals the sessions of such users.
+//! [`Passwords`]: checks a name and a password that a user has typed into the console, and signs the session cookies of such
+//! users.
 //!
-//! The check plays the client's side of the listeners' SASL mechanisms against a [`Session`], so both ways in share one code, one counter
-//! and one audit log. It runs every mechanism for every name: its duration does not tell whether a user exists.
+//! The console checks a password by playing the client's side of a SASL login against a [`Session`]. So logins to the console and
+//! to the Kafka listeners share their code, their metrics and their audit log. The check runs every mechanism for every name, so
+//! its duration does not reveal whether a user exists.
 
 use super::{Reception, locked};
 use crate::secret::{Purpose, Secret};

@@ -1,7 +1,7 @@
-//! A transaction is all or nothing, over all its partitions: consumers of committed records get all its records or none. They get
-//! all if the coordinator confirmed the commit.
+//! Checks that a transaction is all or nothing, across all its partitions: consumers with `read_committed` get all its records or
+//! none. They must get all if the coordinator confirmed the commit.
 //!
-//! Runs after these consumers have read everything. Source: KIP-98.
+//! The check runs after the consumers with `read_committed` have read everything. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

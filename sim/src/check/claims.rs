@@ -1,9 +1,10 @@
-//! Checks the state that a broker reports for its logs after each round. Covers the invariants I1, I3 to I5, I7, I8 and I14 (see
-//! `watch`).
+//! Checks the state that a broker reports for its logs after each pass of its main loop: leaders, commits and high watermarks.
+//! These are the checks I1, I3 to I5, I7, I8 and I14, which `watch` explains.
 //!
-//! Compares the claims with the disks, with the claims of other brokers, and with the broker's own earlier ones.
+//! The check compares each broker's report with the disks, with the reports of other brokers, and with its own earlier reports.
 
 use super::breach::{Breach, breach};
+use super::elections::Candidacy;
 use super::log_mirror::{LogMirror, NodeMirror};
 use super::watch::{Watch, same, slot};
 use crate::views::LogSeen;
@@ -24,12 +25,16 @@ pub(super) struct Said {
     persisted_max: Index,
     /// The term of a new leader, until the check has compared its log. That has to wait for its disk.
     unproved: Option<Term>,
+    candidacy: Candidacy,
 }
 
 impl Watch {
     /// Takes the claims of a broker after a round. Skips the logs whose claims did not change.
     pub(crate) fn said(&mut self, node: usize, views: &[LogSeen]) -> Result<(), Breach> {
         self.advanced.clear();
+        if self.nodes[node].seen == views {
+            return Ok(());
+        }
         let mut seen = std::mem::take(&mut self.nodes[node].seen);
         let mut is_proved = true;
         for (place, view) in views.iter().enumerate() {
@@ -47,8 +52,9 @@ impl Watch {
                 persisted: view.persisted,
                 persisted_max: view.persisted.max(before.persisted_max),
                 unproved: before.unproved.filter(|term| view.is_leader && *term == view.term),
+                candidacy: before.candidacy.after(view),
             };
-            if now.term == before.term
+            if now.candidacy == before.candidacy
                 && now.commit == before.commit
                 && now.is_leader == before.is_leader
                 && (now.high_watermark, now.log_start) == (before.high_watermark, before.log_start)
@@ -69,8 +75,12 @@ impl Watch {
             }
             if now.log_start > before.log_start {
                 self.start_shown(node, view)?;
+                self.may_move_start(node, view.log_id, view.log_start)?;
             }
             self.persisted(node, view)?;
+            if now.persisted > before.persisted {
+                self.survives_a_start(node, view)?;
+            }
             if now.log_start < before.log_start || now.log_start > now.high_watermark {
                 return breach(
                     "I8",
@@ -93,6 +103,7 @@ impl Watch {
             }
             if now.is_leader && (!before.is_leader || now.term != before.term) {
                 self.leader_appeared(node, view.log_id, now.term)?;
+                self.elected(node, view, now.candidacy)?;
                 now.unproved = Some(now.term);
             }
             if now.unproved.is_some() && self.prove_leader(node, view)? {

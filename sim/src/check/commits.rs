@@ -1,8 +1,9 @@
 //! Checks I13: a committed offset changes only when the coordinator accepts a commit, the topic is deleted, or the offset expires
 //! in a group without members. The coordinator rejects commits from an old generation or from a removed member.
 //!
-//! Each commit has a number, and the client sends it as the metadata of the offset. So the check finds every commit again in the
-//! log, and in the answers to OffsetFetch. Runs at the end of a run, over the committed records.
+//! Each offset commit has a number, and the client sends it as the metadata of the offset. So the check finds every commit again
+//! in the log, and in the answers to OffsetFetch. It runs at the end of a simulation, over the committed records of
+//! `__consumer_offsets`.
 
 use super::breach::{Breach, breach};
 use super::group_log::Recorded;

@@ -1,8 +1,8 @@
 //! Checks that a leader counts an entry as replicated to a voter only if that voter acknowledged it in the leader's current term.
 //!
-//! I6 checks that the acknowledgements themselves are true. An answer to an earlier term of the same leader may arrive late, and
-//! name entries that were truncated since. The check looks at each voter whenever a leader's commit index moves, so it also finds
-//! a wrong count that did not cause the commit.
+//! Another check (I6) ensures that the acknowledgements themselves are true. But an acknowledgement from an earlier term of the
+//! same leader may arrive late, and name entries that were truncated since. This check looks at each voter whenever a leader's
+//! commit index moves. So it also finds a wrong count that has not caused a wrong commit yet.
 //!
 //! Source: Raft paper figure 2 (`matchIndex`: reinitialised after election).
 
@@ -16,14 +16,9 @@ use std::collections::BTreeMap;
 pub(super) struct Acknowledged(BTreeMap<(LogId, usize, usize), (Term, Index)>);
 
 impl Watch {
-    /// Whether a broker has ever acknowledged entries of a log.
-    pub(super) fn has_acknowledged(&self, broker: BrokerId, log_id: LogId) -> bool {
-        let voter = usize::try_from(broker.0).expect("brokers count from 0");
-        self.acknowledged.0.range((log_id, voter, 0)..(log_id, voter + 1, 0)).next().is_some()
-    }
-
     /// A voter acknowledges everything up to `index` to the leader of `term`.
     pub(super) fn acknowledged(&mut self, voter: usize, leader: usize, log_id: LogId, term: Term, index: Index) {
+        self.note_caught_up(voter, log_id, term, index);
         let known = self.acknowledged.0.entry((log_id, voter, leader)).or_default();
         *known = (*known).max((term, index));
     }

@@ -1,9 +1,11 @@
-//! At least once: every record of a partition reaches some member of the group, over all rebalances and all coordinators.
+//! Checks at-least-once delivery: every record of a partition reaches some member of the group, over all rebalances and all
+//! coordinators.
 //!
 //! A member begins at the committed offset. So that offset must not be beyond the records that members got before, or the group
 //! would never see the ones in between. At the end of a run, the last member of a group reads everything that is left.
 //!
-//! Knows only offsets. Invariant: the stretches of a partition do not touch each other.
+//! The check tracks only which ranges of offsets the members have read. Invariant: it merges ranges of a partition that touch
+//! each other.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

@@ -1,11 +1,12 @@
-//! I12: generations of a classic group only grow, and a partition has one owner in each of them, also during a cooperative
-//! rebalance.
+//! Checks I12: the generations of a classic group only grow, and a partition has one owner in each of them, also during a
+//! cooperative rebalance.
 //!
 //! The coordinator records each generation with its members and their assignments. The check compares these records with the
 //! members' own knowledge: the partitions that a member kept when it joined, and the assignment that it got. A member that keeps
 //! a partition is its owner in the next generation, too, until it has got another assignment.
 //!
-//! Runs at the end of a run, over the committed records. Source: KIP-429; Kafka `ClassicGroup`.
+//! The check runs at the end of a simulation, over the committed records of `__consumer_offsets`. Source: KIP-429; Kafka
+//! `ClassicGroup`.
 
 use super::breach::{Breach, breach};
 use crate::wire::groups::{Named, assigned};

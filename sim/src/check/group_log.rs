@@ -1,14 +1,15 @@
 //! Reads the committed records of `__consumer_offsets` from the disks of the brokers, in their order.
 //!
-//! The state of a coordinator follows from these records (I14), so the check compares the state that a coordinator keeps up to
-//! date with one that replays the log. At the end of a run, the records also show each generation (I12) and each committed offset
-//! (I13).
+//! A coordinator's state must follow from these records. So the check I14 compares the state of a running coordinator with that
+//! of one that replays the log. At the end of a simulation, other checks use the records to verify each generation (I12) and each
+//! committed offset (I13).
 
 use super::breach::{Breach, breach};
 use super::commits::{Commits, Logged};
 use super::delivery::Delivery;
 use super::generations::{self, Generations};
 use super::holders::{Holders, Members};
+use super::pending::Pending;
 use super::watch::{Watch, same};
 use crate::batch::{crc_of, crc32c};
 use crate::disk::SimDisk;
@@ -68,6 +69,7 @@ impl GroupHistory {
     pub(crate) fn finish(&self, logs: &[GroupLog], lives: &Lives) -> Result<(), Breach> {
         let (mut classic, mut consumer, mut all_logged) = (Vec::new(), Vec::new(), Vec::new());
         for log in logs {
+            log.pending.verdict()?;
             let (mut recorded, mut logged) = (Recorded::default(), Logged::default());
             for batch in &log.batches {
                 for record in batch {
@@ -112,11 +114,12 @@ pub(crate) struct GroupLog {
     groups: Groups,
     /// The records, by batch.
     batches: Vec<Vec<Record>>,
+    pending: Pending,
 }
 
 impl GroupLog {
     pub(crate) fn new(log_id: LogId) -> GroupLog {
-        GroupLog { log_id, next: Index(2), groups: Groups::default(), batches: Vec::new() }
+        GroupLog { log_id, next: Index(2), groups: Groups::default(), batches: Vec::new(), pending: Pending::default() }
     }
 
     /// Reads the entries up to `commit`, as far as a disk has them.
@@ -125,15 +128,22 @@ impl GroupLog {
             let Some(batch) = watch.committed_batch(disks, self.log_id, self.next) else { return };
             let header = BatchHeader::parse(batch).expect("its header and CRC are good");
             replay_batch(&mut self.groups, &header, batch, Offset(0)).expect("the CRC of the batch is good");
-            // Members commit outside transactions. Transactional producers check their offsets themselves: see `transactions`.
-            if !header.is_control() && !header.is_transactional() {
+            if header.is_control() {
+                self.pending.ended(header.producer_id);
+            } else {
                 let mut records = Vec::new();
                 for record in Records::new(&batch[BatchHeader::SIZE..], header.record_count) {
                     let record = record.expect("the CRC of its batch is good");
                     let (key, value) = (record.key.unwrap_or_default().to_vec(), record.value.map(<[u8]>::to_vec));
                     records.extend(Record::decode(&CoordinatorRecord { key, value }));
                 }
-                self.batches.push(records);
+                // Members commit outside transactions. Transactional producers check their offsets themselves: see `transactions`.
+                if header.is_transactional() {
+                    self.pending.committed(header.producer_id, &records);
+                } else {
+                    self.pending.plain(&records);
+                    self.batches.push(records);
+                }
             }
             self.next = Index(self.next.0 + 1);
         }

@@ -4,17 +4,21 @@
 //! `duplicate`, `inconsistent-offsets`, `nonmonotonic-poll`, `poll-skip`, `realtime-order` (an acknowledged record comes before
 //! every record that was sent later), `ghost-read` (a client read a value that no client sent to this partition).
 //!
-//! Values are unique, and a value may be in the log as often as a client sent it. Only reads and acknowledgements with acks=all
-//! fix the offset of a value, because a record acknowledged with acks=1 may be lost by definition. Offsets are dense from the
-//! start of the log. The start moves only if a client or retention could have moved it (`early-start`), and never back
-//! (`start-went-back`). A recreated topic is another topic. A partition is frail if its only replica is on a disk that may be
-//! lost; there, no offset is fixed.
+//! Each record has a unique value, which may be in the log as often as a client sent it. Only reads and acknowledgements with
+//! acks=all fix the offset of a value, because a record acknowledged with acks=1 may be lost by definition. Offsets have no gaps
+//! from the start of the log. The start moves only if a client or retention could have moved it (`early-start`), and never back
+//! (`start-went-back`). A recreated topic is another topic. If the only replica of a partition is on a disk that may be lost (the
+//! partition is *frail*), none of its offsets is fixed.
+//!
+//! These rules run with every answer, so a run stops at the event that breaks one. At the end, `witness` gives the same events to the
+//! checker that also judges real clients.
 //!
 //! Source: jepsen.tests.kafka for the anomalies and when they are allowed.
 
 use super::breach::{Breach, breach};
 use super::compacted::Compacted;
 use super::once::Once;
+use super::witness::Witness;
 use crate::batch::{MARKER, RecordRead};
 use crate::lives::Lives;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +61,6 @@ struct PartitionHistory {
 /// The history of all clients of a run.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    next_value: u64,
     sent: BTreeMap<u64, Sent>,
     partitions: BTreeMap<Key, PartitionHistory>,
     frail: BTreeSet<Key>,
@@ -68,14 +71,17 @@ pub(crate) struct History {
     pub(crate) reads: u64,
     /// The values of idempotent producers.
     pub(crate) once: Once,
+    /// The same events, for the checker of `ottla-history`.
+    pub(crate) witness: Witness,
 }
 
 impl History {
-    /// A new value.
-    pub(crate) fn new_value(&mut self, key: Key) -> u64 {
-        self.next_value += 1;
-        self.sent.insert(self.next_value, Sent { key, sends: 0, floor: -1, acked: None, read_at: BTreeSet::new() });
-        self.next_value
+    /// A new value: the first one from `least` on that no client has yet.
+    pub(crate) fn new_value(&mut self, key: Key, least: u64) -> u64 {
+        let taken = (least..).zip(self.sent.range(least..)).take_while(|(value, (sent, _))| value == *sent).last();
+        let value = taken.map_or(least, |(value, _)| value + 1);
+        self.sent.insert(value, Sent { key, sends: 0, floor: -1, acked: None, read_at: BTreeSet::new() });
+        value
     }
 
     /// This partition may lose its records with a disk.
@@ -108,8 +114,23 @@ impl History {
         self.partitions.get(&key).is_some_and(|partition| partition.start_told > 0)
     }
 
+    /// The highest log start in an answer.
+    pub(crate) fn start_told(&self, key: Key) -> i64 {
+        self.partitions.get(&key).map_or(0, |partition| partition.start_told)
+    }
+
+    /// The values that a producer without idempotence sent again, and that are at several offsets.
+    pub(crate) fn repeated(&self, is_transactional: impl Fn(u64) -> bool) -> BTreeSet<u64> {
+        let has_places = |sent: &Sent| {
+            sent.read_at.len() > 1 || sent.read_at.first().is_some_and(|at| sent.acked.is_some_and(|acked| acked != *at))
+        };
+        let repeated = self.sent.iter().filter(|(_, sent)| sent.sends > 1 && has_places(sent)).map(|(value, _)| *value);
+        repeated.filter(|value| !is_transactional(*value) && !self.once.has(*value)).collect()
+    }
+
     /// A client sends a value, maybe once more.
     pub(crate) fn sending(&mut self, value: u64) {
+        self.witness.sending(value);
         if let Some(sent) = self.sent.get_mut(&value) {
             if sent.sends == 0 {
                 sent.floor = self.partitions.get(&sent.key).and_then(|partition| partition.acked_max).unwrap_or(-1);
@@ -121,6 +142,7 @@ impl History {
     /// A broker acknowledged a value with acks=all.
     pub(crate) fn acked(&mut self, value: u64, offset: i64) -> Result<(), Breach> {
         self.acked += 1;
+        self.witness.acked(value, offset);
         let Some(sent) = self.sent.get_mut(&value).filter(|sent| !self.frail.contains(&sent.key)) else { return Ok(()) };
         sent.acked = Some(offset);
         let (key, floor) = (sent.key, sent.floor);
@@ -358,7 +380,7 @@ mod tests {
         let mut history = History::default();
         let values = (0..values)
             .map(|_| {
-                let value = history.new_value(KEY);
+                let value = history.new_value(KEY, 1);
                 history.sending(value);
                 value
             })
@@ -420,11 +442,11 @@ mod tests {
 
         let (mut h, v) = history(1);
         h.acked(v[0], 5).expect("true");
-        let later = h.new_value(KEY);
+        let later = h.new_value(KEY, 1);
         h.sending(later);
         assert_eq!(check_of(h.acked(later, 4)), "realtime-order");
         h.read(0, KEY, 5, &[at(5, v[0])]).expect("as acknowledged");
-        let unacked = h.new_value(KEY);
+        let unacked = h.new_value(KEY, 1);
         h.sending(unacked);
         assert_eq!(check_of(h.read(0, KEY, 3, &[at(3, unacked)])), "realtime-order");
 

@@ -4,7 +4,7 @@
 //! The coordinator records the partitions of each member: those that it has, and those that it still has to give up. The check
 //! compares these records with the members' own knowledge: the partitions that they consume, and the assignments that they got.
 //!
-//! Runs at the end of a run, over the committed records.
+//! The check runs at the end of a simulation, over the committed records of `__consumer_offsets`.
 
 use super::breach::{Breach, breach};
 use ottla_core::coordinator::group::Record;

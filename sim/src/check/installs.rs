@@ -1,10 +1,10 @@
 //! Tracks the installation of a snapshot: a broker replaces its log with copies of another broker's segments.
 //!
-//! The copies are the log from the moment when the meta log durably says so, also after a crash and before they have their final
-//! names. From then on, the checks compare the broker's promises with the copies. If the record is durable before its copies are,
-//! the broker promised too early (I6, I7).
+//! The copied segments count as the broker's log from the moment when the broker has durably recorded that. This holds also after
+//! a crash, and before the files have their final names. From then on, the checks compare the broker's acknowledgements with the
+//! copies. If the record is durable before the copies are, the broker has promised too early (checks I6 and I7).
 //!
-//! Source: `core/src/raft/log_id/copying.rs` for the order.
+//! `core/src/raft/group/copying.rs` defines the order of these steps.
 
 use super::breach::Breach;
 use super::watch::Watch;

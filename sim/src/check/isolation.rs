@@ -1,7 +1,7 @@
-//! Consumers of committed records never get a record of a transaction that is aborted or undecided (Adya's G1a). The last stable
-//! offset never passes the high watermark (I8).
+//! Checks that consumers with `read_committed` never get a record of a transaction that is aborted or undecided (an aborted read,
+//! or G1a in Adya's terms). The last stable offset never passes the high watermark (I8).
 //!
-//! Source: KIP-98.
+//! The behaviour follows KIP-98.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

@@ -1,14 +1,14 @@
-//! The logs of one broker as its disk shows them. The check never asks the broker.
+//! Parses the logs of one broker from its simulated disk, so that the checks need not trust the broker.
 //!
 //! A segment is a sequence of plain Kafka v2 batches. Batch k of a file has the raft index `base_index + k`, and its term is the
-//! leader epoch plus 2. The mirror parses only batch headers, as appends reach the page cache.
+//! leader epoch plus 2. This *mirror* of the disk parses only batch headers, as appends reach the page cache.
 //!
 //! ```text
 //! 0             8        12        16    17    21     23              27 ..
 //! base offset   length   epoch     magic crc   attr   last offset delta
 //! i64           i32      i32       i8    u32   i16    i32
 //! ```
-//! Knows neither raft nor other brokers. Invariant: entries of a segment lie back to back from position 0.
+//! The mirror knows neither Raft nor other brokers. Invariant: the batches of a segment lie back to back from position 0.
 
 use super::sequences::Produced;
 use crate::batch::crc32c;
@@ -110,7 +110,9 @@ impl LogMirror {
             let follows = next.replace(*base);
             follows == Some(base + count(segment.entries.len())) && segment.durable >= segment.parsed
         };
-        is_durable && entry.end > 0 && segments.all(is_whole)
+        // The first segments may be missing altogether. The first entry of a log has index 2.
+        let has_front = self.segments.first_key_value().is_some_and(|(base, _)| *base <= self.start.0.max(2));
+        is_durable && entry.end > 0 && has_front && segments.all(is_whole)
     }
 
     /// Term of the last durable entry, or the first term of a log if there is none.

@@ -1,25 +1,39 @@
-//! I11: along a committed log, each transaction has one marker. No marker follows another one of the same producer and epoch
+//! Checks I11: in a committed log, each transaction has one marker. No marker follows another one of the same producer and epoch
 //! without records between them.
 //!
-//! Reads batches, not the state of brokers. Source: KIP-98.
+//! The check reads the batches of the log, not the state of brokers. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use super::sequences::Produced;
 use ottla_core::ids::{Index, LogId};
 use std::collections::BTreeMap;
 
-/// The last marker of each producer without records after it.
+/// The transactions of a committed log.
 #[derive(Debug, Default)]
-pub(crate) struct Markers(BTreeMap<i64, (Index, i16)>);
+pub(crate) struct Markers {
+    /// The last marker of each producer without records after it.
+    last: BTreeMap<i64, (Index, i16)>,
+    /// The first entry of each producer's open transaction.
+    open: BTreeMap<i64, Index>,
+}
 
 impl Markers {
+    /// The first entry of the oldest open transaction.
+    pub(super) fn first_open(&self) -> Option<Index> {
+        self.open.values().copied().min()
+    }
+
     /// Checks the next committed batch with a producer id.
     pub(crate) fn committed(&mut self, log_id: LogId, index: Index, batch: Produced) -> Result<(), Breach> {
         if !batch.is_marker {
-            self.0.remove(&batch.producer);
+            self.last.remove(&batch.producer);
+            if batch.is_transactional {
+                self.open.entry(batch.producer).or_insert(index);
+            }
             return Ok(());
         }
-        match self.0.insert(batch.producer, (index, batch.epoch)) {
+        self.open.remove(&batch.producer);
+        match self.last.insert(batch.producer, (index, batch.epoch)) {
             Some((before, epoch)) if epoch == batch.epoch => breach(
                 "I11",
                 format!(
@@ -42,7 +56,14 @@ mod tests {
         let check = |batches: &[(i16, bool)]| {
             let mut markers = Markers::default();
             (2..).zip(batches).all(|(index, (epoch, is_marker))| {
-                let batch = Produced { producer: 7, epoch: *epoch, sequence: 0, records: 1, is_marker: *is_marker };
+                let batch = Produced {
+                    producer: 7,
+                    epoch: *epoch,
+                    sequence: 0,
+                    records: 1,
+                    is_marker: *is_marker,
+                    is_transactional: true,
+                };
                 markers.committed(LogId(3), Index(index), batch).is_ok()
             })
         };

@@ -1,14 +1,17 @@
 //! Checks I23: the controller changes the replicas of a log in safe steps. The checks compare each of its decisions with the
 //! disks.
 //!
-//! - Only one broker's vote changes until that is settled.
-//! - A learner becomes a voter only after it has acknowledged entries.
-//! - When a change is settled, a majority of the new voters has the change on disk, and all that was committed before it.
-//! - Dead replicas leave a majority of at least `min.insync.replicas`.
-//! - A follower confirms only members on its disk, and does not vote for a candidate with older ones.
+//! - Only one broker gains or loses its vote at a time, until that change is complete (*settled*).
+//! - A new replica (*learner*) becomes a voter only after it has acknowledged an entry of its leader's own term.
+//! - When a change is complete, a majority of the new voters has the change on disk, and all that was committed before it.
+//!   The list of replicas then names a Raft term that is not older than these entries.
+//! - When dead replicas lose their vote, a majority of the remaining voters still has at least `min.insync.replicas` brokers, as
+//!   far as the replication factor allows.
+//! - A follower confirms only a replica set that is on its disk, and does not vote for a candidate with an older one.
 //! - A replica that has moved away never comes back.
 
 use super::breach::{Breach, breach};
+use super::log_mirror::EntrySeen;
 use super::watch::{LogTruth, Watch, WatchedNode};
 use crate::views::LogSeen;
 use ottla_core::controller::{Assignment, ClusterState};
@@ -36,6 +39,8 @@ pub(super) struct MembersSeen {
     logs: BTreeMap<LogId, Decided>,
     /// The last epoch of each replica that a broker has removed.
     pub(super) left: BTreeMap<(usize, LogId), u64>,
+    /// Replicas that have acknowledged an entry of their leader's own term.
+    caught_up: BTreeSet<(usize, LogId)>,
     /// Requests for votes that the voter has to refuse: voter, candidate, log and term.
     outdated: BTreeSet<(usize, usize, LogId, Term)>,
 }
@@ -91,7 +96,7 @@ impl Watch {
             }
         }
         match (old.pending, new.pending) {
-            (None, Some(broker)) if new.is_voter(broker) && !self.has_acknowledged(broker, log_id) => {
+            (None, Some(broker)) if new.is_voter(broker) && !self.has_caught_up(broker, log_id) => {
                 i23("A learner catches up before it votes", story())
             }
             (None, Some(broker))
@@ -104,8 +109,16 @@ impl Watch {
             (Some(_), None) if !self.is_settled(log_id, new, changed) => {
                 i23("A majority has the new members and the committed entries on disk before a change is settled", story())
             }
+            (Some(_), None) if self.last_committed(log_id, changed.1).is_some_and(|entry| entry.term > new.term) => {
+                i23("The members name the term of the leader that settled their last change", story())
+            }
             _ => Ok(()),
         }
+    }
+
+    /// The last one of the first `count` committed entries.
+    fn last_committed(&self, log_id: LogId, count: usize) -> Option<&EntrySeen> {
+        self.truth.get(&log_id)?.committed.get(count.checked_sub(1)?).map(|(entry, _)| entry)
     }
 
     fn count(&mut self, log_id: LogId, old: &Members, next: &Assignment) {
@@ -129,9 +142,9 @@ impl Watch {
     }
 
     fn is_settled(&self, log_id: LogId, members: &Members, (epoch, committed): (u64, usize)) -> bool {
-        let last = self.truth.get(&log_id).and_then(|truth| truth.committed.get(committed.checked_sub(1)?));
+        let last = self.last_committed(log_id, committed);
         let is_ready = |node: &WatchedNode| {
-            let has_entries = last.is_none_or(|(entry, _)| node.holds(log_id, Index(committed as u64 + 1), entry));
+            let has_entries = last.is_none_or(|entry| node.holds(log_id, Index(committed as u64 + 1), entry));
             node.lost.is_some() || has_entries && node.meta.log(log_id).is_some_and(|promised| promised.epoch >= epoch)
         };
         members.voters().filter(|voter| self.node(*voter).is_some_and(is_ready)).count() >= majority(members.voters().count())
@@ -175,7 +188,27 @@ impl Watch {
                 format!("broker {node} has log {} in epoch {}", view.log_id, view.members_epoch),
             )?;
         }
-        Ok(self.members.logs.get(&view.log_id).is_some_and(|known| view.members_epoch < known.unclean))
+        Ok(self.is_before_unclean(view.log_id, view.members_epoch))
+    }
+
+    /// Whether the log has had an unclean election since this epoch of its members.
+    pub(super) fn is_before_unclean(&self, log_id: LogId, epoch: u64) -> bool {
+        self.members.logs.get(&log_id).is_some_and(|known| epoch < known.unclean)
+    }
+
+    /// A replica acknowledges everything up to `index` to the leader of `term`.
+    pub(super) fn note_caught_up(&mut self, node: usize, log_id: LogId, term: Term, index: Index) {
+        let entry = || self.mirror(node).log(log_id).and_then(|log| log.entry(index));
+        if !self.members.caught_up.contains(&(node, log_id))
+            && index > Index::BIRTH
+            && entry().is_none_or(|(entry, _)| entry.term >= term)
+        {
+            self.members.caught_up.insert((node, log_id));
+        }
+    }
+
+    fn has_caught_up(&self, broker: BrokerId, log_id: LogId) -> bool {
+        usize::try_from(broker.0).is_ok_and(|node| self.members.caught_up.contains(&(node, log_id)))
     }
 
     /// A follower confirms an epoch of the members.

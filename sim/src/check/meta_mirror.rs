@@ -1,9 +1,9 @@
-//! Reads the term, vote and voters of each log from one broker's meta log, as far as they are durable.
+//! Reads the term, vote and voters of each log from one broker's file of Raft state (the *meta log*), as far as they are durable.
 //!
-//! `core/src/log/meta_log.rs` draws the format: a 32-byte header with a salt, then frames of length, CRC, sequence, durable count
-//! and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3 (mark), 4 (removed), 5 and 6
-//! (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker knows its earlier promises),
-//! 17 and 18 (members), 19 (moved away), 22 (emptied).
+//! `core/src/log/meta_log.rs` describes the format of the meta log: a 32-byte header with a salt, then frames of length, CRC,
+//! sequence, durable count and record. Only records of these kinds matter here: 1, 9 and 14 (voters), 2 (term and vote), 3
+//! (mark), 4 (removed), 5 and 6 (truncations), 7 and 15 (start), 8 and 16 (install of a snapshot), 10 and 11 (whether the broker
+//! knows its earlier promises), 17 and 18 (members), 19 (moved away), 22 (emptied).
 
 use crate::batch::crc32c;
 use ottla_core::disk::FileName;
@@ -35,8 +35,12 @@ pub(crate) struct Promised {
     pub(crate) start_offset: Offset,
     /// Whether the replica lost its promises with a disk, and has not recovered them yet.
     pub(crate) is_forgetful: bool,
+    /// Whether it does not even know a bound of them.
+    pub(crate) is_asking: bool,
     /// An unfinished install of a snapshot: its number, and the base indexes of its segments.
     pub(crate) install: Option<(u64, Vec<u64>)>,
+    /// Truncations that the running broker has opened and not closed: the number and the first index of each.
+    pub(crate) truncations: Vec<(u64, Index)>,
 }
 
 /// The progress in reading a file.
@@ -58,6 +62,8 @@ pub(crate) struct MetaMirror {
     started: Vec<LogId>,
     /// Logs with an installed snapshot since the last call of `take_installed`.
     installed: Vec<LogId>,
+    /// Logs with a new mark since the last call of `take_marked`.
+    marked: Vec<LogId>,
 }
 
 const HEADER: usize = 32;
@@ -99,6 +105,17 @@ impl MetaMirror {
         std::mem::take(&mut self.installed).into_iter().filter_map(|log_id| Some((log_id, bases(&log_id)?))).collect()
     }
 
+    /// Logs with a mark that became durable since the last call.
+    pub(crate) fn take_marked(&mut self) -> Vec<LogId> {
+        std::mem::take(&mut self.marked)
+    }
+
+    /// The marks and truncations so far are those of an earlier process.
+    pub(crate) fn begin_life(&mut self) {
+        self.marked.clear();
+        self.logs.values_mut().for_each(|promised| promised.truncations.clear());
+    }
+
     /// All logs.
     pub(crate) fn logs(&self) -> impl Iterator<Item = (LogId, &Promised)> {
         self.logs.iter().map(|(log_id, promised)| (*log_id, promised))
@@ -120,16 +137,17 @@ impl MetaMirror {
         if next.frames < checkpoint {
             return;
         }
+        let is_newest = self.parsed.last_key_value().is_none_or(|(newest, _)| *newest <= file);
         let mut at = start;
         while let Some(record) = frame_at(salt, data, at) {
-            self.fold(record);
+            self.fold(record, is_newest);
             at = Parsed { at: at.at + FRAME + record.len(), frames: at.frames + 1 };
         }
         self.parsed.insert(file, next);
     }
 
-    /// Applies one record. Ignores a record that is too short.
-    fn fold(&mut self, record: &[u8]) -> Option<()> {
+    /// Applies one record. Ignores a record that is too short. `is_newest` is false if a later file is durable already.
+    fn fold(&mut self, record: &[u8], is_newest: bool) -> Option<()> {
         let long = |from: usize| record.get(from..from + 8).map(|b| u64::from_le_bytes(b.try_into().expect("eight bytes")));
         let log_id = LogId(long(1)?);
         match record[0] {
@@ -143,10 +161,13 @@ impl MetaMirror {
                 let promised = self.logs.entry(log_id).or_default();
                 promised.term = promised.term.max(term);
                 promised.is_forgetful = is_forgetful;
+                // A checkpoint repeats those that are still open.
+                promised.truncations.clear();
                 if is_forgetful {
                     // A checkpoint may take the place of record 22.
                     promised.empty();
                 }
+                promised.is_asking = is_forgetful && is_newest;
                 if record[0] == 17 {
                     return promised.take(rest.get(2 + label..)?);
                 }
@@ -168,20 +189,23 @@ impl MetaMirror {
                 let (mark, commit) = (Index(long(9)?), Index(long(17)?));
                 let promised = self.logs.entry(log_id).or_default();
                 (promised.mark, promised.commit) = (mark, commit);
+                self.marked.push(log_id);
             }
             18 => self.logs.entry(log_id).or_default().take(record.get(9..)?)?,
             4 | 19 => {
                 self.logs.remove(&log_id);
             }
             5 => {
-                let before = Index(long(17)?.saturating_sub(1));
+                let (number, from) = (long(9)?, Index(long(17)?));
                 let promised = self.logs.entry(log_id).or_default();
-                promised.mark = promised.mark.min(before);
+                promised.mark = promised.mark.min(Index(from.0.saturating_sub(1)));
+                promised.truncations.extend(is_newest.then_some((number, from)));
             }
             6 => {
                 let closed = long(9)?;
                 let promised = self.logs.entry(log_id).or_default();
                 promised.install = promised.install.take().filter(|(number, _)| *number != closed);
+                promised.truncations.retain(|(number, _)| *number != closed);
             }
             7 | 8 | 15 | 16 => {
                 let offset = i64::from_le_bytes(record.get(9..17)?.try_into().ok()?);
@@ -207,9 +231,15 @@ impl MetaMirror {
                     }
                 }
             }
-            10 => self.logs.entry(log_id).or_default().is_forgetful = *record.get(9)? != 0,
-            11 => self.logs.entry(log_id).or_default().is_forgetful = false,
-            22 => self.logs.get_mut(&log_id)?.empty(),
+            10 | 11 => {
+                let promised = self.logs.entry(log_id).or_default();
+                (promised.is_forgetful, promised.is_asking) = (record[0] == 10 && *record.get(9)? != 0, false);
+            }
+            22 => {
+                let promised = self.logs.get_mut(&log_id)?;
+                promised.empty();
+                promised.is_asking = is_newest;
+            }
             _ => {}
         }
         Some(())

@@ -1,7 +1,8 @@
 //! Checks exactly-once delivery for each idempotent producer: consumers read each batch once, in order, with no gap. They never
 //! read a batch from an ended producer epoch, or a batch that skipped sequence numbers.
 //!
-//! Runs at the end of a run, after consumers have read everything. Does not know brokers. Source: KIP-98.
+//! The check runs at the end of a simulation, after consumers have read everything. It looks only at what clients saw. Source:
+//! KIP-98.
 
 use super::breach::{Breach, breach};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,11 @@ impl Once {
     /// The next values of a producer.
     pub(crate) fn numbered(&mut self, producer: i64, values: &[u64]) {
         self.producers.entry(producer).or_default().extend(values);
+    }
+
+    /// Whether an idempotent producer sent this value.
+    pub(crate) fn has(&self, value: u64) -> bool {
+        self.producers.values().any(|values| values.contains(&value))
     }
 
     /// Every broker must refuse these values.

@@ -4,16 +4,21 @@
 //! - I6: a broker sends nothing that depends on unsynced state: no vote, no acknowledgement, no new term.
 //! - I7: when an acks=all reply leaves, a quorum of disks holds the record durably.
 //!
-//! These checks find an early promise at once, long before a crash turns it into a loss.
+//! These checks find a vote or an acknowledgement that leaves too early at once, long before a crash would turn it into lost
+//! data.
 
 use super::breach::{Breach, breach};
+use super::frame::{
+    APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, Message, PRE_VOTE, PRE_VOTE_RESPONSE, RaftMessage, SNAPSHOT,
+    TIMEOUT_NOW, VOTE, VOTE_RESPONSE, messages,
+};
 use super::log_mirror::{EntrySeen, NodeMirror};
 use super::watch::Watch;
 use crate::batch::{crc_of, crc32c};
 use crate::disk::SimDisk;
 use crate::wire;
 use bytes::Bytes;
-use ottla_core::ids::{Index, LogId, Offset, Term, TopicId};
+use ottla_core::ids::{LogId, Offset, Term, TopicId};
 
 /// One batch of a produce request.
 #[derive(Clone, Debug)]
@@ -37,6 +42,11 @@ pub(crate) struct Asked {
 pub(crate) enum Note {
     /// Nothing to check.
     Other,
+    /// A request for Metadata.
+    Metadata {
+        /// Its version.
+        version: i16,
+    },
     /// A produce request with acks=all.
     ProduceAll {
         /// Its version.
@@ -93,7 +103,7 @@ pub(crate) fn check_told(watch: &mut Watch, node: usize, disk: &SimDisk, note: &
             (Some(log_id), Ok(Some((0, found, end)))) => watch.epoch_end_told(node, log_id, *epoch, *asked, (found, end)),
             _ => Ok(()),
         },
-        Note::ProduceAll { .. } | Note::Other => Ok(()),
+        Note::ProduceAll { .. } | Note::Metadata { .. } | Note::Other => Ok(()),
     }
 }
 
@@ -161,54 +171,27 @@ fn durable_holders(watch: &Watch, disks: &[&SimDisk], label: &str, offset: Offse
     (0..disks.len()).filter(is_holder).collect()
 }
 
-/// A raft message in a peer frame (`core/src/raft/frame.rs` draws the format).
-#[derive(Clone, Copy, Debug)]
-struct RaftMessage {
-    kind: u8,
-    is_rejected: bool,
-    log_id: LogId,
-    term: Term,
-    index: Index,
-    /// The sender's epoch of the members.
-    epoch: u64,
-}
-
-const FRAME_HEADER: usize = 8;
-const RAFT_HEADER: usize = 64;
-const OTHER_HEADER: usize = 8;
-const APPEND_RESPONSE: u8 = 4;
-const VOTE: u8 = 5;
-const VOTE_RESPONSE: u8 = 6;
-const HEARTBEAT_RESPONSE: u8 = 9;
-const TIMEOUT_NOW: u8 = 14;
-const PRE_VOTE: u8 = 17;
-const PRE_VOTE_RESPONSE: u8 = 18;
-
-fn messages(frame: &[u8]) -> impl Iterator<Item = RaftMessage> {
-    let size = frame.get(4..8).map_or(0, |b| u32::from_le_bytes(b.try_into().expect("four bytes")));
-    let end = FRAME_HEADER + usize::try_from(size).unwrap_or(0);
-    let mut at = FRAME_HEADER;
-    std::iter::from_fn(move || {
-        while *frame.get(at).filter(|_| at < end)? != 1 {
-            at += OTHER_HEADER;
-        }
-        let header = frame.get(at..at + RAFT_HEADER)?;
-        at += RAFT_HEADER;
-        let long = |from: usize| u64::from_le_bytes(header[from..from + 8].try_into().expect("eight bytes"));
-        Some(RaftMessage {
-            kind: header[1],
-            is_rejected: header[2] & 1 != 0,
-            log_id: LogId(long(8)),
-            term: Term(long(16)),
-            index: Index(long(24)),
-            epoch: long(if matches!(header[1], VOTE | VOTE_RESPONSE | PRE_VOTE | PRE_VOTE_RESPONSE) { 56 } else { 48 }),
-        })
-    })
+/// I2: the entries of an append follow the entry that it names. The follower would store them under other indexes.
+fn check_append(watch: &Watch, node: usize, append: &RaftMessage, batches: &[u8]) -> Result<(), Breach> {
+    let RaftMessage { log_id, index, log_term, .. } = *append;
+    let Some(offset) = batches.first_chunk().map(|bytes| Offset(i64::from_be_bytes(*bytes))) else { return Ok(()) };
+    match watch.mirror(node).log(log_id).and_then(|log| log.entry(index)) {
+        Some((named, _)) if named.term == log_term && named.offset_end != offset => breach(
+            "I2",
+            format!(
+                "An append continues the entry that it names, but broker {node} sends offset {offset} after index {index} of log \
+                 {log_id}, which ends at offset {}.",
+                named.offset_end
+            ),
+        ),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// I6, when a frame leaves a broker.
 pub(crate) fn check_frame(watch: &mut Watch, node: usize, to: usize, frame: &[u8]) -> Result<(), Breach> {
-    for message in messages(frame) {
+    for (message, payload) in messages(frame) {
+        let Message::Raft(message) = message else { continue };
         if message.kind == PRE_VOTE || message.kind == PRE_VOTE_RESPONSE {
             continue;
         }
@@ -217,6 +200,7 @@ pub(crate) fn check_frame(watch: &mut Watch, node: usize, to: usize, frame: &[u8
         let (promised_term, promised_vote) = watch.promised(node, log_id).map_or((Term::default(), None), |p| (p.term, p.vote));
         let durable_term = watch.durable_term(node, log_id);
         match message.kind {
+            APPEND => check_append(watch, node, &message, payload)?,
             TIMEOUT_NOW => watch.counters.handovers += 1,
             HEARTBEAT_RESPONSE if message.epoch > 0 => watch.confirmed(node, log_id, message.epoch)?,
             VOTE => watch.vote_asked(node, to, log_id, term, message.epoch),
@@ -267,14 +251,8 @@ pub(crate) fn check_frame(watch: &mut Watch, node: usize, to: usize, frame: &[u8
 
 /// A broker with a damaged disk must notice the damage when it reads, and never send damaged batches to others.
 pub(crate) fn check_payload(node: usize, frame: &[u8]) -> Result<(), Breach> {
-    let number = |at: usize| frame.get(at..at + 4).map_or(0, |b| u32::from_le_bytes(b.try_into().expect("four bytes")));
-    let size = |at: usize| usize::try_from(number(at)).unwrap_or(0);
-    let end = FRAME_HEADER + size(4);
-    let (mut at, mut payload) = (FRAME_HEADER, end);
-    while let Some(tag) = frame.get(at).filter(|_| at < end) {
-        let length = size(at + 4);
-        let is_append = *tag == 1 && frame.get(at + 1) == Some(&3);
-        let mut run = frame.get(payload..payload + length).unwrap_or_default();
+    for (message, mut run) in messages(frame) {
+        let is_append = matches!(message, Message::Raft(RaftMessage { kind: APPEND, .. }));
         while is_append && run.len() >= 61 {
             let batch = 12 + usize::try_from(u32::from_be_bytes(run[8..12].try_into().expect("four bytes"))).unwrap_or(0);
             let whole = run.get(..batch).filter(|whole| whole.len() >= 61 && crc32c(&whole[21..]) == crc_of(whole));
@@ -286,20 +264,18 @@ pub(crate) fn check_payload(node: usize, frame: &[u8]) -> Result<(), Breach> {
             }
             run = &run[batch..];
         }
-        payload += length;
-        at += if *tag == 1 { RAFT_HEADER } else { OTHER_HEADER };
     }
     Ok(())
 }
 
 fn kind_name(kind: u8) -> String {
     let name = match kind {
-        3 => "append",
+        APPEND => "append",
         APPEND_RESPONSE => "append-response",
         VOTE => "vote",
         VOTE_RESPONSE => "vote-response",
-        7 => "snapshot",
-        8 => "heartbeat",
+        SNAPSHOT => "snapshot",
+        HEARTBEAT => "heartbeat",
         HEARTBEAT_RESPONSE => "heartbeat-response",
         TIMEOUT_NOW => "timeout-now",
         PRE_VOTE => "pre-vote",
@@ -309,25 +285,11 @@ fn kind_name(kind: u8) -> String {
     name.into()
 }
 
-/// Describes a frame in a few words.
-pub(crate) fn brief(frame: &[u8]) -> String {
-    let mut text = format!("{} bytes", frame.len());
-    for m in messages(frame) {
-        let no = if m.is_rejected { " no" } else { "" };
-        text.push_str(&format!(" [{} g{} t{} i{} e{}{no}]", kind_name(m.kind), m.log_id, m.term, m.index, m.epoch));
-    }
-    let headers = frame.get(4..8).map_or(0, |b| u32::from_le_bytes(b.try_into().expect("four bytes")));
-    let payload = frame.get(FRAME_HEADER + usize::try_from(headers).unwrap_or(0)..).unwrap_or_default();
-    if payload.len() >= 61 {
-        text.push_str(&format!(" first crc {:08x}", crate::batch::crc_of(payload)));
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::batch;
+    use crate::check::frame::{FRAME_HEADER, RAFT_HEADER};
 
     /// A frame with one append that carries these batches.
     fn append(payload: &[u8]) -> Vec<u8> {

@@ -1,7 +1,8 @@
-//! I10: along a committed log, the sequences of each producer are contiguous within an epoch, epochs never go back, and each
-//! epoch starts at 0, except the first one in the log.
+//! Checks I10: in a committed log, the sequence numbers of each producer have no gaps within an epoch. Producer epochs never go
+//! back, and each epoch starts at 0, except the first one in the log.
 //!
-//! Reads batch headers, not the state of brokers. Its arithmetic is separate from the core's on purpose. Source: KIP-98.
+//! The check reads batch headers, not the state of brokers. It shares no code with the broker on purpose, so that one mistake
+//! can't hide in both. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use ottla_core::ids::{Index, LogId};
@@ -20,6 +21,8 @@ pub(crate) struct Produced {
     pub(crate) records: i32,
     /// Whether it ends a transaction. Markers have no sequence.
     pub(crate) is_marker: bool,
+    /// Whether it is part of a transaction.
+    pub(crate) is_transactional: bool,
 }
 
 impl Produced {
@@ -29,8 +32,8 @@ impl Produced {
         let epoch = i16::from_be_bytes(header.get(51..53)?.try_into().ok()?);
         let sequence = i32::from_be_bytes(header.get(53..57)?.try_into().ok()?);
         let records = i32::from_be_bytes(header.get(57..61)?.try_into().ok()?);
-        let is_marker = header.get(22)? & 0x20 != 0;
-        (producer >= 0).then_some(Produced { producer, epoch, sequence, records, is_marker })
+        let (is_marker, is_transactional) = (header.get(22)? & 0x20 != 0, header.get(22)? & 0x10 != 0);
+        (producer >= 0).then_some(Produced { producer, epoch, sequence, records, is_marker, is_transactional })
     }
 }
 
@@ -85,7 +88,14 @@ mod tests {
     fn check(batches: &[(i16, i32, i32)]) -> bool {
         let mut sequences = Sequences::default();
         batches.iter().all(|(epoch, sequence, records)| {
-            let batch = Produced { producer: 7, epoch: *epoch, sequence: *sequence, records: *records, is_marker: *records == 0 };
+            let batch = Produced {
+                producer: 7,
+                epoch: *epoch,
+                sequence: *sequence,
+                records: *records,
+                is_marker: *records == 0,
+                is_transactional: false,
+            };
             sequences.committed(LogId(3), Index(2), batch).is_ok()
         })
     }

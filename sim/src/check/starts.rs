@@ -1,10 +1,10 @@
 //! Checks that a broker deletes its oldest segments only if all their entries are committed. The entries need not be on every
 //! replica.
 //!
-//! Part of I3. The check runs when the new start is durable in the broker's meta log, which is before the broker deletes a file.
-//! A replica that lacks the deleted entries catches up from a snapshot.
+//! This is part of the check that committed entries survive (I3). It runs when the broker has durably recorded its new log start
+//! offset, which is before the broker deletes a file. A replica that lacks the deleted entries catches up from a snapshot.
 //!
-//! Source: `core/src/log/log_start.rs` for the promise.
+//! `core/src/log/log_start.rs` describes the guarantee that this file checks.
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, slot};
@@ -16,6 +16,7 @@ impl Watch {
     pub(super) fn started(&mut self, node: usize, log_id: LogId, start: Index) -> Result<(), Breach> {
         if !self.removed.contains(&log_id) {
             self.check_front(node, log_id, start)?;
+            self.spares_open_transactions(node, log_id, start)?;
         }
         let gone = self.nodes[node].mirror.started(log_id, start);
         self.counters.retention += gone;

@@ -1,6 +1,7 @@
-//! Tracks what the clients know about their transactions: the records, the outcome of each transaction, and the newest producer.
+//! Tracks what the clients know about their transactions: the records, the outcome of each transaction, and the newest producer
+//! of each transactional id.
 //!
-//! `isolation`, `atomicity` and `zombies` check it against the records that consumers got.
+//! The modules `isolation`, `atomicity` and `zombies` compare this knowledge with the records that consumers got.
 
 use super::breach::{Breach, breach};
 use super::history::Key;
@@ -86,13 +87,19 @@ impl Transactions {
     /// A client got a producer id and epoch for a transactional id.
     pub(crate) fn initialised(&mut self, id: &str, producer: Producer) {
         let newest = self.newest.entry(id.into()).or_insert(producer);
-        *newest = producer.max(*newest);
+        *newest = std::cmp::max_by_key(producer, *newest, |producer| age(*producer));
     }
 
     /// Whether a client has a newer producer of the same transactional id.
     pub(crate) fn is_fenced(&self, id: &str, producer: Producer) -> bool {
-        self.newest.get(id).is_some_and(|newest| producer < *newest)
+        self.newest.get(id).is_some_and(|newest| age(producer) < age(*newest))
     }
+}
+
+/// Orders the producers of one transactional id. If a run begins near the last epoch, the next producer id begins at epoch 0, and
+/// may be lower. No run uses up half of all epochs.
+fn age((id, epoch): Producer) -> (bool, i64, i16) {
+    (epoch < i16::MAX / 2, id, epoch)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Follows the disks and the claims of all brokers, and checks that they agree.
+//! Follows the disks of all brokers and the state that they report, and checks that they agree.
 //!
 //! - I1: a term of a log has one leader.
 //! - I2: entries with the same index and term are the same batch with the same predecessor on all brokers.
@@ -14,9 +14,9 @@
 //! - I17: a replica that installed a snapshot equals one that replayed the log: in its hash of all entries (I4), its producers
 //!   (I14), its log start (I8) and, at the end, its bytes.
 //!
-//! This file follows the disks. `claims` checks what a broker says after a round, and `promises` what its messages promise (I6,
-//! I7). All checks are incremental: they look at an entry when it appears on a broker, and once more when that broker reports it
-//! as committed. Source: Raft paper, figure 3.
+//! This file follows the disks. The module `claims` checks the state that a broker reports, and `promises` checks its votes and
+//! acknowledgements (I6, I7). All checks are incremental: they look at an entry when it appears on a broker, and once more when
+//! that broker reports it as committed. Source: Raft paper, figure 3.
 
 use super::breach::{Breach, breach};
 use super::claims::Said;
@@ -110,6 +110,9 @@ pub(crate) struct Watch {
     /// The votes that brokers gave, by broker, log and term. They bind even after the loss of a disk.
     pub(super) votes: BTreeMap<(usize, LogId, Term), usize>,
     pub(super) members: super::members::MembersSeen,
+    /// The name of each log's folder.
+    pub(super) labels: BTreeMap<LogId, String>,
+    pub(crate) fronts: super::fronts::Fronts,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
     /// Logs whose leader moved its commit index in the last round, with its term.
@@ -129,6 +132,8 @@ impl Watch {
             acknowledged: Acknowledged::default(),
             votes: BTreeMap::new(),
             members: Default::default(),
+            labels: BTreeMap::new(),
+            fronts: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),
             counters: Counters::default(),
@@ -142,6 +147,8 @@ impl Watch {
 
     /// A broker creates a log for the partition `label`.
     pub(crate) fn log_created(&mut self, log_id: LogId, label: &str) {
+        self.labels.entry(log_id).or_insert_with(|| label.into());
+        self.fronts.log_created(log_id, label);
         if label.starts_with("__consumer_offsets-") {
             self.of_groups.insert(log_id);
         }
@@ -216,6 +223,7 @@ impl Watch {
         watched.mirror.found_unnamed(&unnamed);
         // The check of these copies ran when the broker installed them.
         watched.meta.take_installed();
+        watched.meta.begin_life();
         for (log_id, first, last) in found {
             self.entries_durable(node, log_id, first, last)?;
         }
@@ -257,6 +265,9 @@ impl Watch {
             }
             self.look_if_emptied(node)?;
             self.look_if_regained(node);
+            for log_id in self.nodes[node].meta.take_marked() {
+                self.marked(node, log_id)?;
+            }
         }
         match self.nodes[node].mirror.synced(file, end) {
             Some((log_id, first, last)) => self.entries_durable(node, log_id, first, last),

@@ -1,4 +1,4 @@
-//! Shows that each check of the watch can fail.
+//! Shows that each check in `watch.rs` can fail.
 
 use super::super::log_mirror::tests::{batch, segment};
 use super::*;

@@ -1,13 +1,14 @@
 //! Checks a broker that lost its disk. The broker may lose its log, but it must not vote twice in a term or go back to an older
 //! leader epoch.
 //!
-//! - I19: a broker votes once in a term, even if it loses its disk in between.
+//! - I19: a broker votes once in a term, even if it loses its disk in between. After the loss, it votes only
+//!   when the other voters have told it what it may have promised.
 //! - I22: a partition with one replica loses its records with the disk, but its leader epochs never go back.
 //! - I24: a replica of a lost folder tells the controller, then records that it is empty, and then gets a new folder.
 //!
-//! An entry may be committed with the acknowledgement of the lost copy. Where a check needs a quorum of disks, it counts that
-//! copy until the broker has caught up. The check that every later leader has the entry (I3), and the final reads, ignore the
-//! lost copy.
+//! An entry may have been committed with the acknowledgement of a broker that then lost its disk. So a check that needs a
+//! majority of disks still counts the lost disk, until its broker has caught up. The check that every later leader has the entry
+//! (I3), and the final reads, do not count it.
 
 use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;
@@ -128,6 +129,10 @@ impl Watch {
 
     /// A broker gives another one its vote.
     pub(super) fn vote_told(&mut self, node: usize, to: usize, log_id: LogId, term: Term) -> Result<(), Breach> {
+        if self.promised(node, log_id).is_some_and(|promised| promised.is_asking) {
+            let rule = "A replica that has lost its log asks for its promises before it votes";
+            return breach("I19", format!("{rule}, but broker {node} votes for broker {to} in term {term} of log {log_id}."));
+        }
         let first = *self.votes.entry((node, log_id, term)).or_insert(to);
         if first == to {
             return Ok(());

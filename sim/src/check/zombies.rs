@@ -1,7 +1,7 @@
 //! Checks that a fenced producer writes nothing. A producer is fenced once another client gets a newer epoch for its
 //! transactional id. No log may contain a record that the producer sends after that.
 //!
-//! Source: KIP-98, KIP-890.
+//! The behaviour follows KIP-98, KIP-890.
 
 use super::breach::{Breach, breach};
 use super::transactions::Transactions;

@@ -1,7 +1,5 @@
 //! Parses the arguments of a command. Each call consumes one option. An argument that is left at the end is an error.
 
-use ottla_core::mutant::Mutant;
-
 /// The arguments that no call has taken yet.
 pub struct Words {
     rest: Vec<String>,
@@ -37,26 +35,19 @@ impl Words {
 
     /// Takes `--name NUMBER`, or returns the default.
     pub fn number(&mut self, name: &str, default: u64) -> Result<u64, String> {
-        let Some(word) = self.value(name, "a number")? else { return Ok(default) };
-        number(&word).ok_or_else(|| format!("{name} needs a number, not {word}"))
+        Ok(self.optional_number(name)?.unwrap_or(default))
+    }
+
+    /// Takes `--name NUMBER`.
+    pub fn optional_number(&mut self, name: &str) -> Result<Option<u64>, String> {
+        let Some(word) = self.value(name, "a number")? else { return Ok(None) };
+        number(&word).map(Some).ok_or_else(|| format!("{name} needs a number, not {word}"))
     }
 
     /// Takes `--workers NUMBER`. The default is the number of processors.
     pub fn workers(&mut self) -> Result<usize, String> {
-        let processors = std::thread::available_parallelism().map_or(1, |n| u64::try_from(n.get()).unwrap_or(1));
-        let workers = self.number("--workers", processors)?;
+        let Some(workers) = self.optional_number("--workers")? else { return Ok(ottla_sim::workers::processors()) };
         usize::try_from(workers).ok().filter(|n| *n > 0).ok_or_else(|| format!("--workers {workers} is no number of threads"))
-    }
-
-    /// Takes `--name NUMBER` with the number of a deliberate bug.
-    pub fn mutant(&mut self, name: &str) -> Result<Option<(u32, Mutant)>, String> {
-        match self.number(name, 0)? {
-            0 => Ok(None),
-            n => {
-                let found = Mutant::ALL.iter().find(|(number, _)| u64::from(*number) == n);
-                found.copied().map(Some).ok_or_else(|| format!("there is no deliberate bug {n}; `cargo sim mutants` lists them"))
-            }
-        }
     }
 
     /// Fails if an argument is left.

@@ -1,7 +1,7 @@
 //! A client's requests about offsets: start and end of a log, its newest record, and the end of a leader epoch.
 //!
-//! From version 4 on, the client names the leader epoch that it knows, like Java's client. It gets the answer of that leader, or
-//! an error.
+//! From version 4 of these requests on, the client names the leader epoch that it knows, like Java's client. It gets the answer
+//! of that leader, or an error.
 
 use super::{Client, Doing};
 use crate::action::Action;
@@ -9,97 +9,54 @@ use crate::check::breach::{Breach, breach};
 use crate::check::history::Key;
 use crate::check::promises::Note;
 use crate::client::Shared;
-use crate::dice::Choices;
 use crate::wire::{self, OffsetTold, error};
 use bytes::Bytes;
+use ottla_plan::Which;
 
-/// The place in a log that a client asks for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Place {
-    Latest,
-    Earliest,
-    /// The first record with a timestamp of 0 or more, which is the first one of the log.
-    FirstOfTimes,
-    Newest,
-    EarliestLocal,
-    LatestTiered,
-    EarliestPendingUpload,
-}
-
-impl Place {
-    const SPECIAL: [Place; 6] =
-        [Place::Earliest, Place::Newest, Place::Newest, Place::EarliestLocal, Place::LatestTiered, Place::EarliestPendingUpload];
-
-    fn timestamp(self) -> i64 {
-        match self {
-            Place::FirstOfTimes => 0,
-            Place::Latest => -1,
-            Place::Earliest => -2,
-            Place::Newest => -3,
-            Place::EarliestLocal => -4,
-            Place::LatestTiered => -5,
-            Place::EarliestPendingUpload => -6,
-        }
-    }
-
-    /// The first version of ListOffsets with this place.
-    fn version_min(self) -> i16 {
-        match self {
-            Place::FirstOfTimes | Place::Latest | Place::Earliest => 1,
-            Place::Newest => 7,
-            Place::EarliestLocal => 8,
-            Place::LatestTiered => 9,
-            Place::EarliestPendingUpload => 11,
-        }
+/// The timestamp that asks for an offset, and the first version of ListOffsets that knows it.
+fn timestamp_of(which: Which) -> (i64, i16) {
+    match which {
+        Which::FirstOfTimes => (0, 1),
+        Which::Latest => (-1, 1),
+        Which::Earliest => (-2, 1),
+        Which::Newest => (-3, 7),
+        Which::EarliestLocal => (-4, 8),
+        Which::LatestTiered => (-5, 9),
+        Which::EarliestPendingUpload => (-6, 11),
     }
 }
 
 impl Client {
-    pub(super) fn offsets(&mut self, shared: &Shared, key: Key) -> Action {
-        let is_end = self.random.chance(3, 4);
-        if self.is_modern && is_end && self.random.chance(3, 4) {
-            let count = u64::try_from(Place::SPECIAL.len()).expect("few");
-            let chosen = usize::try_from(self.random.below(count + 3)).expect("an index");
-            return match Place::SPECIAL.get(chosen) {
-                Some(place) => self.ask_offsets(shared, key, *place),
-                None => self.ask_epoch_end(shared, key),
-            };
-        }
-        // The search by timestamp runs outside the core and takes longer.
-        let start = if self.correlation % 2 == 0 { Place::FirstOfTimes } else { Place::Earliest };
-        self.ask_offsets(shared, key, if is_end { Place::Latest } else { start })
-    }
-
-    pub(super) fn ask_offsets(&mut self, shared: &Shared, key: Key, place: Place) -> Action {
+    pub(super) fn ask_offsets(&mut self, shared: &Shared, key: Key, which: Which) -> Action {
         let broker = self.broker_of(key);
-        let version =
-            if place.version_min() == 1 { self.random.version(1, 10) } else { self.random.version(place.version_min(), 11) };
+        let (timestamp, version_min) = timestamp_of(which);
+        let version = self.agenda.dice.version(version_min, if version_min == 1 { 10 } else { 11 });
         let correlation = self.correlation();
         let plan = shared.plan(key);
         let known = self.leaders.get(key).map_or(-1, |seen| seen.epoch);
-        let epoch = if version >= 4 && place != Place::Latest { known } else { -1 };
-        let frame = wire::list_offsets(&plan.name, key.partition, place.timestamp(), epoch, version, correlation);
-        let is_end = place == Place::Latest;
+        let epoch = if version >= 4 && which != Which::Latest { known } else { -1 };
+        let frame = wire::list_offsets(&plan.name, key.partition, timestamp, epoch, version, correlation);
+        let is_end = which == Which::Latest;
         let told = if is_end { shared.history.latest_told(key) } else { shared.history.earliest_told(key) };
         let label = format!("{}-{}", plan.name, key.partition);
         let note = if is_end && !plan.is_mortal {
             Note::Latest { version, label }
-        } else if place == Place::Newest && !plan.is_mortal && epoch >= 0 {
+        } else if which == Which::Newest && !plan.is_mortal && epoch >= 0 {
             Note::Newest { version, label, epoch }
         } else {
             Note::Other
         };
-        self.doing = Doing::Offsets { key, version, place, epoch, told };
+        self.doing = Doing::Offsets { key, version, which, epoch, told };
         Action::Ask { broker, frame, note, wait_us: 1_500_000 }
     }
 
     /// Asks for the end of one of the last epochs, like a consumer after a leader change.
-    fn ask_epoch_end(&mut self, shared: &Shared, key: Key) -> Action {
+    pub(super) fn ask_epoch_end(&mut self, shared: &Shared, key: Key, back: u64) -> Action {
         let broker = self.broker_of(key);
-        let (version, correlation) = (self.random.version(2, 4), self.correlation());
+        let (version, correlation) = (self.agenda.dice.version(2, 4), self.correlation());
         let plan = shared.plan(key);
         let epoch = self.leaders.get(key).map_or(0, |seen| seen.epoch.max(0));
-        let asked = (epoch - i32::try_from(self.random.below(4)).expect("small")).max(0);
+        let asked = (epoch - i32::try_from(back).expect("small")).max(0);
         let frame = wire::epoch_end(&plan.name, key.partition, epoch, asked, version, correlation);
         let label = format!("{}-{}", plan.name, key.partition);
         let note = if plan.is_mortal { Note::Other } else { Note::EpochEnd { version, label, epoch, asked } };
@@ -110,7 +67,7 @@ impl Client {
     pub(super) fn offsets_replied(
         &mut self,
         shared: &mut Shared,
-        (key, version, place): (Key, i16, Place),
+        (key, version, which): (Key, i16, Which),
         (epoch, told): (i32, usize),
         frame: Bytes,
     ) -> Result<(), Breach> {
@@ -120,24 +77,24 @@ impl Client {
             self.last_trouble = format!("ListOffsets of {key:?} answered {answer:?}");
             return Ok(());
         };
-        match place {
+        match which {
             // A compaction may have removed the first record.
-            Place::FirstOfTimes if offset < 0 || shared.plan(key).is_compacted() => Ok(()),
-            Place::FirstOfTimes | Place::Earliest | Place::EarliestLocal => self.started(shared, key, told, epoch, offset),
-            Place::Latest if offset < 0 => {
+            Which::FirstOfTimes if offset < 0 || shared.plan(key).is_compacted() => Ok(()),
+            Which::FirstOfTimes | Which::Earliest | Which::EarliestLocal => self.started(shared, key, told, epoch, offset),
+            Which::Latest if offset < 0 => {
                 breach("list-offsets", format!("The latest offset is 0 or more, but that of {key:?} is {offset}."))
             }
             // ListOffsets names topics, so an answer may belong to another life of the topic. After the loss of a disk, it may be
             // from before.
-            Place::Latest if found.epoch >= 0 && !shared.plan(key).is_mortal && !shared.plan(key).is_frail => {
+            Which::Latest if found.epoch >= 0 && !shared.plan(key).is_mortal && !shared.plan(key).is_frail => {
                 self.leaders.epoch_seen(shared, key, found.epoch);
                 shared.history.latest(key, found.epoch, offset, told)
             }
-            Place::Latest | Place::Newest => Ok(()),
-            Place::LatestTiered | Place::EarliestPendingUpload if offset != -1 => {
-                breach("list-offsets", format!("There is no tiered storage, but {key:?} answered {found:?} for {place:?}."))
+            Which::Latest | Which::Newest => Ok(()),
+            Which::LatestTiered | Which::EarliestPendingUpload if offset != -1 => {
+                breach("list-offsets", format!("There is no tiered storage, but {key:?} answered {found:?} for {which:?}."))
             }
-            Place::LatestTiered | Place::EarliestPendingUpload => Ok(()),
+            Which::LatestTiered | Which::EarliestPendingUpload => Ok(()),
         }
     }
 

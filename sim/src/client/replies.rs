@@ -29,12 +29,19 @@ impl Client {
         }
     }
 
-    /// The client does not know whether the broker stored the batch. It may send it again later, in any order with others.
+    /// The client does not know whether the broker stored the batch. It may send it again.
     fn unknown(&mut self, shared: &mut Shared, batch: Batch) {
         shared.counters.unknown += 1;
-        if self.again.len() < 4 && self.random.chance(1, 2) {
-            self.again.push_back(batch);
+        if let Some(retries) = batch.retries.checked_sub(1) {
+            self.again.push_back(Batch { retries, ..batch });
+            self.pause_us = Some(self.agenda.dice.log_between(1_000, 200_000));
         }
+    }
+
+    /// The client sends its last request again after a pause.
+    fn try_again(&mut self, trouble: String) {
+        self.last_trouble = trouble;
+        self.pause_us = Some(self.agenda.dice.between(1_000, 50_000));
     }
 
     pub(super) fn replied(&mut self, shared: &mut Shared, doing: Doing, frame: Bytes) -> Result<(), Breach> {
@@ -53,9 +60,9 @@ impl Client {
                     Some(error::NONE | error::TOPIC_ALREADY_EXISTS) => {
                         shared.created[topic] = true;
                         shared.counters.topics += 1;
-                        self.is_stale = true;
+                        (self.creating, self.is_stale) = (None, true);
                     }
-                    other => self.last_trouble = format!("CreateTopics of topic {topic} answered {other:?}"),
+                    other => self.try_again(format!("CreateTopics of topic {topic} answered {other:?}")),
                 }
                 Ok(())
             }
@@ -74,7 +81,7 @@ impl Client {
                             shared.counters.deleted += 1;
                         }
                     }
-                    other => self.last_trouble = format!("DeleteTopics of life {life} answered {other:?}"),
+                    other => self.try_again(format!("DeleteTopics of life {life} answered {other:?}")),
                 }
                 Ok(())
             }
@@ -99,8 +106,8 @@ impl Client {
                 self.fetched(shared, &keys, answers)
             }
             Doing::DeleteRecords { key, offset, version } => self.deletion_replied(shared, key, offset, version, frame),
-            Doing::Offsets { key, version, place, epoch, told } => {
-                self.offsets_replied(shared, (key, version, place), (epoch, told), frame)
+            Doing::Offsets { key, version, which, epoch, told } => {
+                self.offsets_replied(shared, (key, version, which), (epoch, told), frame)
             }
             Doing::EpochEnd { key, version } => self.epoch_end_replied(key, version, frame),
         }
@@ -179,10 +186,6 @@ impl Client {
                 }
             } else {
                 self.positions.insert(key, next);
-            }
-            // Now and then, a consumer restarts from the beginning, like a new one.
-            if next > 0 && self.random.chance(1, 200) && !shared.is_final {
-                self.positions.insert(key, 0);
             }
         }
         Ok(())

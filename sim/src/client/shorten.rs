@@ -1,33 +1,26 @@
 //! A simulated client deletes old records (DeleteRecords). It also resets its position to the log start when the position is out
 //! of range.
 
-use super::offsets::Place;
 use super::{Client, Doing};
 use crate::action::Action;
 use crate::check::breach::{Breach, breach};
 use crate::check::history::Key;
 use crate::check::promises::Note;
 use crate::client::Shared;
-use crate::dice::Choices;
 use crate::wire::{self, error};
 use bytes::Bytes;
+use ottla_plan::Which;
 
 impl Client {
-    /// Now and then, the first client deletes records of a topic that the plan allows for it.
-    pub(super) fn shorten(&mut self, shared: &mut Shared) -> Option<Action> {
-        if self.id != 0 || !shared.topics.iter().any(|plan| plan.is_shortened) || !self.random.chance(1, 16) {
-            return None;
-        }
-        let keys: Vec<Key> = self.leaders.iter().map(|(key, _)| key).filter(|key| shared.plan(*key).is_shortened).collect();
-        let key = *keys.get(self.random.index(keys.len()))?;
+    /// Deletes a share of the records that clients know.
+    pub(super) fn shorten(&mut self, shared: &mut Shared, key: Key, percent: u64) -> Action {
         let end = u64::try_from(shared.history.known_end(key)).expect("not negative");
-        let offset = if self.random.chance(1, 2) { end } else { self.random.below(end + 2) };
-        let offset = i64::try_from(offset).expect("small");
+        let offset = i64::try_from((end * percent).div_ceil(100)).expect("small");
         shared.history.deleting(key, offset);
-        let (broker, version, correlation) = (self.broker_of(key), self.random.version(0, 2), self.correlation());
+        let (broker, version, correlation) = (self.broker_of(key), self.agenda.dice.version(0, 2), self.correlation());
         let frame = wire::delete_records(&shared.plan(key).name, key.partition, offset, version, correlation);
         self.doing = Doing::DeleteRecords { key, offset, version };
-        Some(Action::Ask { broker, frame, note: Note::Other, wait_us: 1_500_000 })
+        Action::Ask { broker, frame, note: Note::Other, wait_us: 1_500_000 }
     }
 
     pub(super) fn records_deleted(
@@ -65,7 +58,7 @@ impl Client {
     /// The request of a consumer that restarts from the log start.
     pub(super) fn restart(&mut self, shared: &Shared) -> Option<Action> {
         let key = self.to_restart.pop().filter(|key| self.leaders.get(*key).is_some())?;
-        Some(self.ask_offsets(shared, key, Place::Earliest))
+        Some(self.ask_offsets(shared, key, Which::Earliest))
     }
 
     /// Takes the answer with the log start.

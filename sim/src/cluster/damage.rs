@@ -1,14 +1,15 @@
-//! Damages disks, but only where the broker's own meta log proves that the bytes were durable. A broker that reads such a place
+//! Damages disks, but only where the broker's own records prove that the bytes were durable. A broker that reads such a place
 //! must notice the damage.
 //!
-//! Bytes above the recorded mark are never damaged: a broker could not tell the damage from the torn tail of a crash. Single
-//! flips spare the first bytes of a batch: its CRC does not cover offset, length and epoch. The broker checks those when it reads
-//! them.
+//! The simulator never damages bytes above a log's recovery point, because a broker could not tell that from a write that a crash
+//! interrupted. It also flips no single bit in the first bytes of a batch. The CRC does not cover the offset, length and leader
+//! epoch there, and the broker checks them when it reads the batch.
 
 use super::event::Event;
 use super::{Cluster, n64};
 use crate::dice::{Draw, Stream, draw};
 use crate::disk::{CrashKind, Damage};
+use crate::look::Lane;
 use bytes::Bytes;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{BrokerId, Index, LogId};
@@ -33,7 +34,7 @@ impl Cluster {
 
     fn flip(&mut self, node: usize, (file, begin, end): Place, dice: &mut Draw) {
         let position = begin + 17 + dice.below(end - begin - 17);
-        self.trace.line(self.now, "!", &format!("a bit of byte {position} of {file:?} flips"));
+        self.tell(|recorder| recorder.damaged(node, file, &format!("a bit of byte {position} flips")));
         self.nodes[node].disk.damage(file, Damage::Flip { position, mask: 1 << dice.below(8) });
     }
 
@@ -94,7 +95,10 @@ impl Cluster {
         if written(other, at, at + (end - begin)).as_ref().is_some_and(is_unnoticed) {
             return;
         }
-        self.trace.line(self.now, "!", &format!("bytes {begin}..{end} of {file:?} went to {at} of {other:?}"));
+        self.tell(|recorder| {
+            recorder.damaged(node, file, &format!("bytes {begin} to {end} are zeros"));
+            recorder.damaged(node, other, &format!("a misdirected write lies at byte {at}"));
+        });
         let zeros = Bytes::from(vec![0; bytes.len()]);
         self.nodes[node].disk.damage(file, Damage::Foreign { position: begin, bytes: zeros });
         self.nodes[node].disk.damage(other, Damage::Foreign { position: at, bytes });
@@ -105,12 +109,14 @@ impl Cluster {
     pub(crate) fn misread(&mut self, node: usize, us: u64, ppm: u64) {
         let until = self.now + us;
         self.nodes[node].disk.misread(until, ppm);
+        self.band(Lane::Disk(node), "misreading", us);
     }
 
     /// For a while, a disk only claims to sync its segments. Then the broker loses power.
     pub(crate) fn lie(&mut self, node: usize, us: u64, down_us: u64) {
         let until = self.now + us;
         self.nodes[node].disk.lie(until);
+        self.band(Lane::Disk(node), "skipping fsyncs", us);
         self.schedule(until, Event::PowerCut { node, down_us });
     }
 
@@ -120,7 +126,7 @@ impl Cluster {
         let lies = self.nodes[node].disk.lies();
         for (file, honest, durable) in lies {
             let FileName::Segment { log_id, base_index, .. } = file else { continue };
-            let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, base_index.0, 9]);
+            let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.nodes[node].life, log_id.0, base_index.0, 9]);
             let bound = self.provable_end(node, log_id);
             let Some(log) = self.watch.mirror(node).log(log_id) else { continue };
             let ends = (base_index.0..=bound.0).map_while(|n| log.place(Index(n)).filter(|(other, ..)| *other == file));
@@ -153,7 +159,7 @@ impl Cluster {
     pub(crate) fn crash_forgetting(&mut self, node: usize, entries_max: u64, down_us: Option<u64>) {
         // The power cut may keep a mark that was on its way, so its entries must stay, too.
         self.crash(node, CrashKind::PowerCut, down_us);
-        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 11]);
+        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.nodes[node].life, u64::MAX, 11]);
         let mirror = self.watch.mirror(node);
         let mut forgotten = Vec::new();
         for log_id in mirror.logs() {

@@ -1,6 +1,5 @@
 //! Performs one output of a broker: replies, frames to peers, disk operations and their completions.
 
-use super::brief::brief_op;
 use super::event::Event;
 use super::{ANY_LIFE, Cluster, contiguous, n64};
 use crate::check::breach::{Breach, breach};
@@ -22,6 +21,7 @@ use ottla_net::{decode_frame, encode_frame};
 
 impl Cluster {
     pub(super) fn perform_one(&mut self, node: usize, output: Output) {
+        self.tell(|recorder| recorder.output(node, &output));
         match output {
             Output::Reply { connection, frame: Some(frame), .. } if connection.0 >= CONNECTIONS => {
                 let frame = contiguous(frame);
@@ -31,7 +31,6 @@ impl Cluster {
             Output::Reply { connection, number, frame } => self.reply(node, connection, number, frame),
             Output::Close { connection, number, reason } => {
                 self.trace.event(self.now, n64(node), 60);
-                self.trace.line(self.now, &format!("b{node}"), &format!("-> closes {connection}: {reason}"));
                 if let Some(link) = self.links.get_mut(&connection) {
                     link.connection.close(number, reason);
                     self.flush(connection);
@@ -54,9 +53,6 @@ impl Cluster {
                     for part in data {
                         self.trace.bytes(part);
                     }
-                }
-                if self.trace.is_printing() {
-                    self.trace.line(self.now, &format!("b{node}"), &format!("-> {}", brief_op(op.id, &op.action)));
                 }
                 if let DiskAction::Append { file: FileName::Archive { pass: 0, log_id, .. }, position: 0, .. } = &op.action {
                     self.watch.compacting(*log_id);
@@ -115,7 +111,6 @@ impl Cluster {
                 self.crash(node, if is_cut { CrashKind::PowerCut } else { CrashKind::Kill }, Some(down));
             }
             Output::Stopped => {
-                self.trace.line(self.now, &format!("b{node}"), "-> stopped");
                 self.counters.stops += 1;
                 let down = self.nodes[node].stop_down_us;
                 self.end(node, CrashKind::Kill, down);
@@ -147,9 +142,6 @@ impl Cluster {
         }
         self.trace.event(self.now, n64(node), 62);
         self.trace.bytes(&frame);
-        if self.trace.is_printing() {
-            self.trace.line(self.now, &format!("b{node}"), &format!("-> b{to} {class:?} {}", promises::brief(&frame)));
-        }
         let verdict = promises::check_frame(&mut self.watch, node, to, &frame);
         self.judge(verdict);
         if self.nodes[node].disk.is_rotten() || self.nodes[node].disk.misread > 0 {
@@ -157,12 +149,16 @@ impl Cluster {
         }
         let life = self.nodes[to].life;
         let fate = self.net.send_peer(self.now, node, to, lane, frame.len());
+        self.tell_fate(node, to, &fate);
         if let (Some(flip), Some(at)) = (fate.flip, fate.at[0]) {
             self.counters.flipped += 1;
             self.judge(flipped(node, &frame, flip));
             // The receiver closes the connection after a damaged frame, and the sender notices that.
             self.schedule(at, Event::Desync { from: node, to });
             return;
+        }
+        if let ([Some(at), None], None) = (fate.at, fate.replay_at) {
+            return self.schedule(at, Event::Peer { from: node, to, life, frame });
         }
         for at in fate.at.into_iter().flatten() {
             self.schedule(at, Event::Peer { from: node, to, life, frame: frame.clone() });
@@ -206,6 +202,9 @@ impl Cluster {
                     DiskStage::Read(_) => 72,
                     DiskStage::Failed(_) | DiskStage::Abandoned => 73,
                 };
+                if done.stage == DiskStage::Durable {
+                    self.nodes[node].aimed.last = Some(ottla_plan::Step::Sync);
+                }
                 let read = if let DiskStage::Read(data) = &done.stage { data.clone() } else { Bytes::new() };
                 if let DiskStage::Failed(what) = &done.stage {
                     self.trace.fault(self.now, Some(node), format!("disk of broker {node} failed: {what}"));

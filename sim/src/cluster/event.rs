@@ -1,4 +1,4 @@
-//! The events of the heap, ordered by time and then by number.
+//! The simulator's queue of future events. Events run in the order of their time, and then of their creation.
 
 use bytes::Bytes;
 use ottla_core::ids::{ConnectionId, DiskId};
@@ -27,12 +27,21 @@ pub(super) enum Event {
     Room { node: usize },
     StopCheck { node: usize, life: u64, asked_at: u64 },
     Wake { token: u64 },
+    // Only in a recorded run: an event with the number of its cause in the journal.
+    Caused { cause: usize, event: Box<Event> },
 }
+
+/// Bits of a key for the slot, and for the number of an event. The time has the remaining 64.
+const SLOT_BITS: u32 = 24;
+const NUMBER_BITS: u32 = 40;
 
 /// All future events, by time and number. The heap moves only their keys; the events stay in slots.
 #[derive(Debug, Default)]
 pub(super) struct Agenda {
-    heap: BinaryHeap<Reverse<(u64, u64, usize)>>,
+    /// A key below all in the heap. Many events are due before all others, such as rounds, and never enter the heap.
+    first: Option<u128>,
+    /// Keys of time, number and slot.
+    heap: BinaryHeap<Reverse<u128>>,
     slots: Vec<Option<Event>>,
     free: Vec<usize>,
     number: u64,
@@ -45,21 +54,35 @@ impl Agenda {
             self.slots.push(None);
             self.slots.len() - 1
         });
+        assert!(slot < 1 << SLOT_BITS && self.number < 1 << NUMBER_BITS, "a run ends long before so many events");
         self.slots[slot] = Some(event);
-        self.heap.push(Reverse((at, self.number, slot)));
+        let key = (u128::from(at) << (NUMBER_BITS + SLOT_BITS)) | (u128::from(self.number) << SLOT_BITS) | slot as u128;
+        let later = if self.next_key().is_none_or(|next| key < next) { self.first.replace(key) } else { Some(key) };
+        if let Some(later) = later {
+            self.heap.push(Reverse(later));
+        }
     }
 
     /// Takes the next event with its time.
     pub(super) fn pop(&mut self) -> Option<(u64, Event)> {
-        let Reverse((at, _, slot)) = self.heap.pop()?;
+        let key = self.first.take().or_else(|| self.heap.pop().map(|Reverse(key)| key))?;
+        let slot = usize::try_from(key % (1 << SLOT_BITS)).expect("an index");
         self.free.push(slot);
-        self.slots[slot].take().map(|event| (at, event))
+        self.slots[slot].take().map(|event| (time_of(key), event))
     }
 
     /// The time of the next event.
     pub(super) fn next_at(&self) -> Option<u64> {
-        self.heap.peek().map(|Reverse((at, _, _))| *at)
+        self.next_key().map(time_of)
     }
+
+    fn next_key(&self) -> Option<u128> {
+        self.first.or_else(|| self.heap.peek().map(|Reverse(key)| *key))
+    }
+}
+
+fn time_of(key: u128) -> u64 {
+    u64::try_from(key >> (NUMBER_BITS + SLOT_BITS)).expect("64 bits are left")
 }
 
 #[cfg(test)]

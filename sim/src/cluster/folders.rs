@@ -4,9 +4,13 @@ use super::event::Event;
 use super::{Cluster, n64};
 use crate::dice::{Stream, draw};
 use crate::disk::CrashKind;
+use crate::look::Lane;
 use ottla_core::disk::FolderNews;
 use ottla_core::ids::LogId;
 use ottla_core::input::Input;
+
+/// The label of the band.
+const FAILED: &str = "missing a folder";
 
 impl Cluster {
     /// The folder with the logs that `pick` has a bit for fails. After `us`, if given, it works again and the broker restarts.
@@ -17,9 +21,10 @@ impl Cluster {
             return;
         }
         self.counters.folders_failed += 1;
-        for change in disk.fail_folder(&logs, self.now) {
+        for change in disk.fail_folder(&logs) {
             self.disk_changed(node, change);
         }
+        self.band(Lane::Disk(node), FAILED, u64::MAX);
         if self.is_up(node) {
             self.tell_offline(node, logs.into_iter().collect());
         }
@@ -35,6 +40,7 @@ impl Cluster {
     /// The next start of the broker finds its failed folder working.
     pub(crate) fn mend_folder(&mut self, node: usize) {
         self.nodes[node].disk.mend_folder();
+        self.tell(|recorder| recorder.end_band(Lane::Disk(node), FAILED));
     }
 
     /// The operator has repaired the folder, and restarts the broker in any way.
@@ -44,7 +50,7 @@ impl Cluster {
         }
         self.trace.fault(self.now, Some(node), format!("the folder of broker {node} works again"));
         self.mend_folder(node);
-        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 15]);
+        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.nodes[node].life, u64::MAX, 15]);
         let down_us = dice.log_between(1_000, 500_000);
         match dice.below(3) {
             0 => self.crash(node, CrashKind::PowerCut, Some(down_us)),
@@ -62,7 +68,7 @@ impl Cluster {
         self.crash(node, CrashKind::Kill, down_us);
         let logs = self.nodes[node].disk.picked(pick);
         self.nodes[node].disk.lose_folder(&logs);
-        self.nodes[node].disk.mend_folder();
+        self.mend_folder(node);
         self.watch.gave_up(node, &logs);
         self.look_at_disk(node);
         self.counters.folders_lost += u64::from(!logs.is_empty());

@@ -1,6 +1,6 @@
 //! Checks I14 for group coordinators: a coordinator's state in memory must match its log.
 //!
-//! Compares them every so many rounds, and at the end of a run.
+//! The check compares each coordinator with its log at regular intervals, and at the end of a simulation.
 
 use super::Cluster;
 use crate::check::group_log::GroupLog;

@@ -4,6 +4,7 @@ use super::event::Event;
 use super::{Cluster, STOP_US_MAX, broker_id, n64};
 use crate::dice::{Stream, draw};
 use crate::disk::{CrashKind, SimDisk};
+use crate::look::{Lane, Recorder, STOPPING};
 use crate::panics::catch;
 use crate::report::FailureKind;
 use ottla_core::controller::{LEVEL_MAX, ListenerEndpoint, Profile};
@@ -14,6 +15,9 @@ use ottla_core::invariants::Checked;
 use ottla_core::output::Outputs;
 use ottla_core::record::Codecs;
 use ottla_core::{Broker, BrokerConfig, Recovery, RecoveryStep};
+
+/// After the faults end, no broker is slower than this to handle its inputs, in microseconds.
+const HEALED_ROUND_US_MAX: u64 = 500;
 
 impl Cluster {
     /// Whether a broker runs.
@@ -50,17 +54,17 @@ impl Cluster {
         this.tally_inbox.clear();
         this.is_round_due = false;
         this.paused_until = 0;
+        this.aimed.last = Some(ottla_plan::Step::Start);
+        this.aimed.held.clear();
         this.stop_down_us = None;
         this.timer_at = u64::MAX;
         this.checked = Checked::default();
         this.clock.boot(self.now, this.life);
         let life = this.life;
         let inventory = this.disk.start();
-        let names = inventory.files.len();
         let config = self.config(node, life);
         let this = &mut self.nodes[node];
         self.trace.event(self.now, n64(node), 50);
-        self.trace.line(self.now, &format!("b{node}"), &format!("starts, life {life}, {names} files"));
         let now = this.clock.now(self.now);
         let disk = &mut this.disk;
         let mut outputs = Outputs::default();
@@ -88,7 +92,7 @@ impl Cluster {
             }
         });
         // The kernel may evict pages after recovery has read them.
-        disk.evict(self.now);
+        disk.evict();
         self.look_at_disk(node);
         self.counters.passed_over += passed_over;
         match born {
@@ -105,6 +109,7 @@ impl Cluster {
                 if let Some(timeline) = &mut self.trace.timeline {
                     timeline.started(self.now, node, &mut broker);
                 }
+                self.tell(|recorder| recorder.started(node, &broker));
                 self.nodes[node].broker = Some(broker);
                 self.outputs = outputs;
                 self.perform(node);
@@ -143,6 +148,7 @@ impl Cluster {
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),
             raft: self.shape.raft,
             settings: self.shape.settings.clone(),
+            first_producer_epoch: self.shape.first_producer_epoch,
             mutant: self.shape.mutant,
         }
     }
@@ -150,6 +156,11 @@ impl Cluster {
     /// Whether a broker starts with a release that knows only level 0.
     pub(crate) fn is_outdated(&self, node: usize) -> bool {
         self.shape.is_outdated && !self.nodes[node].is_upgraded
+    }
+
+    /// Whether a new broker has taken this one's id.
+    pub(crate) fn is_replaced(&self, node: usize) -> bool {
+        self.nodes[node].is_replaced
     }
 
     /// Restarts a broker with the present release.
@@ -203,11 +214,12 @@ impl Cluster {
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.ended(self.now, node, kind);
         }
+        self.tell(|recorder| recorder.ended(node, kind));
         if kind == CrashKind::PowerCut {
             self.lose_lies(node);
         }
         let this = &mut self.nodes[node];
-        let loss = this.disk.crash(kind, self.now);
+        let loss = this.disk.crash(kind);
         this.life += 1;
         this.inbox.clear();
         this.tally_inbox.clear();
@@ -233,6 +245,7 @@ impl Cluster {
     /// Pauses a broker, while all others go on.
     pub(crate) fn pause(&mut self, node: usize, us: u64) {
         self.nodes[node].paused_until = self.nodes[node].paused_until.max(self.now + us);
+        self.band(Lane::Broker(node), "paused", us);
         self.counters.pauses += 1;
     }
 
@@ -244,6 +257,7 @@ impl Cluster {
         }
         this.stop_down_us = Some(down_us);
         let life = this.life;
+        self.band(Lane::Broker(node), STOPPING, u64::MAX);
         self.input(node, Input::Stop, 46, &[]);
         self.schedule(self.now + STOP_US_MAX, Event::StopCheck { node, life, asked_at: self.now });
     }
@@ -274,17 +288,21 @@ impl Cluster {
     pub(crate) fn hang_disk(&mut self, node: usize, us: u64) {
         let until = self.now + us;
         self.nodes[node].disk.hang(until);
+        self.band(Lane::Disk(node), "hanging", us);
         self.counters.hangs += 1;
     }
 
-    /// Makes a disk full for a while: below its reserve, or without any space.
+    /// Leaves a disk without any space for a while.
     pub(crate) fn fill_disk(&mut self, node: usize, us: u64) {
+        self.nodes[node].disk.fill(self.now + us);
+        self.fill_disk_nearly(node, us);
+    }
+
+    /// Fills a disk beyond its broker's reserve for a while.
+    pub(crate) fn fill_disk_nearly(&mut self, node: usize, us: u64) {
         let until = self.now + us;
-        let mut dice = draw(self.seed, Stream::Disk, &[n64(node), self.now, 10]);
-        if dice.below(3) > 0 {
-            self.nodes[node].disk.fill(until);
-        }
         self.nodes[node].full_until = until;
+        self.band(Lane::Disk(node), "full", us);
         self.tell_room(node);
         self.schedule(until, Event::Room { node });
     }
@@ -301,12 +319,15 @@ impl Cluster {
     pub(crate) fn slow_disk(&mut self, node: usize, us: u64, extra_us: u64) {
         let until = self.now + us;
         self.nodes[node].disk.slow_down(until, extra_us);
+        self.band(Lane::Disk(node), "slow", us);
     }
 
     /// Ends all faults and starts all brokers that are down.
     pub(crate) fn heal(&mut self) {
         self.is_buggy = false;
         self.net.calm();
+        self.tell(Recorder::healed);
+        self.shape.round_us_max = self.shape.round_us_max.min(HEALED_ROUND_US_MAX);
         for node in 0..self.shape.brokers {
             if self.nodes[node].disk.has_failed_folder() {
                 self.mend_folder(node);

@@ -2,7 +2,8 @@
 
 use super::event::Event;
 use super::{Cluster, broker_id, n64};
-use crate::dice::{Stream, draw};
+use crate::dice::{Draw, Stream, draw};
+use crate::look::Lane;
 use crate::network::{End, Narrow};
 use ottla_core::input::Input;
 
@@ -11,11 +12,16 @@ impl Cluster {
         if node == peer {
             return;
         }
-        let mut dice = draw(self.seed, Stream::Net, &[n64(node), n64(peer), self.now, 3]);
+        let mut dice = self.session_dice(node, peer, within_us);
         for (from, to) in [(node, peer), (peer, node)] {
             let at = self.now + 1 + dice.below(within_us);
             self.schedule(at, Event::Session { node: from, peer: to });
         }
+    }
+
+    /// The draws of one kind for the present lives of two brokers.
+    fn session_dice(&self, node: usize, peer: usize, kind: u64) -> Draw {
+        draw(self.seed, Stream::Net, &[n64(node), n64(peer), self.nodes[node].life, self.nodes[peer].life, kind, 3])
     }
 
     pub(super) fn session_check(&mut self, node: usize, peer: usize) {
@@ -54,10 +60,11 @@ impl Cluster {
     /// Cuts one direction between two ends for a while.
     pub(crate) fn cut(&mut self, from: End, to: End, us: u64) {
         self.net.cut(from, to, self.now.saturating_add(us));
+        self.band(Lane::Link(from, to), "cut", us);
         self.counters.cuts += 1;
         if let (End::Broker(a), End::Broker(b)) = (from, to) {
             self.sessions_soon(a, b, 1_000_000);
-            let mut dice = draw(self.seed, Stream::Net, &[n64(a), n64(b), self.now, 4]);
+            let mut dice = self.session_dice(a, b, 0);
             let back = self.now.saturating_add(us).saturating_add(1 + dice.below(100_000));
             if us < u64::MAX / 4 {
                 self.schedule(back, Event::Session { node: a, peer: b });
@@ -69,11 +76,19 @@ impl Cluster {
     /// Makes the link from one broker to another lossy for a while.
     pub(crate) fn lose(&mut self, from: usize, to: usize, us: u64, ppm: u64) {
         self.net.lose(from, to, ppm, self.now + us);
+        self.band(Lane::Link(End::Broker(from), End::Broker(to)), "lossy", us);
     }
 
     /// Gives one direction between two ends little bandwidth for a while.
     pub(crate) fn narrow(&mut self, from: End, to: End, us: u64, narrow: Narrow) {
         self.net.queues.narrow(from, to, narrow, self.now + us);
+        self.band(Lane::Link(from, to), "narrow", us);
+    }
+
+    /// Makes one direction between two ends slow for a while.
+    pub(crate) fn slow_link(&mut self, from: End, to: End, us: u64, extra_us: u64) {
+        self.net.queues.slow_down(from, to, extra_us, self.now + us);
+        self.band(Lane::Link(from, to), "slow", us);
     }
 
     /// Repairs all cut links, and nothing else.

@@ -1,6 +1,6 @@
 //! Checks I14: a broker's state in memory equals the state that a restart would rebuild from its disk.
 //!
-//! Every so many rounds, the check starts a second broker from the page cache of a running one (which is what `kill -9` would
+//! At regular intervals, the check starts a second broker from the page cache of a running one (which is what `kill -9` would
 //! leave), compares the two and drops the second one. Its outputs reach no one, so the check can't change the run.
 
 use super::{Cluster, n64};

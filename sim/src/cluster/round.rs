@@ -1,9 +1,7 @@
-//! Runs one round of a broker: passes it all inputs of one instant, runs the checks, and performs its outputs in shuffled order.
-//! A crash may end the round between two outputs.
+//! Runs one pass of a broker's main loop (a *round*): passes it all inputs of one instant, runs the checks, and performs its
+//! outputs in shuffled order. A crash may end the round between two outputs.
 
-use super::brief::brief;
 use super::event::Event;
-use super::shuffle::shuffle;
 use super::{Cluster, n64};
 use crate::check::breach::Breach;
 use crate::dice::{Stream, draw};
@@ -16,6 +14,7 @@ use ottla_core::disk::{DiskAction, FileName};
 use ottla_core::ids::RequestNumber;
 use ottla_core::input::Input;
 use ottla_core::output::Output;
+use ottla_plan::Blow;
 
 impl Cluster {
     pub(super) fn input(&mut self, node: usize, input: Input, kind: u64, payload: &[u8]) {
@@ -30,6 +29,9 @@ impl Cluster {
 
     /// Takes an input that is already in the trace.
     pub(super) fn take_in(&mut self, node: usize, input: Input) {
+        if let Some(recorder) = &mut self.trace.recorder {
+            recorder.input(node, &input, self.nodes[node].broker.as_ref());
+        }
         self.nodes[node].inbox.push(input);
         self.round_soon(node);
     }
@@ -46,6 +48,9 @@ impl Cluster {
     }
 
     pub(super) fn round(&mut self, node: usize) {
+        if !self.resume(node) {
+            return;
+        }
         if self.now < self.nodes[node].paused_until {
             let (at, life) = (self.nodes[node].paused_until, self.nodes[node].life);
             self.schedule(at, Event::Round { node, life });
@@ -63,10 +68,8 @@ impl Cluster {
         let outputs = &mut self.outputs;
         let views = &mut self.views;
         let seen = self.watch.seen(node);
-        if self.trace.is_printing() {
-            for input in &inputs {
-                self.trace.line(self.now, &format!("b{node}"), &format!("<- {}", brief(input)));
-            }
+        if let Some(recorder) = &mut self.trace.recorder {
+            recorder.round_begins(node);
         }
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.sees(self.now, node, &inputs);
@@ -88,6 +91,9 @@ impl Cluster {
         }
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.round(self.now, node, broker);
+        }
+        if let Some(recorder) = &mut self.trace.recorder {
+            recorder.round_ended(node, broker);
         }
         this.inbox = inputs;
         let views = std::mem::take(&mut self.views);
@@ -115,6 +121,10 @@ impl Cluster {
     pub(super) fn arm_timer(&mut self, node: usize) {
         let this = &mut self.nodes[node];
         let Some(deadline) = this.broker.as_ref().and_then(Broker::next_deadline) else { return };
+        if deadline.at == this.timer_for && (self.now + 2..u64::MAX).contains(&this.timer_at) {
+            return;
+        }
+        this.timer_for = deadline.at;
         // Never at the present instant: a broker that repeats such a deadline would stop simulated time.
         let at = this.clock.when(deadline.at, self.now).max(self.now + 1);
         if at == this.timer_at {
@@ -128,13 +138,13 @@ impl Cluster {
 
     /// Performs the outputs of a round in another order, and perhaps crashes before the last one.
     pub(super) fn perform(&mut self, node: usize) {
-        let mut list: Vec<Output> = self.outputs.drain().collect();
-        if list.is_empty() {
+        if self.outputs.is_empty() {
             return;
         }
+        let mut list: Vec<Output> = self.outputs.drain().collect();
         let (life, rounds) = (self.nodes[node].life, self.nodes[node].rounds);
         let mut dice = draw(self.seed, Stream::Schedule, &[n64(node), life, rounds, 1]);
-        shuffle(&mut list, &mut dice);
+        self.shuffler.shuffle(&mut list, &mut dice);
         let mut crash_before = None;
         if self.is_buggy {
             let mut dice = draw(self.seed, Stream::Buggify, &[n64(node), life, rounds]);
@@ -147,9 +157,23 @@ impl Cluster {
                 crash_before = Some(list.iter().filter(|output| !matches!(output, Output::Disk(_))).count());
             }
         }
-        for (done, output) in list.into_iter().enumerate() {
+        self.perform_in_order(node, list, crash_before);
+    }
+
+    /// Performs outputs until a crash or an aimed pause comes between two of them.
+    pub(super) fn perform_in_order(&mut self, node: usize, list: Vec<Output>, crash_before: Option<usize>) {
+        let mut outputs = list.into_iter().enumerate();
+        while let Some((done, output)) = outputs.next() {
             if crash_before == Some(done) {
                 break;
+            }
+            match self.hit_before(node, &output) {
+                None | Some(Blow::Cut) => {}
+                Some(Blow::Crash) => return,
+                Some(Blow::Pause) => {
+                    self.nodes[node].aimed.held = std::iter::once(output).chain(outputs.map(|(_, later)| later)).collect();
+                    return;
+                }
             }
             if let Some(timeline) = &mut self.trace.timeline {
                 timeline.hands_out(node, &output);

@@ -1,4 +1,5 @@
-//! Shuffles the outputs of a round. The core's contract allows any order, except where it promises one.
+//! Shuffles the outputs of one pass of a broker's main loop. The broker must work with any order, except where
+//! `ottla_core::output` requires one.
 
 use super::n64;
 use crate::dice::Draw;
@@ -7,7 +8,7 @@ use ottla_core::ids::BrokerId;
 use ottla_core::output::{Output, PeerClass};
 
 /// Outputs that keep their order among each other.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Sequence {
     File(FileName),
     Lane(BrokerId, PeerClass),
@@ -39,27 +40,46 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
     }
 }
 
-/// Shuffles all outputs, except for those with an order of their own.
-pub(super) fn shuffle(list: &mut Vec<Output>, dice: &mut Draw) {
-    let count = list.len();
-    if count < 2 {
-        return;
-    }
-    let mut order: Vec<usize> = (0..count).collect();
-    for n in (1..count).rev() {
-        order.swap(n, usize::try_from(dice.below(n64(n) + 1)).expect("an index"));
-    }
-    // Appends to one file keep their order. So do frames of one class to one peer, because they share a connection.
-    let mut bound: Vec<(Sequence, usize)> =
-        order.iter().enumerate().filter_map(|(place, at)| Some((sequence_of(&list[*at])?, place))).collect();
-    bound.sort_unstable();
-    for run in bound.chunk_by(|a, b| a.0 == b.0).filter(|run| run.len() > 1) {
-        let mut originals: Vec<usize> = run.iter().map(|(_, place)| order[*place]).collect();
-        originals.sort_unstable();
-        for ((_, place), original) in run.iter().zip(originals) {
-            order[*place] = original;
+/// Shuffles outputs. Keeps its memory from one round to the next.
+#[derive(Debug, Default)]
+pub(super) struct Shuffler {
+    /// For each place, the present place of the output that belongs there.
+    order: Vec<usize>,
+    /// The outputs of sequences, each with its new place.
+    bound: Vec<(Sequence, usize)>,
+}
+
+impl Shuffler {
+    /// Shuffles all outputs, except for those with an order of their own.
+    pub(super) fn shuffle(&mut self, list: &mut [Output], dice: &mut Draw) {
+        let (Shuffler { order, bound }, count) = (self, list.len());
+        if count < 2 {
+            return;
+        }
+        order.clear();
+        order.extend(0..count);
+        for n in (1..count).rev() {
+            order.swap(n, usize::try_from(dice.below(n64(n) + 1)).expect("an index"));
+        }
+        // Appends to one file keep their order. So do frames of one class to one peer, because they share a connection.
+        bound.clear();
+        bound.extend(order.iter().enumerate().filter_map(|(place, at)| Some((sequence_of(&list[*at])?, place))));
+        bound.sort_unstable();
+        for run in bound.chunk_by(|a, b| a.0 == b.0).filter(|run| run.len() > 1) {
+            let mut originals: Vec<usize> = run.iter().map(|(_, place)| order[*place]).collect();
+            originals.sort_unstable();
+            for ((_, place), original) in run.iter().zip(originals) {
+                order[*place] = original;
+            }
+        }
+        for place in 0..count {
+            // An earlier swap may have moved the output away.
+            let mut from = order[place];
+            while from < place {
+                from = order[from];
+            }
+            order[place] = from;
+            list.swap(place, from);
         }
     }
-    let mut slots: Vec<Option<Output>> = list.drain(..).map(Some).collect();
-    list.extend(order.into_iter().filter_map(|at| slots[at].take()));
 }

@@ -29,6 +29,8 @@ pub(super) struct Link {
     pub(super) is_open_at_broker: bool,
     /// Whether bytes were lost. Then the connection delivers nothing more, and each end notices that by itself.
     pub(super) is_broken: bool,
+    /// Whether an aimed cut broke it. The answers that the broker had sent before still arrive.
+    is_severed: bool,
 }
 
 impl Cluster {
@@ -50,8 +52,10 @@ impl Cluster {
                 is_open_at_client: true,
                 is_open_at_broker: is_up,
                 is_broken: false,
+                is_severed: false,
             },
         );
+        self.tell(|recorder| recorder.connected(connection, client, node));
         if is_up {
             self.input(node, Input::Opened { connection }, 44, &connection.0.to_le_bytes());
         } else {
@@ -67,7 +71,9 @@ impl Cluster {
             return;
         }
         let (client, node) = (link.client, link.node);
-        let mut note = note;
+        // Every client asks for Metadata, whose API key is 3.
+        let mut note =
+            if let [0, 3, high, low, ..] = *frame { Note::Metadata { version: i16::from_be_bytes([high, low]) } } else { note };
         let mut bytes = BytesMut::with_capacity(frame.len() + 4);
         bytes.put_u32(u32::try_from(frame.len()).expect("small"));
         bytes.put_slice(frame);
@@ -78,6 +84,7 @@ impl Cluster {
             self.counters.flipped_batches += 1;
         }
         link.notes.push_back(note);
+        self.tell(|recorder| recorder.request_leaves(connection, frame));
         if let Some(at) = self.net.send_stream(self.now, End::Client(client), End::Broker(node), bytes.len()) {
             self.schedule(at, Event::ToBroker { connection, bytes: bytes.freeze() });
         } else {
@@ -90,6 +97,7 @@ impl Cluster {
         let Some(link) = self.links.get_mut(&connection) else { return };
         link.is_open_at_client = false;
         let (client, node) = (link.client, link.node);
+        self.tell(|recorder| recorder.closed(connection, "closes"));
         let at = self.net.send_stream(self.now, End::Client(client), End::Broker(node), 0);
         self.schedule(at.unwrap_or(self.now + 5_000_000), Event::CloseBroker { connection });
     }
@@ -127,6 +135,7 @@ impl Cluster {
         let mut bytes = BytesMut::with_capacity(frame.len() + 4);
         bytes.put_u32(u32::try_from(frame.len()).expect("small"));
         bytes.put_slice(frame);
+        self.tell(|recorder| recorder.request_leaves(connection, frame));
         self.schedule(self.now + delay_us, Event::ToBroker { connection, bytes: bytes.freeze() });
         self.schedule(self.now + delay_us + 3_000_000, Event::CloseBroker { connection });
         self.counters.probes += 1;
@@ -143,22 +152,38 @@ impl Cluster {
         if std::mem::replace(&mut link.is_broken, true) {
             return;
         }
-        let mut dice = draw(self.seed, Stream::Net, &[connection.0, self.now, 5]);
+        self.tell(|recorder| recorder.stream_broken(connection));
+        let mut dice = draw(self.seed, Stream::Net, &[connection.0, 5]);
         let (soon, late) = (dice.log_between(1_000, 3_000_000), dice.log_between(1_000, 3_000_000));
         self.schedule(self.now + soon, Event::CloseClient { connection });
         self.schedule(self.now + late, Event::CloseBroker { connection });
     }
 
+    /// Breaks all connections of a broker behind the answers that are on their way, which arrive until `arrived_at`.
+    pub(super) fn sever_streams(&mut self, node: usize, arrived_at: u64) {
+        let mut severed = Vec::new();
+        for (connection, link) in self.links.iter_mut().filter(|(_, link)| link.node == node && !link.is_broken) {
+            (link.is_broken, link.is_severed) = (true, true);
+            severed.push(*connection);
+        }
+        for connection in severed {
+            let mut dice = draw(self.seed, Stream::Net, &[connection.0, 12]);
+            self.schedule(arrived_at + dice.log_between(1_000, 1_000_000), Event::CloseClient { connection });
+            self.schedule(arrived_at + dice.log_between(1_000, 1_000_000), Event::CloseBroker { connection });
+        }
+    }
+
     pub(super) fn bytes_to_broker(&mut self, connection: ConnectionId, bytes: &[u8]) {
-        let Some(link) = self.links.get_mut(&connection).filter(|link| !link.is_broken) else { return };
+        let Some(link) = self.links.get(&connection).filter(|link| !link.is_broken) else { return };
         let node = link.node;
         if self.nodes[node].life != link.life || self.nodes[node].broker.is_none() || !link.is_open_at_broker {
             return;
         }
-        if self.net.is_cut(End::Client(link.client), End::Broker(node), self.now) {
+        if self.net.is_cut(End::Client(link.client), End::Broker(node), self.now) || self.is_cut_off(node) {
             self.break_stream(connection);
             return;
         }
+        let Some(link) = self.links.get_mut(&connection) else { return };
         link.connection.space().put_slice(bytes);
         loop {
             let Some(link) = self.links.get_mut(&connection) else { return };
@@ -214,6 +239,10 @@ impl Cluster {
             (Some(note @ (Note::Latest { .. } | Note::Newest { .. } | Note::EpochEnd { .. })), Some(frame)) => {
                 promises::check_told(&mut self.watch, node, &self.nodes[node].disk, note, contiguous(frame.clone()))
             }
+            (Some(Note::Metadata { version }), Some(frame)) => self.nodes[node]
+                .broker
+                .as_ref()
+                .map_or(Ok(()), |broker| self.watch.epochs_told(node, broker.cluster(), frame, *version)),
             (Some(_) | None, _) => Ok(()),
         };
         self.judge(verdict);
@@ -245,7 +274,7 @@ impl Cluster {
         link.connection.wrote();
         let is_over = link.connection.finished().is_some();
         let (client, node) = (link.client, link.node);
-        if !bytes.is_empty() {
+        if !bytes.is_empty() && !link.is_severed {
             if std::mem::replace(&mut self.drop_reply[client], false) {
                 self.schedule(self.now + 100, Event::CloseClient { connection });
                 self.schedule(self.now + 100, Event::CloseBroker { connection });
@@ -265,10 +294,10 @@ impl Cluster {
 
     pub(super) fn bytes_to_client(&mut self, connection: ConnectionId, bytes: &[u8]) -> Option<Happening> {
         let link = self.links.get_mut(&connection)?;
-        if !link.is_open_at_client || link.is_broken {
+        if !link.is_open_at_client || (link.is_broken && !link.is_severed) {
             return None;
         }
-        if self.net.is_cut(End::Broker(link.node), End::Client(link.client), self.now) {
+        if !link.is_severed && self.net.is_cut(End::Broker(link.node), End::Client(link.client), self.now) {
             self.break_stream(connection);
             return None;
         }
@@ -294,7 +323,7 @@ impl Cluster {
         link.is_open_at_broker = false;
         let (client, node) = (link.client, link.node);
         let at = self.net.send_stream(self.now, End::Broker(node), End::Client(client), 0);
-        let mut dice = draw(self.seed, Stream::Net, &[connection.0, self.now, 6]);
+        let mut dice = draw(self.seed, Stream::Net, &[connection.0, 6]);
         let at = at.unwrap_or(self.now + dice.log_between(10_000, 3_000_000));
         self.schedule(at, Event::CloseClient { connection });
     }

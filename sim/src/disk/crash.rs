@@ -1,4 +1,5 @@
-//! Crashes. Afterwards, the disk has everything that was fsynced, and any combination of the rest.
+//! Simulates a crash of the machine or the process. Afterwards, the disk has everything that was fsynced, and any combination of
+//! the rest.
 
 use super::file::Kept;
 use super::{SimDisk, index, is_of, len64};
@@ -6,14 +7,7 @@ use crate::dice::{Draw, Stream, draw};
 use ottla_core::disk::{DiskAction, FileName};
 use ottla_core::ids::LogId;
 
-/// Kind of a crash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum CrashKind {
-    /// `kill -9`: the page cache survives.
-    Kill,
-    /// The machine loses power. Only synced bytes are sure to survive.
-    PowerCut,
-}
+pub use ottla_plan::CrashKind;
 
 /// The losses of files in a crash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -28,8 +22,8 @@ pub struct CrashLoss {
 
 impl SimDisk {
     /// The process ends. Afterwards, the disk has what the next start will find.
-    pub fn crash(&mut self, kind: CrashKind, now: u64) -> CrashLoss {
-        let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX, now]);
+    pub fn crash(&mut self, kind: CrashKind) -> CrashLoss {
+        let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX]);
         let pending = std::mem::take(&mut self.pending);
         // An operation in flight may be lost. Appends to one file happen in order, so a lost one takes all later ones with it.
         let mut stopped: Vec<FileName> = Vec::new();
@@ -93,7 +87,7 @@ impl SimDisk {
         match kind {
             CrashKind::Kill => {
                 self.files.retain(|_, file| file.is_named || !file.data.is_empty() || dice.below(4) == 0);
-                self.evict(now);
+                self.evict();
             }
             CrashKind::PowerCut => self.lose_unsynced(&mut dice, &mut loss),
         }
@@ -103,8 +97,8 @@ impl SimDisk {
     }
 
     /// Evicts some pages of a failed sync. From now on, reads of them return what the disk has.
-    pub(crate) fn evict(&mut self, now: u64) {
-        let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, now, 13]);
+    pub(crate) fn evict(&mut self) {
+        let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX, 13]);
         for file in self.files.values_mut().filter(|file| file.has_clean()) {
             file.evict(self.settings.eviction_ppm, &mut dice);
         }

@@ -1,9 +1,9 @@
-//! Bytes that the disk returns differently from what was written: bit rot, unreadable places, misdirected writes, and syncs that
+//! Simulates a disk that returns other bytes than were written: bit rot, unreadable places, misdirected writes, and syncs that
 //! only claimed to succeed.
 //!
-//! Damage is an overlay. The original bytes stay below it, so that a healed disk returns them again, and the checks keep
-//! comparing those. The caller keeps two rules: only one broker of a seed has damage, and only where that broker's own records
-//! prove that the bytes were durable. Does not know the meaning of the bytes.
+//! The simulated damage is a layer on top of the file. The original bytes stay below it, so that a healed disk returns them
+//! again, and the checks keep comparing those. The caller keeps two rules: only one broker of a seed has damage, and only where
+//! that broker's own records prove that the bytes were durable.
 
 use super::{SimDisk, index, len64};
 use bytes::{Bytes, BytesMut};

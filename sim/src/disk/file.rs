@@ -4,7 +4,7 @@
 //! later fsync writes them, and a power cut loses them. Brokers never write in place, so nothing makes such a page dirty again.
 //! Source: Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020.
 //!
-//! Invariant: `unsaved` is ascending, its ranges don't overlap and lie within `data`.
+//! Invariant: the ranges that are not on the disk yet (`unsaved`) are sorted, do not overlap, and lie within the file's `data`.
 
 use super::{index, len64};
 use crate::dice::Draw;

@@ -1,6 +1,7 @@
 //! Simulates an additional data folder that fails or is lost. The folder may hold any log except the controller's.
 //!
-//! Does not model links or moves: the core never sees them. Source: the contract in `core/src/disk.rs`.
+//! The simulation has no symbolic links and no moves between folders, because the broker's state machine never sees them. Source:
+//! the contract in `core/src/disk.rs`.
 
 use super::{DiskChange, DiskEvent, Pending, SimDisk, is_of};
 use crate::dice::{Draw, Stream, draw};
@@ -38,8 +39,8 @@ impl SimDisk {
     }
 
     /// The folder with these logs fails. Any of their open operations may still happen, and their open fsyncs may fail.
-    pub(crate) fn fail_folder(&mut self, logs: &BTreeSet<LogId>, now: u64) -> Vec<DiskChange> {
-        let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, now, 14]);
+    pub(crate) fn fail_folder(&mut self, logs: &BTreeSet<LogId>) -> Vec<DiskChange> {
+        let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX, 14]);
         (self.further.is_failed, self.further.is_from_start) = (true, false);
         self.further.offline.extend(logs.difference(&self.further.lost));
         let (mut pending, mut changes) = (std::mem::take(&mut self.pending), Vec::new());

@@ -1,15 +1,16 @@
 //! Simulates a misdirected read: the disk returns bytes from the wrong place, once. The next read returns the right bytes.
 //!
-//! The other place is chosen to deceive: the same position of another file, if possible one that begins with the same offset or
-//! that had the name before a rename; the place of the previous read, which also begins with a complete entry; or any place of
-//! the same file. All bytes of the read come from there, or only those behind some sector. Only running brokers get such reads:
-//! at a start, wrong bytes above the recorded mark look like the torn tail of a crash (see `damage`). Does not know the meaning
-//! of the bytes.
+//! The simulator chooses the wrong place so that it is hard to notice. It may be a batch with the same offset and leader epoch.
+//! It may be the same position of another file, if possible one that begins with the same offset or had this name before a
+//! rename. It may be the place of the previous read, which also begins with a complete batch, or any place of the same file. All
+//! bytes of the read come from there, or only those behind some sector or batch. Only running brokers get such reads: at startup,
+//! wrong bytes above the recovery point would look like a write that a crash interrupted (see `damage`).
 
 use super::{SimDisk, index, len64};
 use crate::dice::{Draw, Stream, draw};
 use bytes::{Bytes, BytesMut};
 use ottla_core::disk::{DiskAction, DiskOp, FileName};
+use ottla_core::record::{BatchHeader, PrivateKind, decode_private};
 
 const SECTOR: u64 = 512;
 
@@ -33,6 +34,11 @@ impl SimDisk {
 
     /// The bytes of another place, which the read returns instead of `right`.
     pub(super) fn elsewhere(&mut self, file: FileName, position: u64, right: Bytes, mut dice: Draw) -> Bytes {
+        if let Some((seam, there)) = (dice.below(2) == 0).then(|| self.twin(file, &right, &mut dice)).flatten() {
+            let read = spliced(&right, seam, there);
+            self.misread += 1;
+            return read;
+        }
         let before = self.renamed_over.get(&file).filter(|_| dice.below(2) == 0);
         let other = |dice: &mut Draw, is_apt: &dyn Fn(&FileName) -> bool| {
             let reaches = |name: &FileName| self.files.get(name).is_some_and(|f| position < len64(&f.data));
@@ -53,15 +59,43 @@ impl SimDisk {
         };
         let Some(there) = there else { return right };
         let seam = if dice.below(3) == 0 { index(SECTOR * dice.below(len64(&right) / SECTOR + 1)) } else { 0 };
-        let mut read = BytesMut::from(&right[..seam]);
-        read.extend(there.iter().skip(seam).take(right.len() - seam));
-        // Behind the end of the other file are zeros.
-        read.resize(right.len(), 0);
-        if read != right {
-            self.misread += 1;
-        }
-        read.freeze()
+        let read = spliced(&right, seam, there.get(seam..).unwrap_or_default());
+        self.misread += u64::from(read != right);
+        read
     }
+
+    /// The position of the first batch with records in a read of a segment, and the bytes from another batch on that has the same
+    /// offset and leader epoch.
+    fn twin(&self, file: FileName, right: &[u8], dice: &mut Draw) -> Option<(usize, &[u8])> {
+        let is_segment = |name: &FileName| matches!(name, FileName::Segment { .. });
+        // A broker knows the CRC of the first batch that is no no-op. It can't tell later ones from their twins.
+        let is_no_op = |(at, header): &(usize, BatchHeader)| {
+            matches!(decode_private(&right[*at..at + header.total_len()]), Ok((PrivateKind::Noop, _)))
+        };
+        let (seam, own) = batches(right).find(|batch| !is_no_op(batch))?;
+        let place = |header: &BatchHeader| (header.base_offset, header.partition_leader_epoch);
+        let mut twins = Vec::new();
+        for (_, other) in self.files.iter().filter(|(name, _)| is_segment(name) && is_segment(&file) && !own.is_private()) {
+            let found = batches(&other.data).filter(|(_, header)| place(header) == place(&own) && header.crc != own.crc);
+            twins.extend(found.map(|(at, _)| &other.data[at..]));
+        }
+        twins.get(index(dice.below(len64(&twins)))).map(|there| (seam, *there))
+    }
+}
+
+/// The complete batches at the beginning of `data`, with their positions.
+fn batches(data: &[u8]) -> impl Iterator<Item = (usize, BatchHeader)> {
+    let at =
+        |at: usize| Some((at, BatchHeader::parse(data.get(at..)?).ok().filter(|header| at + header.total_len() <= data.len())?));
+    std::iter::successors(at(0), move |(before, header)| at(before + header.total_len()))
+}
+
+/// `right` up to `seam`, then `there`. Behind the end of the other file are zeros.
+fn spliced(right: &[u8], seam: usize, there: &[u8]) -> Bytes {
+    let mut read = BytesMut::from(&right[..seam]);
+    read.extend_from_slice(&there[..there.len().min(right.len() - seam)]);
+    read.resize(right.len(), 0);
+    read.freeze()
 }
 
 /// Whether both are segments with the same base offset. Kafka would give them the same name.

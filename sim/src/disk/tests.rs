@@ -33,7 +33,7 @@ fn synced_bytes_survive_every_power_cut() {
         run(&mut disk, append(1, 0, 0, 700), true);
         run(&mut disk, append(2, 0, 700, 1500), false);
         run(&mut disk, append(3, 0, 2200, 900), false);
-        disk.crash(CrashKind::PowerCut, 5);
+        disk.crash(CrashKind::PowerCut);
         let (data, _) = disk.content(FileName::Meta(0)).expect("its name was synced");
         assert!(data.len() >= 700 && data[..700].iter().all(|b| *b == 2), "seed {seed}");
         let tail = &data[700..];
@@ -56,7 +56,7 @@ fn a_later_write_may_survive_an_earlier_one() {
         run(&mut disk, append(1, 0, 0, 512), true);
         run(&mut disk, append(2, 0, 512, 512), false);
         run(&mut disk, append(3, 0, 1024, 512), false);
-        disk.crash(CrashKind::PowerCut, 5);
+        disk.crash(CrashKind::PowerCut);
         let (data, _) = disk.content(FileName::Meta(0)).expect("its name was synced");
         data.len() == 1536 && data[512..1024].iter().all(|b| *b == 0) && data[1024] == 4
     });
@@ -69,7 +69,7 @@ fn a_kill_keeps_the_page_cache() {
         let mut disk = SimDisk::new(seed, 1, DiskSettings::calm());
         disk.start();
         run(&mut disk, append(1, 0, 0, 700), false);
-        disk.crash(CrashKind::Kill, 5);
+        disk.crash(CrashKind::Kill);
         assert_eq!(disk.start().files, vec![(FileName::Meta(0), 700)]);
     }
 }
@@ -81,7 +81,7 @@ fn a_file_never_synced_may_vanish_and_may_stay() {
         let mut disk = SimDisk::new(seed, 1, DiskSettings::calm());
         disk.start();
         run(&mut disk, append(1, 3, 0, 10), false);
-        disk.crash(CrashKind::PowerCut, 5);
+        disk.crash(CrashKind::PowerCut);
         seen[usize::from(disk.content(FileName::Meta(3)).is_some())] = true;
     }
     assert_eq!(seen, [true, true]);
@@ -125,7 +125,7 @@ fn appends_wait_on_a_full_disk_and_a_crash_leaves_a_part_at_most() {
     let (done, _) = disk.advance(DiskId(2), true).expect("legal").expect("told once");
     assert_eq!((done.stage, disk.disk_full), (DiskStage::Written, 1));
     let mut disk = full();
-    disk.crash(CrashKind::Kill, 20);
+    disk.crash(CrashKind::Kill);
     let length = disk.start().files[0].1;
     assert!((700..1_200).contains(&length), "{length}");
     disk.calm();
@@ -204,7 +204,7 @@ fn a_crash_leaves_a_renamed_file_under_one_of_its_names() {
         if seed % 2 == 0 {
             disk.advance(DiskId(3), false).expect("legal").expect("told once");
         }
-        disk.crash(CrashKind::PowerCut, 10);
+        disk.crash(CrashKind::PowerCut);
         let found = disk.start().files;
         let is_renamed = found == [(FileName::Meta(7), 700)];
         assert!(is_renamed || found == [(FileName::Meta(0), 700), (FileName::Meta(7), 300)], "{found:?}");

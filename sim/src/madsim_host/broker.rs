@@ -1,4 +1,4 @@
-//! Runs one broker from its start until it stops or crashes: recovery, sockets and the real node.
+//! Runs one broker from its start until it stops or crashes: recovery, sockets and the real main loop.
 
 use super::disk::MadDisk;
 use super::io::MadHost;
@@ -48,6 +48,7 @@ pub(super) async fn broker(world: SharedWorld, node: usize) {
             seed: draw(inner.seed, Stream::Broker, &[u64::try_from(node).expect("few"), life]).next(),
             raft: inner.shape.raft,
             settings: inner.shape.settings.clone(),
+            first_producer_epoch: 0,
             mutant: inner.shape.mutant,
             profile: ottla_core::controller::Profile { address: address(node, 9093).to_string(), ..Default::default() },
             // The checks see only disks here, and could not follow changing voters.

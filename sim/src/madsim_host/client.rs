@@ -4,6 +4,7 @@ use super::broker::address;
 use super::world::SharedWorld;
 use crate::action::{Action, Outcome};
 use crate::actor::Actor;
+use crate::cast::INSPECTOR;
 use crate::check::promises::{self, Note};
 use crate::disk::SimDisk;
 use crate::run::log_difference;
@@ -27,8 +28,8 @@ pub(super) async fn client(world: SharedWorld, mut client: Actor, id: usize) {
             let inner = &mut *guard;
             (inner.shared.now, inner.shared.elections) = (world.now_us(), inner.watch.counters.elections);
             let action = client.next(&mut inner.shared, outcome);
-            if id == 0 {
-                inner.trouble = client.trouble();
+            if id == INSPECTOR {
+                inner.trouble = client.trouble(&inner.shared);
             }
             action
         };
@@ -72,7 +73,7 @@ pub(super) async fn client(world: SharedWorld, mut client: Actor, id: usize) {
             }
         };
     }
-    if id == 0 {
+    if id == INSPECTOR {
         loop {
             let difference = {
                 let inner = world.lock();

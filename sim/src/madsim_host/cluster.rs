@@ -10,6 +10,7 @@ use madsim::runtime::{Handle, NodeHandle};
 use madsim::task::NodeId;
 use madsim::time::{Duration, sleep};
 use ottla_core::input::Input;
+use ottla_plan::Statement;
 
 /// The brokers as madsim nodes.
 pub(super) struct Cluster {
@@ -25,7 +26,6 @@ impl Cluster {
     }
 
     fn crash(&self, node: usize, kind: CrashKind, down_us: u64) {
-        let now = self.world.now_us();
         {
             let mut guard = self.world.lock();
             let inner = &mut *guard;
@@ -34,7 +34,7 @@ impl Cluster {
             }
             let machine = &mut inner.machines[node];
             machine.is_up = false;
-            let loss = machine.disk.crash(kind, now);
+            let loss = machine.disk.crash(kind);
             inner.counters.crashes += 1;
             inner.counters.torn += loss.torn;
             let disk = &inner.machines[node].disk;
@@ -72,13 +72,6 @@ impl Cluster {
         }));
     }
 
-    fn cut_both(&self, a: usize, b: usize, us: u64) {
-        if a != b {
-            self.cut(self.id(a), self.id(b), us);
-            self.cut(self.id(b), self.id(a), us);
-        }
-    }
-
     fn pause(&self, node: usize, us: u64) {
         self.world.lock().counters.pauses += 1;
         let (handle, id) = (self.handle.clone(), self.id(node));
@@ -93,36 +86,28 @@ impl Cluster {
         let brokers = self.nodes.len();
         // This host does not see the leaders, so faults of a leader hit a random broker.
         let some = |pick: u64| usize::try_from(pick % u64::try_from(brokers).expect("few")).expect("an index");
-        self.world.note_fault(kind.to_string());
+        let kind = kind.with_broker(brokers, some, || some(self.world.lock().seed));
+        if !matches!(kind, FaultKind::Aim { .. }) {
+            self.world.note_fault(kind.describe(0));
+        }
         match kind {
             FaultKind::Crash { node, kind, down_us } => self.crash(node, kind, down_us),
-            FaultKind::CrashLeader { pick, kind, down_us } => self.crash(some(pick), kind, down_us),
             FaultKind::CrashAll { kind, down_us } => {
                 for node in 0..brokers {
                     self.crash(node, kind, down_us);
                 }
             }
             FaultKind::Pause { node, us } => self.pause(node, us),
-            FaultKind::PauseLeader { pick, us } => self.pause(some(pick), us),
-            FaultKind::CutOneWay { from, to, us } => self.cut(self.id(from), self.id(to), us),
-            FaultKind::CutLink { a, b, us } => self.cut_both(a, b, us),
-            FaultKind::Isolate { node, us } => (0..brokers).for_each(|other| self.cut_both(node, other, us)),
-            FaultKind::PairLeader { pick, us } => {
-                let pair = [some(pick), some(pick.wrapping_add(1))];
-                for (one, other) in pair.iter().flat_map(|one| (0..brokers).map(move |other| (*one, other))) {
-                    if !pair.contains(&other) {
-                        self.cut_both(one, other, us);
-                    }
-                }
-            }
-            FaultKind::IsolateLeader { pick, us } => {
-                (0..brokers).for_each(|other| self.cut_both(some(pick), other, us));
-            }
-            FaultKind::Split { side, us } => {
-                for a in &side {
-                    for b in (0..brokers).filter(|n| !side.contains(n)) {
-                        self.cut_both(*a, b, us);
-                    }
+            FaultKind::CutOneWay { .. }
+            | FaultKind::CutLink { .. }
+            | FaultKind::Isolate { .. }
+            | FaultKind::Swizzle { .. }
+            | FaultKind::Split { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::Ring { .. } => {
+                let (links, us) = kind.cuts(brokers).unwrap_or_default();
+                for (from, to) in links {
+                    self.cut(self.id(from), self.id(to), us);
                 }
             }
             FaultKind::CutClient { client, node, us } => {
@@ -144,12 +129,14 @@ impl Cluster {
                 let until = self.world.now_us() + us;
                 self.world.lock().machines[node].disk.hang(until);
             }
-            FaultKind::FillDisk { node, us } => {
+            FaultKind::FillDisk { node, us, is_nearly } => {
                 let until = self.world.now_us() + us;
                 {
                     let mut inner = self.world.lock();
                     let machine = &mut inner.machines[node];
-                    machine.disk.fill(until);
+                    if !is_nearly {
+                        machine.disk.fill(until);
+                    }
                     machine.full_until = until;
                 }
                 self.world.tell_room(node);
@@ -170,26 +157,15 @@ impl Cluster {
             FaultKind::CutClientOneWay { client, node, to_broker: false, us } => {
                 self.cut(self.id(node), self.clients[client].id(), us);
             }
-            FaultKind::IsolateController { us } => (0..brokers).for_each(|other| self.cut_both(some(us), other, us)),
-            FaultKind::Swizzle { node, us } => (0..brokers).for_each(|other| self.cut_both(node, other, us)),
-            FaultKind::Bridge { node, side, us } => {
-                for (a, b) in side.iter().flat_map(|a| (0..brokers).map(move |b| (*a, b))) {
-                    if b != node && !side.contains(&b) {
-                        self.cut_both(a, b, us);
-                    }
-                }
-            }
-            FaultKind::Ring { order, us } => {
-                for (place, a) in order.iter().enumerate() {
-                    for (other, b) in order.iter().enumerate().skip(place + 2) {
-                        if (other + 1) % brokers != place {
-                            self.cut_both(*a, *b, us);
-                        }
-                    }
-                }
-            }
-            // madsim has only one loss rate for all links, and no bandwidth.
-            FaultKind::LossyLink { .. } | FaultKind::NarrowLink { .. } => {}
+            FaultKind::CrashLeader { .. }
+            | FaultKind::PauseLeader { .. }
+            | FaultKind::IsolateLeader { .. }
+            | FaultKind::PairLeader { .. }
+            | FaultKind::IsolateController { .. } => unreachable!("the fault has got its broker above"),
+            // madsim has only one loss rate and one delay for all links, and no bandwidth.
+            FaultKind::LossyLink { .. } | FaultKind::NarrowLink { .. } | FaultKind::SlowLink { .. } => {}
+            // The real shell performs the outputs, so this host has no moment between two of them.
+            FaultKind::Aim { .. } => {}
             // These machines never lose their disks.
             FaultKind::Wipe { node, down_us } | FaultKind::LoseFolder { node, down_us, .. } => {
                 self.crash(node, CrashKind::PowerCut, down_us)

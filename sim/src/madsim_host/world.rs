@@ -33,6 +33,8 @@ pub(super) struct Machine {
     pub(super) disk: SimDisk,
     pub(super) clock: Clock,
     pub(super) life: u64,
+    /// Number of jobs that its brokers did outside the core.
+    works: u64,
     pub(super) is_up: bool,
     /// Whether its process ended by itself.
     pub(super) has_ended: bool,
@@ -87,9 +89,10 @@ impl SharedWorld {
 
     /// Duration of work outside the core, in microseconds.
     pub(crate) fn work_us(&self, node: usize) -> u64 {
-        let now = self.now_us();
-        let seed = self.lock().seed;
-        draw(seed, Stream::Schedule, &[u64::try_from(node).expect("few"), now, 8]).log_between(10, 50_000)
+        let mut inner = self.lock();
+        inner.machines[node].works += 1;
+        draw(inner.seed, Stream::Schedule, &[u64::try_from(node).expect("few"), inner.machines[node].works, 8])
+            .log_between(10, 50_000)
     }
 
     pub(super) fn fail(&self, kind: FailureKind, check: &str, what: String) {
@@ -221,6 +224,7 @@ pub(crate) async fn go(seed: u64, plan: Plan, is_traced: bool) -> Report {
                 disk: SimDisk::new(seed, place, shape.disk).with_mutant(shape.mutant),
                 clock: Clock::new(seed, place, shape.has_exact_clocks),
                 life: 0,
+                works: 0,
                 is_up: true,
                 has_ended: false,
                 down_us: HALTED_US,
@@ -251,8 +255,8 @@ pub(crate) async fn go(seed: u64, plan: Plan, is_traced: bool) -> Report {
         .collect();
     let client_nodes: Vec<NodeHandle> =
         (0..clients).map(|n| handle.create_node().name(format!("c{n}")).ip(ip(100 + n)).build()).collect();
-    for (n, (node, actor)) in client_nodes.iter().zip(actors).enumerate() {
-        drop(node.spawn(client(world.clone(), actor, n)));
+    for (n, actor) in actors {
+        drop(client_nodes[n].spawn(client(world.clone(), actor, n)));
     }
     let cluster = Cluster { world: world.clone(), handle, nodes, clients: client_nodes };
     supervise(&cluster, faults, heal_at).await;
@@ -268,6 +272,7 @@ pub(crate) async fn go(seed: u64, plan: Plan, is_traced: bool) -> Report {
         hash: inner.trace.hash(),
         simulated_us: u64::try_from(world.start.elapsed().as_micros()).expect("runs are short"),
         counters,
+        moments: Default::default(),
         failure: inner.failure.take(),
     }
 }

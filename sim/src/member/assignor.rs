@@ -1,10 +1,10 @@
-//! The leader of a classic group shares the partitions among the members.
+//! Assigns the partitions of a classic group to its members, as the simulated group leader.
 //!
 //! Eager members own nothing when they join, so the leader gives out all partitions. Cooperative members still consume theirs. A
 //! partition that has to move gets no owner in this generation: its old owner gives it up first, and then joins again.
 //!
-//! Invariant: no partition has two owners, neither by the new assignment nor by it and the members' own lists together.
-//! Source: Kafka `RangeAssignor`, `CooperativeStickyAssignor`; KIP-429, KIP-792.
+//! Invariant: no partition has two owners, even if one counts the partitions that members still consume in addition to the new
+//! assignment. Source: Kafka `RangeAssignor`, `CooperativeStickyAssignor`; KIP-429, KIP-792.
 
 use crate::wire::groups::{Named, Subscription};
 use ottla_core::protocol::Text;

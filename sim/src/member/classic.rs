@@ -6,11 +6,10 @@
 use super::assignor::assign;
 use super::{Doing, Member};
 use crate::action::Action;
+use crate::agenda::Purpose;
 use crate::check::breach::Breach;
 use crate::check::promises::Note;
 use crate::client::Shared;
-use crate::dice::Choices;
-use crate::groups::{GroupPlan, Sharing};
 use crate::wire::groups::{self, Named, Subscription};
 use crate::wire::{decoded, error, frame};
 use bytes::Bytes;
@@ -18,6 +17,7 @@ use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::heartbeat::HeartbeatRequest;
 use ottla_core::protocol::messages::join_group::{self, JoinGroupRequest, JoinGroupResponse};
 use ottla_core::protocol::messages::sync_group::{self, SyncGroupRequest};
+use ottla_plan::Sharing;
 use std::collections::BTreeSet;
 
 const PROTOCOL_TYPE: &str = "consumer";
@@ -65,12 +65,12 @@ pub(super) struct Classic {
 }
 
 impl Classic {
-    pub(super) fn new(plan: &GroupPlan, instance: Option<Text>) -> Classic {
+    pub(super) fn new(sharing: Sharing, instance: Option<Text>) -> Classic {
         Classic {
             instance,
             member: Text::default(),
             generation: -1,
-            protocol: if plan.sharing == Sharing::Cooperative { "cooperative-sticky" } else { "range" },
+            protocol: if sharing == Sharing::Cooperative { "cooperative-sticky" } else { "range" },
             stage: Stage::Outside,
             led: None,
             heartbeat_at: 0,
@@ -93,14 +93,14 @@ impl Member {
     pub(super) fn take_part(&mut self, shared: &Shared) -> Option<Action> {
         let classic = self.classic.as_ref()?;
         match &classic.stage {
-            Stage::Outside => Some(self.join(shared)),
+            Stage::Outside => self.join(shared),
             Stage::Joined { shares, is_leader } => {
                 let assignment = |(member_id, assignment): &(Text, Bytes)| sync_group::request::Assignments {
                     member_id: member_id.clone(),
                     assignment: assignment.clone(),
                 };
                 let request = SyncGroupRequest {
-                    group_id: Text::from(self.plan.id.as_str()),
+                    group_id: Text::from(self.plan.group.as_str()),
                     generation_id: classic.generation,
                     member_id: classic.member.clone(),
                     group_instance_id: classic.instance.clone(),
@@ -109,18 +109,18 @@ impl Member {
                     assignments: shares.iter().map(assignment).collect(),
                 };
                 let asked = Asked::Sync { is_leader: *is_leader };
-                let version = self.random.version(if self.is_static() { 3 } else { 0 }, 5);
+                let version = self.agenda.background(Purpose::Join).version(if self.is_static() { 3 } else { 0 }, 5);
                 let frame = frame(&request, version, self.correlation());
                 Some(self.ask_group(shared, frame, version, asked))
             }
             Stage::Stable if shared.now >= classic.heartbeat_at => {
                 let request = HeartbeatRequest {
-                    group_id: Text::from(self.plan.id.as_str()),
+                    group_id: Text::from(self.plan.group.as_str()),
                     generation_id: classic.generation,
                     member_id: classic.member.clone(),
                     group_instance_id: classic.instance.clone(),
                 };
-                let version = self.random.version(if self.is_static() { 3 } else { 0 }, 4);
+                let version = self.agenda.background(Purpose::Heartbeat).version(if self.is_static() { 3 } else { 0 }, 4);
                 let frame = frame(&request, version, self.correlation());
                 Some(self.ask_group(shared, frame, version, Asked::Heartbeat))
             }
@@ -132,7 +132,7 @@ impl Member {
         self.classic.as_ref().is_some_and(|classic| classic.instance.is_some())
     }
 
-    fn join(&mut self, shared: &Shared) -> Action {
+    fn join(&mut self, shared: &Shared) -> Option<Action> {
         if self.plan.sharing == Sharing::Eager {
             self.positions.clear();
         }
@@ -143,16 +143,16 @@ impl Member {
             true => INSTANCES_FROM,
             false => 0,
         };
-        let version = self.random.version(least, JOIN_VERSION_MAX);
+        let version = self.agenda.background(Purpose::Join).version(least, JOIN_VERSION_MAX);
         let correlation = self.correlation();
-        let Some(classic) = &self.classic else { return self.rest() };
+        let classic = self.classic.as_ref()?;
         let topics = self.plan.topics.iter().map(|topic| shared.topics[*topic].name.clone()).collect();
         let subscription = Subscription { topics, owned: kept.clone(), generation: classic.generation };
-        let millis = |ms: u64| i32::try_from(ms).expect("some seconds");
+        let millis = |us: u64| i32::try_from(us / 1_000).expect("some seconds");
         let request = JoinGroupRequest {
-            group_id: Text::from(self.plan.id.as_str()),
-            session_timeout_ms: millis(self.plan.session_ms),
-            rebalance_timeout_ms: millis(self.plan.rebalance_ms),
+            group_id: Text::from(self.plan.group.as_str()),
+            session_timeout_ms: millis(self.plan.session_us),
+            rebalance_timeout_ms: millis(self.plan.rebalance_us),
             member_id: classic.member.clone(),
             group_instance_id: classic.instance.clone(),
             protocol_type: PROTOCOL_TYPE.into(),
@@ -160,7 +160,7 @@ impl Member {
             reason: None,
         };
         let frame = frame(&request, version, correlation);
-        self.ask_group(shared, frame, version, Asked::Join { kept })
+        Some(self.ask_group(shared, frame, version, Asked::Join { kept }))
     }
 
     /// The leader of the group has new metadata. If the partitions differ from those that it has shared, it joins again.
@@ -180,15 +180,17 @@ impl Member {
         if self.is_static() || member.is_empty() {
             return None;
         }
-        let (version, correlation) = (self.random.version(0, 5), self.correlation());
-        let frame = groups::leave(&self.plan.id, &member, version, correlation);
+        let (version, correlation) = (self.agenda.dice.version(0, 5), self.correlation());
+        let frame = groups::leave(&self.plan.group, &member, version, correlation);
         Some(self.ask_group(shared, frame, version, Asked::Leave))
     }
 
     fn ask_group(&mut self, shared: &Shared, frame: Bytes, version: i16, asked: Asked) -> Action {
         let patience_us = match asked {
             // Now and then, the client disconnects while it waits for the others.
-            Asked::Join { .. } | Asked::Sync { .. } if !self.random.chance(1, 12) => (self.plan.rebalance_ms + 1_000) * 1_000,
+            Asked::Join { .. } | Asked::Sync { .. } if !self.agenda.background(Purpose::Join).chance(1, 12) => {
+                self.plan.rebalance_us + 1_000_000
+            }
             Asked::Join { .. } | Asked::Sync { .. } | Asked::Heartbeat | Asked::Leave => super::PATIENCE_US,
         };
         self.doing = Doing::Group { asked, version, sent_at: shared.now };
@@ -223,8 +225,6 @@ impl Member {
             Asked::Leave => {
                 let code = groups::left(frame, version)?;
                 self.last_trouble = format!("LeaveGroup answered error {code}");
-                self.restart(shared);
-                self.pause_us = Some(self.random.between(1_000, 2_000 * self.plan.session_ms));
                 Ok(())
             }
         }
@@ -240,7 +240,7 @@ impl Member {
         if response.error_code != error::NONE {
             return self.refused(shared, "JoinGroup", response.error_code);
         }
-        let group = Text::from(self.plan.id.as_str());
+        let group = Text::from(self.plan.group.as_str());
         shared.groups.generations.joined(&group, &response.member_id, response.generation_id, kept);
         let is_leader = response.leader == response.member_id;
         let mut shares = Vec::new();
@@ -254,14 +254,14 @@ impl Member {
         (classic.member, classic.generation) = (response.member_id, response.generation_id);
         classic.stage = Stage::Joined { shares, is_leader };
         // Now and then, a consumer commits although it has no assignment of this generation yet.
-        self.commits_first = self.random.chance(1, 6);
+        self.commits_first = self.agenda.background(Purpose::Rebalance).chance(1, 6);
         Ok(())
     }
 
     fn synced(&mut self, shared: &mut Shared, is_leader: bool, sent_at: u64, assignment: &Bytes) -> Result<(), Breach> {
         let share = groups::assigned(assignment).map_err(|_| malformed())?;
         let Some(classic) = &mut self.classic else { return Ok(()) };
-        let group = Text::from(self.plan.id.as_str());
+        let group = Text::from(self.plan.group.as_str());
         shared.groups.generations.told(&group, &classic.member, classic.generation, share.clone());
         if is_leader {
             let is_eager = self.plan.sharing == Sharing::Eager;

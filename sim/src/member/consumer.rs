@@ -1,13 +1,15 @@
 //! The consumer protocol (KIP-848) from the member's side: it sends heartbeats, and the coordinator answers with partitions.
 //!
-//! The member gives up partitions before it says so, and consumes new ones as soon as it gets them.
+//! A member stops consuming a partition before it tells the coordinator that it has given it up. It consumes a new partition as
+//! soon as it gets it.
 
+use super::session::spread;
 use super::{Doing, Member};
 use crate::action::Action;
+use crate::agenda::Purpose;
 use crate::check::breach::{Breach, breach};
 use crate::check::history::Key;
 use crate::client::Shared;
-use crate::dice::Choices;
 use crate::wire::{decoded, error, frame};
 use bytes::Bytes;
 use ottla_core::ids::{TopicId, TopicPartition};
@@ -35,7 +37,7 @@ pub(super) struct Consumer {
     pub(super) assigned: BTreeSet<Key>,
     /// Whether the next heartbeat has to name these.
     has_news: bool,
-    heartbeat_at: u64,
+    pub(super) heartbeat_at: u64,
 }
 
 impl Consumer {
@@ -51,25 +53,26 @@ impl Member {
         if consumer.epoch > 0 && !consumer.has_news && shared.now < consumer.heartbeat_at {
             return None;
         }
-        Some(self.heartbeat_as(shared, consumer.epoch))
+        self.heartbeat_as(shared, consumer.epoch)
     }
 
     /// The consumer closes.
     pub(super) fn leave_by_heartbeat(&mut self, shared: &Shared) -> Option<Action> {
         let consumer = self.consumer.as_ref().filter(|consumer| consumer.epoch > 0)?;
         let epoch = if consumer.instance.is_some() { LEAVES_FOR_A_WHILE } else { LEAVES };
-        Some(self.heartbeat_as(shared, epoch))
+        self.heartbeat_as(shared, epoch)
     }
 
-    fn heartbeat_as(&mut self, shared: &Shared, epoch: i32) -> Action {
-        let (who, version, correlation) = (self.who, self.random.version(0, 1), self.correlation());
+    fn heartbeat_as(&mut self, shared: &Shared, epoch: i32) -> Option<Action> {
+        let mut dice = if epoch < 0 { self.agenda.dice } else { self.agenda.background(Purpose::Heartbeat) };
+        let (who, version, correlation) = (self.who, dice.version(0, 1), self.correlation());
         // The coordinator has to repeat an assignment that the member did not get or could not use.
         let has_missed = self.heard.is_none_or(|heard| heard.sent_at <= self.troubled_at);
-        let is_full = epoch == 0 || (epoch > 0 && (has_missed || self.random.chance(1, 8)));
-        let assignor = *["uniform", "range"].get(usize::from(self.random.chance(1, 2))).expect("an index");
+        let is_full = epoch == 0 || (epoch > 0 && (has_missed || dice.chance(1, 8)));
+        let assignor = *["uniform", "range"].get(usize::from(dice.chance(1, 2))).expect("an index");
         let topics = self.plan.topics.iter().map(|topic| Text::from(shared.topics[*topic].name.as_str()));
         let topics: Vec<Text> = topics.collect();
-        let Some(consumer) = &mut self.consumer else { return self.rest() };
+        let consumer = self.consumer.as_mut()?;
         if consumer.member.is_empty() {
             consumer.ids += 1;
             consumer.member = format!("c{who}-{}", consumer.ids).into();
@@ -79,11 +82,11 @@ impl Member {
             partitions: vec![key.partition],
         });
         let request = ConsumerGroupHeartbeatRequest {
-            group_id: Text::from(self.plan.id.as_str()),
+            group_id: Text::from(self.plan.group.as_str()),
             member_id: consumer.member.clone(),
             member_epoch: epoch,
             instance_id: consumer.instance.clone(),
-            rebalance_timeout_ms: if is_full { i32::try_from(self.plan.rebalance_ms).expect("some seconds") } else { -1 },
+            rebalance_timeout_ms: if is_full { i32::try_from(self.plan.rebalance_us / 1_000).expect("some seconds") } else { -1 },
             subscribed_topic_names: is_full.then_some(topics),
             server_assignor: (epoch == 0).then(|| assignor.into()),
             topic_partitions: (is_full || consumer.has_news).then(|| owned.collect()),
@@ -91,7 +94,7 @@ impl Member {
         };
         consumer.has_news = false;
         let frame = frame(&request, version, correlation);
-        self.ask_coordinator(frame, Doing::Heartbeat { version, epoch, sent_at: shared.now })
+        Some(self.ask_coordinator(frame, Doing::Heartbeat { version, epoch, sent_at: shared.now }))
     }
 
     pub(super) fn heartbeat_replied(
@@ -105,8 +108,6 @@ impl Member {
         let response = decoded::<ConsumerGroupHeartbeatRequest>(frame, version)?;
         if epoch < 0 {
             self.last_trouble = format!("the member left, and the coordinator answered error {}", response.error_code);
-            self.restart(shared);
-            self.pause_us = Some(self.random.between(1_000, 2_000 * self.plan.session_ms));
             return Ok(());
         }
         if response.error_code != error::NONE {
@@ -115,7 +116,8 @@ impl Member {
         let ConsumerGroupHeartbeatResponse { member_epoch, heartbeat_interval_ms, assignment, .. } = response;
         if let Some(consumer) = &mut self.consumer {
             consumer.epoch = member_epoch;
-            consumer.heartbeat_at = shared.now + u64::try_from(heartbeat_interval_ms).unwrap_or(0) * 1_000;
+            consumer.heartbeat_at =
+                shared.now + spread(&mut self.agenda, u64::try_from(heartbeat_interval_ms).unwrap_or(0) * 1_000);
         }
         self.is_alive(shared, sent_at);
         if let Some(assignment) = assignment { self.assigned(shared, &assignment) } else { Ok(()) }
@@ -130,7 +132,7 @@ impl Member {
         }
         let known = |one: &TopicPartition| Some(Key { life: shared.lives.by_id(one.topic)?, partition: one.partition });
         let assigned: Option<BTreeSet<Key>> = told.iter().map(known).collect();
-        let group = Text::from(self.plan.id.as_str());
+        let group = Text::from(self.plan.group.as_str());
         let Some(consumer) = &mut self.consumer else { return Ok(()) };
         shared.groups.holders.told(&group, &consumer.member, consumer.epoch, told);
         let Some(assigned) = assigned else {
@@ -161,7 +163,7 @@ impl Member {
             );
         }
         consumer.assigned = assigned;
-        if self.random.chance(1, 4) {
+        if self.agenda.background(Purpose::Rebalance).chance(1, 4) {
             self.remember_late();
         }
         self.positions.retain(|named, _| names.contains(named));
@@ -181,7 +183,7 @@ impl Member {
     /// The process ended, or others have its partitions. It has to join again.
     pub(super) fn forget_assigned(&mut self, shared: &mut Shared, is_new_process: bool) {
         let Some(consumer) = &mut self.consumer else { return };
-        let group = Text::from(self.plan.id.as_str());
+        let group = Text::from(self.plan.group.as_str());
         for key in std::mem::take(&mut consumer.assigned) {
             let partition = TopicPartition { topic: shared.lives.get(key.life).id, partition: key.partition };
             shared.groups.holders.ends(&group, &consumer.member, partition);

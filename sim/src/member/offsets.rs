@@ -2,10 +2,10 @@
 
 use super::{Doing, Member, Position};
 use crate::action::Action;
+use crate::agenda::Purpose;
 use crate::check::breach::Breach;
 use crate::check::history::Key;
 use crate::client::Shared;
-use crate::dice::Choices;
 use crate::wire::error;
 use crate::wire::groups::{self, Committer, Named, OffsetCommitted, OffsetToCommit, TOPIC_IDS_FROM};
 use ottla_core::protocol::Text;
@@ -21,17 +21,24 @@ impl Member {
         let classic = self.classic.as_ref().map(|at| (at.member.clone(), at.instance.clone(), at.generation));
         let consumer = self.consumer.as_ref().map(|at| (at.member.clone(), at.instance.clone(), at.epoch));
         let (member, instance, generation) = classic.or(consumer).unwrap_or((Text::default(), None, -1));
-        Committer { group: Text::from(self.plan.id.as_str()), member, instance, generation }
+        Committer { group: Text::from(self.plan.group.as_str()), member, instance, generation }
     }
 
-    /// Commits the positions that changed, if any did.
-    pub(super) fn commit(&mut self, shared: &mut Shared) -> Option<Action> {
+    /// Commits the positions that changed, if any did. A commit without a purpose is the present operation.
+    pub(super) fn commit(&mut self, shared: &mut Shared, purpose: Option<Purpose>) -> Option<Action> {
         let news = self.positions.values().flatten().filter(|position| position.next != position.committed);
         let offsets: Vec<(Key, i64)> = news.map(|position| (position.key, position.next)).collect();
-        (!offsets.is_empty()).then(|| self.commit_as(shared, &self.committer(), &offsets, false))
+        (!offsets.is_empty()).then(|| self.commit_as(shared, &self.committer(), &offsets, false, purpose))
     }
 
-    pub(super) fn commit_as(&mut self, shared: &mut Shared, who: &Committer, offsets: &[(Key, i64)], is_late: bool) -> Action {
+    pub(super) fn commit_as(
+        &mut self,
+        shared: &mut Shared,
+        who: &Committer,
+        offsets: &[(Key, i64)],
+        is_late: bool,
+        purpose: Option<Purpose>,
+    ) -> Action {
         let offsets: Vec<OffsetToCommit> = offsets
             .iter()
             .map(|(key, offset)| OffsetToCommit {
@@ -44,15 +51,16 @@ impl Member {
             .collect();
         let least = if who.instance.is_some() { INSTANCES_FROM } else { 2 };
         let least = if self.consumer.is_some() { EPOCHS_FROM } else { least };
-        let version = self.offsets_version(shared, least);
+        let version = self.offsets_version(shared, least, purpose);
         let frame = groups::commit(who, &offsets, version, self.correlation());
         self.ask_coordinator(frame, Doing::Commit { offsets, version, is_late, sent_at: shared.now })
     }
 
     /// An offset by name would count for the next topic of that name, too.
-    fn offsets_version(&mut self, shared: &Shared, least: i16) -> i16 {
+    fn offsets_version(&mut self, shared: &Shared, least: i16, purpose: Option<Purpose>) -> i16 {
         let is_mortal = self.plan.topics.iter().any(|topic| shared.topics[*topic].is_mortal);
-        self.random.version(if is_mortal { TOPIC_IDS_FROM } else { least }, TOPIC_IDS_FROM)
+        let mut dice = purpose.map_or(self.agenda.dice, |purpose| self.agenda.background(purpose));
+        dice.version(if is_mortal { TOPIC_IDS_FROM } else { least }, TOPIC_IDS_FROM)
     }
 
     pub(super) fn committed(
@@ -100,7 +108,7 @@ impl Member {
         }
         let partitions: Vec<_> =
             keys.iter().map(|((topic, partition), key)| (topic.clone(), shared.lives.get(key.life).id, *partition)).collect();
-        let version = self.offsets_version(shared, if self.consumer.is_some() { EPOCHS_FROM } else { 1 });
+        let version = self.offsets_version(shared, if self.consumer.is_some() { EPOCHS_FROM } else { 1 }, Some(Purpose::Offsets));
         let frame = groups::fetch_offsets(&self.committer(), &partitions, version, self.correlation());
         Some(self.ask_coordinator(frame, Doing::FetchOffsets { keys, version }))
     }
@@ -124,10 +132,10 @@ impl Member {
                 // Version 1 has no error of the whole request.
                 return self.refused(shared, "OffsetFetch", offset.error);
             }
-            shared.groups.commits.found(&self.plan.id, *key, &offset)?;
+            shared.groups.commits.found(&self.plan.group, *key, &offset)?;
             let next = offset.offset.max(0);
             if !shared.history.is_frail(*key) {
-                shared.groups.delivery.check(&self.plan.id, *key, next)?;
+                shared.groups.delivery.check(&self.plan.group, *key, next)?;
             }
             if let Some(position) = self.positions.get_mut(named) {
                 *position = Some(Position { key: *key, next, committed: offset.offset });

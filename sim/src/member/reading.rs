@@ -2,10 +2,10 @@
 
 use super::{Doing, Member};
 use crate::action::Action;
+use crate::agenda::Purpose;
 use crate::check::breach::Breach;
 use crate::check::history::Key;
 use crate::client::Shared;
-use crate::dice::Choices;
 use crate::wire::groups::Named;
 use crate::wire::{self, FetchAnswers, FetchPart, OffsetTold, SessionAsk, error};
 use std::collections::BTreeSet;
@@ -27,17 +27,33 @@ impl Member {
         of_group.map(|(key, seen)| (seen.topic.clone(), key.partition)).collect()
     }
 
-    /// Fetches from one leader. In the end, only partitions that the member has not read to their end.
-    pub(super) fn fetch(&mut self, shared: &Shared) -> Option<Action> {
-        let is_due = |key: Key, next: i64| !self.is_final || next < shared.history.known_end(key);
+    /// Whether one of its topics exists, and Metadata has not shown it yet.
+    pub(super) fn lacks_topic(&self, shared: &Shared) -> bool {
+        let is_known = |topic: usize| self.leaders.iter().any(|(key, _)| shared.lives.get(key.life).topic == topic);
+        self.plan.topics.iter().any(|topic| shared.created[*topic] && !is_known(*topic))
+    }
+
+    /// Fetches from one leader of the partitions that the member has not read to their end.
+    pub(super) fn fetch_rest(&mut self, shared: &Shared) -> Option<Action> {
+        let behind = self.positions.values().flatten().filter(|position| position.next < shared.history.known_end(position.key));
+        self.to_poll = behind.map(|position| position.key).collect();
+        self.poll(shared)
+    }
+
+    /// Fetches from the next leader of the present poll.
+    pub(super) fn poll(&mut self, shared: &Shared) -> Option<Action> {
         let positions = self.positions.values().flatten().map(|position| (position.key, position.next));
-        let mut keys: Vec<(Key, i64)> = positions.filter(|(key, next)| is_due(*key, *next)).collect();
-        let (first, _) = *keys.get(self.random.index(keys.len()))?;
-        let Some(broker) = self.leaders.broker(first).filter(|broker| *broker < self.brokers) else {
-            self.is_stale = true;
+        let mut keys: Vec<(Key, i64)> = positions.filter(|(key, _)| self.to_poll.contains(key)).collect();
+        let leader = |key: Key| self.leaders.broker(key).filter(|broker| *broker < self.brokers);
+        let brokers: Vec<usize> = keys.iter().filter_map(|(key, _)| leader(*key)).collect();
+        self.is_stale |= brokers.len() < keys.len();
+        if brokers.is_empty() {
+            self.to_poll.clear();
             return None;
-        };
-        keys.retain(|(key, _)| self.leaders.broker(*key) == Some(broker));
+        }
+        let broker = *self.agenda.dice.pick(&brokers);
+        keys.retain(|(key, _)| leader(*key) == Some(broker));
+        self.to_poll.retain(|key| leader(*key).is_some_and(|other| other != broker));
         let part = |(key, offset): &(Key, i64)| FetchPart {
             topic: shared.plan(*key).name.clone(),
             id: shared.lives.get(key.life).id,
@@ -49,7 +65,7 @@ impl Member {
         let parts: Vec<FetchPart> = keys.iter().map(part).collect();
         // A request by name would reach any life of the topic.
         let is_mortal = keys.iter().any(|(key, _)| shared.plan(*key).is_mortal);
-        let version = self.random.version(if is_mortal { 13 } else { 4 }, 17);
+        let version = self.agenda.dice.version(if is_mortal { 13 } else { 4 }, 17);
         let frame = wire::fetch(&parts, &SessionAsk::none(), 0, version, self.correlation());
         Some(self.ask(broker, frame, Doing::Fetch { keys, version }))
     }
@@ -68,7 +84,7 @@ impl Member {
                 continue;
             }
             let next = shared.read(self.who, key, offset, &part)?;
-            shared.groups.delivery.delivered(&self.plan.id, key, offset, next);
+            shared.groups.delivery.delivered(&self.plan.group, key, offset, next);
             self.go_to(key, next);
         }
         Ok(())
@@ -84,7 +100,7 @@ impl Member {
     pub(super) fn ask_log_start(&mut self, shared: &Shared) -> Option<Action> {
         let key = self.to_restart.take()?;
         let broker = self.leaders.broker(key).filter(|broker| *broker < self.brokers)?;
-        let (version, correlation) = (self.random.version(1, 10), self.correlation());
+        let (version, correlation) = (self.agenda.background(Purpose::Offsets).version(1, 10), self.correlation());
         let epoch = if version >= 4 { self.leaders.get(key).map_or(-1, |seen| seen.epoch) } else { -1 };
         let frame = wire::list_offsets(&shared.plan(key).name, key.partition, -2, epoch, version, correlation);
         let told = shared.history.earliest_told(key);
@@ -105,7 +121,7 @@ impl Member {
             return Ok(());
         };
         shared.log_starts(key, told, epoch, offset)?;
-        shared.groups.delivery.delivered(&self.plan.id, key, 0, offset);
+        shared.groups.delivery.delivered(&self.plan.group, key, 0, offset);
         self.go_to(key, offset);
         Ok(())
     }
@@ -127,7 +143,7 @@ impl Member {
                 is_at_end &= position.is_some_and(|position| position.next >= shared.history.known_end(position.key));
             }
         }
-        self.is_stale |= !is_at_end && self.random.chance(1, 20);
+        self.is_stale |= !is_at_end && self.agenda.dice.chance(1, 20);
         is_at_end
     }
 }

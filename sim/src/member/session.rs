@@ -1,6 +1,7 @@
 //! Tracks when the coordinator last restarted a member's session timeout, and handles the coordinator's errors.
 
 use super::Member;
+use crate::agenda::{Agenda, Purpose};
 use crate::check::breach::{Breach, breach};
 use crate::client::Shared;
 use crate::wire::error;
@@ -13,13 +14,18 @@ pub(super) struct Heard {
     elections: u64,
 }
 
+/// The time until the next heartbeat: the interval, and up to half of it more.
+pub(super) fn spread(agenda: &mut Agenda, interval_us: u64) -> u64 {
+    interval_us + agenda.background(Purpose::Heartbeat).below(interval_us / 2)
+}
+
 impl Member {
     /// The coordinator accepted a request of this member, and restarted its session.
     pub(super) fn is_alive(&mut self, shared: &Shared, sent_at: u64) {
         let elections = shared.elections;
         self.heard = self.coordinator.map(|broker| Heard { broker, sent_at, elections });
         if let Some(classic) = &mut self.classic {
-            classic.heartbeat_at = shared.now + self.plan.session_ms * 1_000 / 3;
+            classic.heartbeat_at = shared.now + spread(&mut self.agenda, self.plan.session_us / 3);
         }
     }
 
@@ -29,16 +35,17 @@ impl Member {
         match code {
             error::COORDINATOR_NOT_AVAILABLE | error::NOT_COORDINATOR => {
                 self.coordinator = None;
-                self.pause_us = Some(self.random.between(10_000, 150_000));
+                self.back_off(10_000, 150_000);
             }
             error::COORDINATOR_LOAD_IN_PROGRESS => {
                 shared.counters.coordinators_loading += 1;
-                self.pause_us = Some(self.random.between(5_000, 50_000));
+                self.back_off(5_000, 50_000);
             }
             error::REBALANCE_IN_PROGRESS => {
                 // Before it gives up its partitions, the consumer commits.
-                self.commits_first = what == "Heartbeat" && self.random.chance(1, 2);
-                if self.random.chance(1, 4) {
+                let mut dice = self.agenda.background(Purpose::Rebalance);
+                self.commits_first = what == "Heartbeat" && dice.chance(1, 2);
+                if dice.chance(1, 4) {
                     self.remember_late();
                 }
                 self.join_again();
@@ -59,7 +66,7 @@ impl Member {
             // The member gets its new epoch with the next heartbeat.
             error::STALE_MEMBER_EPOCH => self.hurry(),
             // Its former process has not left, so the member has to wait for the end of that session.
-            error::UNRELEASED_INSTANCE_ID => self.pause_us = Some(self.random.between(50_000, 500_000)),
+            error::UNRELEASED_INSTANCE_ID => self.back_off(50_000, 500_000),
             _ => return breach("group", format!("A well-formed request of a member gets no error {code}, but {what} did.")),
         }
         Ok(())
@@ -72,16 +79,16 @@ impl Member {
         // Another coordinator may have removed the member in the meantime. A member that has missed answers may have held up a
         // rebalance.
         let is_same = Some(heard.broker) == self.coordinator && heard.elections == shared.elections;
-        let is_punctual = shared.now >= self.troubled_at + (self.plan.session_ms + self.plan.rebalance_ms) * 1_000;
+        let is_punctual = shared.now >= self.troubled_at + self.plan.session_us + self.plan.rebalance_us;
         // A clock may be a little fast.
-        if !is_same || !is_punctual || silent_us >= self.plan.session_ms * 990 {
+        if !is_same || !is_punctual || silent_us >= self.plan.session_us / 100 * 99 {
             return Ok(());
         }
         breach(
             "early-expiry",
             format!(
                 "A member stays in its group for {} ms after a sign of life, but broker {} forgot {self:?} after {} ms.",
-                self.plan.session_ms,
+                self.plan.session_us / 1_000,
                 heard.broker,
                 silent_us / 1_000
             ),

@@ -1,6 +1,6 @@
-//! Links with little bandwidth: messages wait in a queue, and a full queue drops them.
+//! Slow links, and links with little bandwidth: messages wait in a queue, and a full queue drops them.
 //!
-//! A queue serves one direction between two ends, for all classes of messages. Does not know the content of messages.
+//! Each direction of a link has one queue, which all kinds of messages share. The queue sees only their sizes.
 
 use super::End;
 use std::collections::BTreeMap;
@@ -26,6 +26,8 @@ struct Queue {
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     links: BTreeMap<(End, End), Queue>,
+    /// Slow links: end time and further microseconds of each message.
+    slow: BTreeMap<(End, End), (u64, u64)>,
     /// Messages that waited, or took their time, for the vacuity counters.
     pub(crate) slowed: u64,
     /// And those that were dropped.
@@ -39,18 +41,31 @@ impl Queues {
         (queue.narrow, queue.until) = (narrow, until);
     }
 
-    /// Gives all links full bandwidth again.
+    /// Makes one direction slow until a time.
+    pub(crate) fn slow_down(&mut self, from: End, to: End, extra_us: u64, until: u64) {
+        self.slow.insert((from, to), (until, extra_us));
+    }
+
+    /// Gives all links full bandwidth and speed again.
     pub(crate) fn widen(&mut self) {
+        self.slow.clear();
         self.links.clear();
     }
 
     /// Time at which a message leaves the queue. `None` if the queue is full.
     pub(super) fn pass(&mut self, now: u64, from: End, to: End, bytes: u64) -> Option<u64> {
+        // When the link is fast again, the delayed messages arrive at once.
+        let slow = self.slow.get(&(from, to)).map_or(0, |(until, extra_us)| until.saturating_sub(now).min(*extra_us));
+        self.slowed += u64::from(slow > 0);
+        Some(self.wait(now, from, to, bytes)?.max(slow))
+    }
+
+    fn wait(&mut self, now: u64, from: End, to: End, bytes: u64) -> Option<u64> {
         if self.links.is_empty() {
             return Some(0);
         }
         let Some(queue) = self.links.get_mut(&(from, to)).filter(|queue| now < queue.until) else { return Some(0) };
-        let waiting = queue.free_at.saturating_sub(now) * queue.narrow.bytes_per_s / 1_000_000;
+        let waiting = queue.free_at.saturating_sub(now).saturating_mul(queue.narrow.bytes_per_s) / 1_000_000;
         if waiting > 0 && waiting + bytes > queue.narrow.queue_bytes {
             self.overflowed += 1;
             return None;

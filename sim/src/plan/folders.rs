@@ -1,11 +1,12 @@
 //! Faults of further data folders, in one seed of eight.
 
-use super::{Fault, FaultKind, SECOND, index};
+use super::{SECOND, index};
 use crate::dice::{Draw, Stream, draw};
+use ottla_plan::{CrashKind, Fault, FaultKind};
 
-/// Whether the brokers of a seed have several folders. The catalogue of deliberate bugs needs the first seeds as they are.
+/// Whether the brokers of a seed have several folders.
 fn has_folders(seed: u64) -> bool {
-    seed % 8 == 7 && seed > 16
+    draw(seed, Stream::Faults, &[139]).below(8) == 0
 }
 
 /// Whether a seed has a folder that is given up, in place of a lost disk.
@@ -36,7 +37,7 @@ pub(super) fn add(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Faul
         }
         // Crashes meet the steps of the renewal.
         for _ in 0..dice.below(4) {
-            let kind = FaultKind::Crash { node, kind: super::CrashKind::PowerCut, down_us: dice.between(500, 10_000) };
+            let kind = FaultKind::Crash { node, kind: CrashKind::PowerCut, down_us: dice.between(500, 10_000) };
             added.push(Fault { at: (fault.at + down_us + dice.log_between(20_000, 2 * SECOND)).min(heal_at - 300_000), kind });
         }
     }
@@ -46,7 +47,6 @@ pub(super) fn add(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Faul
         added.push(Fault { at, kind });
     }
     faults.extend(added);
-    faults.sort_by_key(|fault| fault.at);
 }
 
 /// Half of the logs, or all.

@@ -1,15 +1,14 @@
-//! Plans temporary network faults: links that are cut in a pattern, lose messages, or have little bandwidth. These faults use
-//! their own random numbers, so that older seeds keep their other faults.
+//! Plans temporary network faults: links that are cut in a pattern, lose messages, are slow, or have little bandwidth.
 
-use super::{Fault, FaultKind, SECOND, index};
+use super::{SECOND, index};
 use crate::dice::{Draw, Stream, draw};
-use crate::network::{End, Narrow, NetSettings};
+use ottla_plan::{End, Fault, FaultKind};
 
-/// Adds faults of links and sorts the list.
+/// Adds faults of links.
 pub(super) fn add(seed: u64, brokers: usize, clients: usize, heal_at: u64, faults: &mut Vec<Fault>) {
     let mut pick = draw(seed, Stream::Faults, &[5]);
     // One class of faults for each number. Append new ones, and never renumber.
-    for class in 0..6_u64 {
+    for class in 0..7_u64 {
         if pick.below(4) != 0 {
             continue;
         }
@@ -33,19 +32,21 @@ pub(super) fn add(seed: u64, brokers: usize, clients: usize, heal_at: u64, fault
                     FaultKind::LossyLink { from: node, to, us, ppm: dice.log_between(50_000, 900_000) }
                 }
                 // Full bandwidth returns when the faults end, so that queued messages arrive soon.
-                5 => narrow(&mut dice, brokers, clients, node, us.min(heal_at - at)),
+                5 => {
+                    let (from, to) = link(&mut dice, brokers, clients, node);
+                    let (bytes_per_s, queue_bytes) = (dice.log_between(500, 500_000), dice.log_between(256, 64 * 1024));
+                    FaultKind::NarrowLink { from, to, us: us.min(heal_at - at), bytes_per_s, queue_bytes }
+                }
+                6 => {
+                    let (from, to) = link(&mut dice, brokers, clients, node);
+                    FaultKind::SlowLink { from, to, us, extra_us: dice.log_between(10_000, 2 * SECOND) }
+                }
                 _ => continue,
             };
             faults.push(Fault { at, kind });
         }
     }
     faults.retain(|fault| fault.at < heal_at);
-    faults.sort_by_key(|fault| fault.at);
-}
-
-/// Exponential delays in an eighth of the seeds.
-pub(super) fn delays(seed: u64, net: &mut NetSettings) {
-    net.is_exponential = draw(seed, Stream::Swarm, &[9]).below(8) == 0;
 }
 
 /// Two sides that can't reach each other, and one broker that reaches both.
@@ -68,16 +69,14 @@ fn swizzle(dice: &mut Draw, brokers: usize, at: u64, us: u64, faults: &mut Vec<F
     }
 }
 
-/// Little bandwidth in one direction, between two brokers or a broker and a client.
-fn narrow(dice: &mut Draw, brokers: usize, clients: usize, node: usize, us: u64) -> FaultKind {
+/// One direction between two brokers, or between a broker and a client.
+fn link(dice: &mut Draw, brokers: usize, clients: usize, node: usize) -> (End, End) {
     let other = if brokers > 1 && dice.below(2) == 0 {
         End::Broker((node + 1 + index(dice, brokers - 1)) % brokers)
     } else {
         End::Client(index(dice, clients))
     };
-    let (from, to) = if dice.below(2) == 0 { (End::Broker(node), other) } else { (other, End::Broker(node)) };
-    let narrow = Narrow { bytes_per_s: dice.log_between(500, 500_000), queue_bytes: dice.log_between(256, 64 * 1024) };
-    FaultKind::NarrowLink { from, to, us, narrow }
+    if dice.below(2) == 0 { (End::Broker(node), other) } else { (other, End::Broker(node)) }
 }
 
 fn shuffled(dice: &mut Draw, count: usize) -> Vec<usize> {

@@ -1,6 +1,7 @@
-//! I15: all replicas of a compacted log have the same records at the same offsets.
+//! Checks I15: all replicas of a compacted log have the same records at the same offsets.
 //!
-//! Their files may differ: each replica has its own segments, and compacts at its own pace. The check parses batches itself.
+//! The files of the replicas may differ: each replica has its own segments, and compacts at its own pace. The check parses
+//! batches itself.
 
 use crate::disk::SimDisk;
 use ottla_core::disk::FileName;
@@ -8,8 +9,8 @@ use ottla_core::ids::{Index, LogId};
 use ottla_core::record::{BatchHeader, each_record};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Key and value of each record, by offset.
-type Records = BTreeMap<i64, (Option<Vec<u8>>, Option<Vec<u8>>)>;
+/// Key and value of each record, by offset. A tombstone also has the time from which a compaction removes it.
+type Records = BTreeMap<i64, (Option<Vec<u8>>, Option<Vec<u8>>, Option<i64>)>;
 
 /// Describes the first difference between replicas of a log that one of them has compacted.
 pub(super) fn archive_difference(disks: &[&SimDisk]) -> Option<String> {
@@ -55,7 +56,8 @@ fn records(disk: &SimDisk, log_id: LogId) -> Result<Records, String> {
             let Some((batch, after)) = rest.split_at_checked(header.total_len()) else { break };
             if !header.is_control() {
                 each_record(batch, &header, |offset, record| {
-                    records.insert(offset.0, (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec)));
+                    let horizon = header.delete_horizon().filter(|_| record.value.is_none());
+                    records.insert(offset.0, (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec), horizon));
                     true
                 });
             }

@@ -1,67 +1,31 @@
 //! Injects the faults of the plan when their time comes, and ends all of them at the end.
 
 use super::Run;
+use crate::cluster::Aim;
 use crate::dice::{Stream, draw};
-use crate::network::End;
+use crate::network::{End, Narrow};
 use crate::plan::FaultKind;
 use crate::report::FailureKind;
 use ottla_core::ids::LogId;
+use ottla_plan::Statement;
 
 impl Run {
     pub(super) fn fault(&mut self, number: usize) {
         let Some(fault) = self.faults.get(number).cloned() else { return };
         let brokers = self.cluster.shape.brokers;
-        let kind = match fault.kind {
-            FaultKind::CrashLeader { pick, kind, down_us } => FaultKind::Crash { node: self.some_leader(pick), kind, down_us },
-            FaultKind::PauseLeader { pick, us } => FaultKind::Pause { node: self.some_leader(pick), us },
-            FaultKind::IsolateLeader { pick, us } => FaultKind::Isolate { node: self.some_leader(pick), us },
-            FaultKind::PairLeader { pick, us } => {
-                let node = self.some_leader(pick);
-                FaultKind::Split { side: vec![node, (node + 1) % brokers], us }
-            }
-            FaultKind::IsolateController { us } => {
-                self.cluster.counters.controllers_apart += 1;
-                let leader = self.cluster.watch.latest_leader(LogId::CONTROLLER);
-                FaultKind::Isolate { node: leader.map_or(0, |(node, _)| node), us }
-            }
-            FaultKind::Swizzle { node, us } => {
-                self.cluster.counters.swizzled += 1;
-                FaultKind::Isolate { node, us }
-            }
-            kind @ (FaultKind::Crash { .. }
-            | FaultKind::CrashAll { .. }
-            | FaultKind::Pause { .. }
-            | FaultKind::CutOneWay { .. }
-            | FaultKind::CutLink { .. }
-            | FaultKind::Isolate { .. }
-            | FaultKind::Split { .. }
-            | FaultKind::CutClient { .. }
-            | FaultKind::StepWall { .. }
-            | FaultKind::SlowDisk { .. }
-            | FaultKind::FailSync { .. }
-            | FaultKind::Stop { .. }
-            | FaultKind::Wipe { .. }
-            | FaultKind::FailFolder { .. }
-            | FaultKind::LoseFolder { .. }
-            | FaultKind::HangDisk { .. }
-            | FaultKind::FillDisk { .. }
-            | FaultKind::Reset { .. }
-            | FaultKind::Rot { .. }
-            | FaultKind::RotLive { .. }
-            | FaultKind::FlipBatch { .. }
-            | FaultKind::CutClientOneWay { .. }
-            | FaultKind::Replay { .. }
-            | FaultKind::Unreadable { .. }
-            | FaultKind::Misdirect { .. }
-            | FaultKind::Misread { .. }
-            | FaultKind::Bridge { .. }
-            | FaultKind::Ring { .. }
-            | FaultKind::LossyLink { .. }
-            | FaultKind::NarrowLink { .. }
-            | FaultKind::LieSync { .. }) => kind,
-        };
-        self.cluster.trace.fault(self.cluster.now, kind.node(), kind.to_string());
+        let counters = &mut self.cluster.counters;
+        counters.controllers_apart += u64::from(matches!(fault.kind, FaultKind::IsolateController { .. }));
+        counters.swizzled += u64::from(matches!(fault.kind, FaultKind::Swizzle { .. }));
+        counters.bridges += u64::from(matches!(fault.kind, FaultKind::Bridge { .. }));
+        counters.rings += u64::from(matches!(fault.kind, FaultKind::Ring { .. }));
+        let controller = || self.cluster.watch.latest_leader(LogId::CONTROLLER).map_or(0, |(node, _)| node);
+        let kind = fault.kind.with_broker(brokers, |pick| self.some_leader(pick), controller);
+        // An aimed fault appears in the trace when it hits.
+        if !matches!(kind, FaultKind::Aim { .. }) {
+            self.cluster.trace.fault(self.cluster.now, kind.node(), kind.describe(0));
+        }
         match kind {
+            FaultKind::Aim { after, before, blow, kind, us } => self.cluster.aim(Aim { after, before, blow, kind, us }),
             FaultKind::Crash { node, kind, down_us } => self.cluster.crash(node, kind, Some(down_us)),
             FaultKind::CrashAll { kind, down_us } => {
                 for node in 0..brokers {
@@ -71,18 +35,16 @@ impl Run {
                 }
             }
             FaultKind::Pause { node, us } => self.cluster.pause(node, us),
-            FaultKind::CutOneWay { from, to, us } => self.cluster.cut(End::Broker(from), End::Broker(to), us),
-            FaultKind::CutLink { a, b, us } => self.cut_both(a, b, us),
-            FaultKind::Isolate { node, us } => {
-                for other in (0..brokers).filter(|n| *n != node) {
-                    self.cut_both(node, other, us);
-                }
-            }
-            FaultKind::Split { side, us } => {
-                for a in &side {
-                    for b in (0..brokers).filter(|n| !side.contains(n)) {
-                        self.cut_both(*a, b, us);
-                    }
+            FaultKind::CutOneWay { .. }
+            | FaultKind::CutLink { .. }
+            | FaultKind::Isolate { .. }
+            | FaultKind::Swizzle { .. }
+            | FaultKind::Split { .. }
+            | FaultKind::Bridge { .. }
+            | FaultKind::Ring { .. } => {
+                let (links, us) = kind.cuts(brokers).unwrap_or_default();
+                for (from, to) in links {
+                    self.cluster.cut(End::Broker(from), End::Broker(to), us);
                 }
             }
             FaultKind::CutClient { client, node, us } => {
@@ -94,14 +56,19 @@ impl Run {
             FaultKind::FailSync { node } => self.cluster.fail_next_sync(node),
             FaultKind::Stop { node, down_us } => self.cluster.stop(node, down_us),
             FaultKind::Wipe { node, down_us } => {
-                self.cluster.wipe(node, Some(down_us));
+                if !self.cluster.wipe(node, Some(down_us)) {
+                    self.spare(node);
+                }
             }
             FaultKind::FailFolder { node, pick, us } => self.cluster.fail_folder(node, pick, Some(us)),
             FaultKind::LoseFolder { node, pick, down_us } => {
-                self.cluster.lose_folder(node, pick, Some(down_us));
+                if !self.cluster.lose_folder(node, pick, Some(down_us)) {
+                    self.spare(node);
+                }
             }
             FaultKind::HangDisk { node, us } => self.cluster.hang_disk(node, us),
-            FaultKind::FillDisk { node, us } => self.cluster.fill_disk(node, us),
+            FaultKind::FillDisk { node, us, is_nearly: false } => self.cluster.fill_disk(node, us),
+            FaultKind::FillDisk { node, us, is_nearly: true } => self.cluster.fill_disk_nearly(node, us),
             FaultKind::Reset { client, node } => self.cluster.reset(client, node),
             FaultKind::Rot { node, pick, down_us } => self.cluster.rot(node, pick, down_us),
             FaultKind::FlipBatch { client, pick } => self.cluster.flip_next_batch(client, pick),
@@ -130,36 +97,25 @@ impl Run {
                 self.rewind_all();
             }
             FaultKind::LieSync { node, us, down_us } => self.cluster.lie(node, us, down_us),
-            FaultKind::Bridge { node, side, us } => {
-                self.cluster.counters.bridges += 1;
-                for (a, b) in side.iter().flat_map(|a| (0..brokers).map(move |b| (*a, b))) {
-                    if b != node && !side.contains(&b) {
-                        self.cut_both(a, b, us);
-                    }
-                }
-            }
-            FaultKind::Ring { order, us } => {
-                self.cluster.counters.rings += 1;
-                for (place, a) in order.iter().enumerate() {
-                    // Cut each pair that is not adjacent in the ring, once.
-                    for (other, b) in order.iter().enumerate().skip(place + 2) {
-                        if (other + 1) % brokers != place {
-                            self.cut_both(*a, *b, us);
-                        }
-                    }
-                }
-            }
             FaultKind::LossyLink { from, to, us, ppm } => self.cluster.lose(from, to, us, ppm),
-            FaultKind::NarrowLink { from, to, us, narrow } => self.cluster.narrow(from, to, us, narrow),
+            FaultKind::NarrowLink { from, to, us, bytes_per_s, queue_bytes } => {
+                self.cluster.narrow(from, to, us, Narrow { bytes_per_s, queue_bytes });
+            }
+            FaultKind::SlowLink { from, to, us, extra_us } => self.cluster.slow_link(from, to, us, extra_us),
             FaultKind::CrashLeader { .. }
             | FaultKind::PauseLeader { .. }
             | FaultKind::IsolateLeader { .. }
             | FaultKind::PairLeader { .. }
-            | FaultKind::IsolateController { .. }
-            | FaultKind::Swizzle { .. } => {
+            | FaultKind::IsolateController { .. } => {
                 self.cluster.fail(FailureKind::Harness, "harness", "A fault of a leader has no broker.".into());
             }
         }
+    }
+
+    /// Says that a loss did not happen. It could have destroyed the last copy of a record.
+    fn spare(&mut self, node: usize) {
+        let what = format!("broker {node} loses nothing, because a broker has not yet recovered what it lacks");
+        self.cluster.trace.fault(self.cluster.now, Some(node), what);
     }
 
     /// Sends some old requests of idempotent producers again, to any broker. Their records must not be written twice.
@@ -177,15 +133,8 @@ impl Run {
     }
 
     fn rewind_all(&mut self) {
-        for host in &mut self.hosts {
-            host.actor.rewind();
-        }
-    }
-
-    fn cut_both(&mut self, a: usize, b: usize, us: u64) {
-        if a != b {
-            self.cluster.cut(End::Broker(a), End::Broker(b), us);
-            self.cluster.cut(End::Broker(b), End::Broker(a), us);
+        for actor in self.hosts.iter_mut().filter_map(|host| host.actor.as_mut()) {
+            actor.rewind();
         }
     }
 

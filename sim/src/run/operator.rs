@@ -1,12 +1,15 @@
 //! The operator of a run changes the cluster while the faults go on: moves and throttles replicas, adds and removes controllers,
 //! drains and replaces brokers, and upgrades them.
 //!
-//! It looks at the state of one broker, sends that broker a request, and does not wait for the answer.
+//! The simulated operator performs the operations of all `admin` clients. For each one, it looks at the state of one broker,
+//! sends that broker a request, and does not wait for the answer. It repeats `drain` and `replace-broker` until they are
+//! complete, for five seconds at most.
 
 use super::Run;
+use crate::agenda::{Agenda, LOOK_US};
 use crate::check::promises::Note;
-use crate::cluster::broker_id;
-use crate::dice::{Draw, Stream, draw};
+use crate::cluster::{Cluster, broker_id};
+use crate::dice::Draw;
 use crate::wire::frame;
 use bytes::Bytes;
 use ottla_core::controller::{ClusterState, LEVEL_FEATURE, LEVEL_MAX};
@@ -15,8 +18,20 @@ use ottla_core::protocol::messages::{
     add_raft_voter, alter_partition_reassignments as moves, incremental_alter_configs as configs, remove_raft_voter,
     unregister_broker, update_features,
 };
+use ottla_plan::{Coordinator, OperationKind, Side};
 
-/// One decision of the operator.
+/// The operator repeats an operation for so many microseconds at most.
+const REPEAT_US_MAX: u64 = 5_000_000;
+
+/// The operations of the operator.
+#[derive(Debug)]
+pub(super) struct Operator {
+    agenda: Agenda,
+    /// An operation that it repeats, and the time when it gives up.
+    repeated: Option<(OperationKind, u64)>,
+}
+
+/// One request of the operator.
 struct Turn<'a> {
     state: &'a ClusterState,
     dice: &'a mut Draw,
@@ -24,42 +39,96 @@ struct Turn<'a> {
     replicas_min: usize,
 }
 
+impl Operator {
+    pub(super) fn new(agenda: Agenda) -> Operator {
+        Operator { agenda, repeated: None }
+    }
+}
+
 impl Run {
-    /// Sends the operator's next request, and sets the time of the one after it. A quarter of the seeds have no operator.
+    /// Performs the operator's next operation if its time has come, and sets the time of the next look.
     pub(super) fn operate(&mut self) {
-        let (seed, now, brokers) = (self.cluster.seed, self.cluster.now, self.cluster.shape.brokers);
-        let mut habits = draw(seed, Stream::Swarm, &[101]);
-        if self.shared.is_final || brokers == 1 || habits.below(4) == 0 {
+        if self.shared.is_final {
             return;
         }
-        let nodes: Vec<usize> = (0..brokers).collect();
-        let mut dice = draw(seed, Stream::Faults, &[101, now]);
-        self.cluster.wake_at(now + dice.between(1_000, habits.log_between(300_000, 1_500_000)), super::OPERATOR_TOKEN);
-        let (leaving, leaves_from) = (broker_id(*habits.pick(&nodes)), habits.below(self.heal_at));
-        let node = *dice.pick(&nodes);
-        let Some(state) = self.cluster.broker(node).filter(|broker| broker.status().is_registered).map(|broker| broker.cluster())
-        else {
-            return;
-        };
-        if let Some(outdated) = nodes.iter().copied().find(|node| self.cluster.is_outdated(*node)).filter(|_| dice.below(3) != 0)
+        let now = self.cluster.now;
+        let repeated = self.operator.repeated.take().filter(|(_, until)| now < *until);
+        let free_at =
+            now + repeated.or_else(|| self.begin_operation()).map_or(LOOK_US, |(kind, until)| self.perform(kind, until));
+        let next_at = if self.operator.repeated.is_some() { Some(now) } else { self.operator.agenda.next_at() };
+        if let Some(at) = next_at {
+            self.cluster.wake_at(at.max(free_at), super::OPERATOR_TOKEN);
+        }
+    }
+
+    /// The state of the cluster as a registered broker knows it.
+    fn state_of(cluster: &Cluster, node: usize) -> Option<&ClusterState> {
+        cluster.broker(node).filter(|broker| broker.status().is_registered).map(|broker| broker.cluster())
+    }
+
+    /// Begins the next operation, once a broker serves and the operation's topic exists.
+    fn begin_operation(&mut self) -> Option<(OperationKind, u64)> {
+        let (now, agenda) = (self.cluster.now, &mut self.operator.agenda);
+        let kind = agenda.due(now)?.clone();
+        let is_ready = (0..self.cluster.shape.brokers).any(|node| Run::state_of(&self.cluster, node).is_some())
+            && kind.place().is_none_or(|(topic, _)| self.shared.is_created(&topic));
+        (is_ready || agenda.is_overdue(now)).then(|| {
+            agenda.begin();
+            (kind, now + REPEAT_US_MAX)
+        })
+    }
+
+    /// Sends the requests of an operation. Returns the microseconds until the operator is free.
+    fn perform(&mut self, kind: OperationKind, until: u64) -> u64 {
+        // A new cluster takes the level of its first controller, so only a cluster that exists can be upgraded.
+        if let OperationKind::Upgrade { node } = kind
+            && self.cluster.is_outdated(node)
+            && (0..self.cluster.shape.brokers).any(|node| Run::state_of(&self.cluster, node).is_some())
         {
-            return self.cluster.upgrade(outdated);
+            self.cluster.upgrade(node);
         }
-        let loses_disk = self.faults.iter().any(|fault| fault.kind.is_loss());
-        let mut turn = Turn { state, dice: &mut dice, replicas_min: 1 + usize::from(loses_disk) };
-        let requests = match turn.dice.below(8) {
-            _ if state.level() < LEVEL_MAX => vec![Some(finalize())],
-            _ if now >= leaves_from && self.cluster.counters.brokers_replaced == 0 => turn.retire(leaving),
-            0 | 1 => {
-                let broker = broker_id(*turn.dice.pick(&nodes));
-                vec![turn.toggle_controller(broker)]
-            }
-            2 => vec![Some(turn.throttle())],
-            _ => vec![turn.reassign(None)],
+        // A broker learns that it is unregistered when it looks for the controller. A deposed controller does that only after
+        // check-quorum has made it step down, and only simulated brokers can run without check-quorum.
+        if let OperationKind::ReplaceBroker { node } = kind
+            && !self.cluster.shape.raft.check_quorum
+            && self.cluster.broker(node).is_some_and(|broker| broker.status().controller == Some(broker_id(node)))
+        {
+            return 1_000;
+        }
+        let (brokers, dice) = (self.cluster.shape.brokers, &mut self.operator.agenda.dice);
+        let (first, pause_us) = (dice.index(brokers), dice.between(50_000, 600_000));
+        let mut nodes = (first..first + brokers).map(|node| node % brokers);
+        let Some((node, state)) = nodes.find_map(|node| Some((node, Run::state_of(&self.cluster, node)?))) else {
+            return pause_us;
         };
+        let loses_disk = self.faults.iter().any(|fault| fault.kind.is_loss());
+        let mut turn = Turn { state, dice, replicas_min: 1 + usize::from(loses_disk) };
+        let requests = match Some(&kind) {
+            Some(OperationKind::Move { topic, partition, to }) => vec![turn.reassign(topic, *partition, Some(to))],
+            Some(OperationKind::CancelMove { topic, partition }) => vec![turn.reassign(topic, *partition, None)],
+            Some(OperationKind::MoveCoordinator { of, partition, to }) => {
+                vec![i32::try_from(*partition).ok().and_then(|partition| turn.reassign(topic_of(*of), partition, Some(to)))]
+            }
+            Some(OperationKind::Throttle { side, bytes_per_s }) => vec![Some(turn.throttle(*side, *bytes_per_s))],
+            Some(OperationKind::AddController { node }) => vec![Some(add_controller(broker_id(*node)))],
+            Some(OperationKind::RemoveController { node }) => vec![turn.remove_controller(broker_id(*node))],
+            Some(OperationKind::Drain { node }) => turn.drain(broker_id(*node)),
+            Some(OperationKind::ReplaceBroker { node }) if !self.cluster.is_replaced(*node) => {
+                // The controller refuses the last step until the others are complete.
+                let mut steps = turn.drain(broker_id(*node));
+                steps.push(Some(frame(&unregister_broker::Request { broker_id: broker_id(*node).0 }, 0, 1)));
+                steps
+            }
+            Some(OperationKind::Finalize {}) => vec![Some(finalize())],
+            Some(_) | None => Vec::new(),
+        };
+        let is_repeated = requests.iter().any(Option::is_some)
+            && matches!(kind, OperationKind::Drain { .. } | OperationKind::ReplaceBroker { .. });
         for request in requests.into_iter().flatten() {
             self.cluster.probe(node, &request, Note::Other, 100);
         }
+        self.operator.repeated = is_repeated.then_some((kind, until));
+        if is_repeated { pause_us } else { 1_000 }
     }
 
     /// Describes a change of the cluster that is not complete.
@@ -91,51 +160,67 @@ fn finalize() -> Bytes {
     frame(&update_features::Request { feature_updates: vec![update], ..Default::default() }, 1, 1)
 }
 
+fn topic_of(coordinator: Coordinator) -> &'static str {
+    match coordinator {
+        Coordinator::Groups => "__consumer_offsets",
+        Coordinator::Transactions => "__transaction_state",
+        Coordinator::Tally => ottla_core::coordinator::tally::TOPIC,
+    }
+}
+
+fn add_controller(broker: BrokerId) -> Bytes {
+    frame(&add_raft_voter::Request { cluster_id: None, voter_id: broker.0, timeout_ms: 500, ..Default::default() }, 0, 1)
+}
+
 impl Turn<'_> {
     fn controllers(&self) -> &[BrokerId] {
         self.state.changed_assignment(LogId::CONTROLLER).map_or(&[], |quorum| &quorum.target)
     }
 
-    /// All steps with which a broker leaves. The controller refuses the last one until the others are complete.
-    fn retire(&mut self, broker: BrokerId) -> Vec<Option<Bytes>> {
-        let successor = self.state.brokers().map(|known| known.registration.id).find(|id| !self.controllers().contains(id));
-        let toggled = if self.controllers().len() > self.replicas_min { Some(broker) } else { successor };
-        let vote = toggled.filter(|_| self.controllers().contains(&broker)).and_then(|id| self.toggle_controller(id));
-        vec![self.reassign(Some(broker)), vote, Some(frame(&unregister_broker::Request { broker_id: broker.0 }, 0, 1))]
-    }
-
-    fn toggle_controller(&self, broker: BrokerId) -> Option<Bytes> {
-        let (cluster_id, voter_id) = (None, broker.0);
-        if !self.controllers().contains(&broker) {
-            return Some(frame(&add_raft_voter::Request { cluster_id, voter_id, timeout_ms: 500, ..Default::default() }, 0, 1));
-        }
+    fn remove_controller(&self, broker: BrokerId) -> Option<Bytes> {
         // This broker's state may be old, so the first two controllers stay if a disk gets lost.
-        let may_go = self.replicas_min == 1 || voter_id >= 2;
-        may_go.then(|| frame(&remove_raft_voter::Request { cluster_id, voter_id, ..Default::default() }, 0, 1))
+        let may_go = self.replicas_min == 1 || broker.0 >= 2;
+        may_go.then(|| frame(&remove_raft_voter::Request { cluster_id: None, voter_id: broker.0, ..Default::default() }, 0, 1))
     }
 
-    /// Moves all replicas off a broker. Without one, gives a few partitions other replicas, or cancels their moves.
-    fn reassign(&mut self, drained: Option<BrokerId>) -> Option<Bytes> {
+    /// The next steps with which a broker gives up its replicas and its role as a controller.
+    fn drain(&mut self, broker: BrokerId) -> Vec<Option<Bytes>> {
+        let brokers: Vec<BrokerId> = self.state.brokers().map(|known| known.registration.id).filter(|id| *id != broker).collect();
+        let vote = if !self.controllers().contains(&broker) {
+            None
+        } else if self.controllers().len() > self.replicas_min {
+            self.remove_controller(broker)
+        } else {
+            brokers.iter().find(|id| !self.controllers().contains(id)).map(|id| add_controller(*id))
+        };
+        let replicas = self.moves(|_, _, now, dice| {
+            let mut target = brokers.clone();
+            target.sort_by_cached_key(|id| (!now.contains(id), dice.next()));
+            target.truncate(now.len());
+            now.contains(&broker).then_some(Some(target))
+        });
+        vec![replicas, vote]
+    }
+
+    /// Gives a partition other replicas. Without any, cancels its move.
+    fn reassign(&mut self, topic: &str, partition: i32, to: Option<&[usize]>) -> Option<Bytes> {
+        let target: Option<Vec<BrokerId>> = to.map(|nodes| nodes.iter().copied().map(broker_id).collect());
+        self.moves(|name, index, _, _| ((name, index) == (topic, partition)).then(|| target.clone()))
+    }
+
+    /// One request with all moves that `choose` wants. It gets the topic, number and replicas of each partition.
+    fn moves(&mut self, choose: impl Fn(&str, i32, &[BrokerId], &mut Draw) -> Option<Option<Vec<BrokerId>>>) -> Option<Bytes> {
         let mut topics = Vec::new();
         for log_id in (1..self.state.next_log().0).map(LogId) {
             let Some(((topic, partition_index, _), known)) = self.state.place_of(log_id).zip(self.state.assignment(log_id))
             else {
                 continue;
             };
-            let is_chosen = drained.map_or_else(|| self.dice.below(6) == 0, |broker| known.target.contains(&broker));
-            if !is_chosen || known.factor() < self.replicas_min {
+            let Some(target) = choose(&topic.name, partition_index, &known.target, self.dice) else { continue };
+            if known.factor() < self.replicas_min || target.as_ref().is_some_and(|target| target.len() < self.replicas_min) {
                 continue;
             }
-            let mut target: Vec<BrokerId> =
-                self.state.brokers().map(|known| known.registration.id).filter(|id| Some(*id) != drained).collect();
-            target.sort_by_cached_key(|id| (drained.is_some() && !known.target.contains(id), self.dice.next()));
-            target.truncate(if drained.is_some() {
-                known.target.len()
-            } else {
-                self.replicas_min.max(*self.dice.pick(&[1, 2, 2, 3, 3, 5]))
-            });
-            let is_cancelled = drained.is_none() && known.is_moving() && self.dice.below(2) == 0;
-            let replicas = (!is_cancelled && target.len() >= self.replicas_min).then(|| target.iter().map(|id| id.0).collect());
+            let replicas = target.map(|target| target.iter().map(|id| id.0).collect());
             let partitions = vec![moves::request::Partitions { partition_index, replicas }];
             topics.push(moves::request::Topics { name: (&topic.name).into(), partitions });
         }
@@ -143,14 +228,17 @@ impl Turn<'_> {
     }
 
     /// Throttles all learners on one side.
-    fn throttle(&mut self) -> Bytes {
-        let side = *self.dice.pick(&["leader", "follower"]);
+    fn throttle(&self, side: Side, bytes_per_s: u64) -> Bytes {
+        let side = match side {
+            Side::Leader => "leader",
+            Side::Follower => "follower",
+        };
         let set = |resource_type, resource: &str, what: &str, value: String| {
             let name = format!("{side}.replication.throttled.{what}").into();
             let configs = vec![configs::request::Configs { name, config_operation: 0, value: Some(value.into()) }];
             configs::request::Resources { resource_type, resource_name: resource.into(), configs }
         };
-        let mut resources = vec![set(4, "", "rate", self.dice.log_between(100_000, 2_000_000).to_string())];
+        let mut resources = vec![set(4, "", "rate", bytes_per_s.to_string())];
         resources.extend(self.state.topics().map(|topic| set(2, &topic.name, "replicas", "*".into())));
         frame(&configs::Request { resources, validate_only: false }, 1, 1)
     }

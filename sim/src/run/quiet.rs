@@ -1,12 +1,11 @@
 //! After the faults end and before a client writes again, all replicas must become equal.
 //!
-//! With the next write, raft notices that a follower lacks records. This phase finds leaders that notice it only then. It holds
-//! back all clients until every log is the same on all its replicas. In half of the seeds a disk then loses entries that it had
-//! reported as fsynced, and the replicas must become equal once more.
+//! A leader must notice that a follower lacks records even if no client writes. To check that, the simulator holds back all
+//! clients until every log is the same on all its replicas. With the plan's setting `end.forget`, a disk then loses entries that
+//! it had reported as fsynced, and the replicas must become equal once more.
 
 use super::{RECOVERY_US, Run, Waiting};
 use crate::action::Outcome;
-use crate::dice::{Stream, draw};
 use crate::report::FailureKind;
 use ottla_core::disk::FileName;
 
@@ -36,8 +35,7 @@ pub(super) struct Quiet {
 impl Run {
     /// The faults are over. From now on, clients wait.
     pub(super) fn begin_quiet(&mut self) {
-        let mut dice = draw(self.cluster.seed, Stream::Swarm, &[70]);
-        let forgets = self.cluster.shape.brokers > 1 && dice.below(2) == 0;
+        let forgets = self.forgetting.is_some();
         self.quiet = Some(Quiet { held: Vec::new(), until: self.cluster.now + RECOVERY_US, forgets, equal_at: None, bytes: 0 });
         self.cluster.wake_at(self.cluster.now + LOOK_US, super::QUIET_TOKEN);
     }
@@ -58,7 +56,7 @@ impl Run {
     /// Compares the replicas.
     pub(super) fn look_at_quiet(&mut self) {
         let now = self.cluster.now;
-        let difference = self.difference();
+        let difference = self.difference().or_else(|| self.unknown_leader());
         let is_near = |quiet: &Quiet| quiet.forgets && quiet.equal_at.is_some_and(|at| now + LOOK_US >= at + SETTLED_US);
         let bytes = self.quiet.as_ref().is_some_and(is_near).then(|| self.segment_bytes());
         let Some(quiet) = &mut self.quiet else { return };
@@ -75,12 +73,10 @@ impl Run {
             }
         } else if quiet.forgets && (now < *quiet.equal_at.get_or_insert(now) + SETTLED_US || has_grown) {
             // Wait.
-        } else if std::mem::replace(&mut quiet.forgets, false) {
+        } else if let Some((node, down_us)) = self.forgetting.take() {
+            quiet.forgets = false;
             quiet.until = now + RECOVERY_US;
-            let mut dice = draw(self.cluster.seed, Stream::Swarm, &[71]);
-            let brokers = u64::try_from(self.cluster.shape.brokers).expect("few");
-            let node = usize::try_from(dice.below(brokers)).expect("an index");
-            self.cluster.crash_forgetting(node, FORGOTTEN_MAX, Some(dice.log_between(1_000, 1_000_000)));
+            self.cluster.crash_forgetting(node, FORGOTTEN_MAX, Some(down_us));
         } else {
             let held = self.quiet.take().map(|quiet| quiet.held).unwrap_or_default();
             self.cluster.wake_at(now + RECOVERY_US, super::END_TOKEN);

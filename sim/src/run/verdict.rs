@@ -1,8 +1,10 @@
-//! The verdict over a run: are all replicas equal, did every client get done, and is every acknowledged record there?
+//! Gives the final verdict on a simulation: all replicas must be equal, every client must have finished, and every acknowledged
+//! record must be there.
 
 use super::archives::archive_difference;
 use super::{RECOVERY_US, Run, Waiting};
 use crate::check::breach::Breach;
+use crate::check::witness::Witness;
 use crate::disk::SimDisk;
 use crate::report::{FailureKind, Report};
 use ottla_core::disk::FileName;
@@ -36,7 +38,8 @@ impl Run {
     pub(super) fn finish(&mut self) {
         let logs = self.cluster.compare_groups();
         let verdict = self.shared.groups.finish(logs, &self.shared.lives);
-        if let Err(Breach { check, what }) = self.shared.history.finish(&self.shared.lives).and(verdict) {
+        let verdict = self.shared.history.finish(&self.shared.lives).and(verdict);
+        if let Err(Breach { check, what }) = verdict.and_then(|()| Witness::check(&self.shared)) {
             self.cluster.fail(FailureKind::Safety, check, what);
         }
     }
@@ -46,7 +49,7 @@ impl Run {
         let tallies = self.tallies.as_ref().filter(|tallies| !tallies.is_done);
         let busy = self.hosts.iter().filter(|host| host.waiting != Waiting::Done);
         // One program that is stuck makes others wait, so the report names them all.
-        let troubles: Vec<String> = busy.map(|host| host.actor.trouble()).collect();
+        let troubles: Vec<String> = busy.filter_map(|host| Some(host.actor.as_ref()?.trouble(&self.shared))).collect();
         if !troubles.is_empty() {
             let trouble = troubles.join("; and ");
             self.cluster.fail(
@@ -80,6 +83,7 @@ impl Run {
             hash: self.cluster.trace.hash(),
             simulated_us: self.cluster.now,
             counters,
+            moments: self.cluster.aims.moments.clone(),
             failure: self.cluster.failure().cloned(),
         }
     }

@@ -1,4 +1,5 @@
-//! What an operator may rely on when a further data folder fails or is given up. It has partition 0 of the topic.
+//! Tests the guarantees for operators when a broker's second data folder fails or is given up. In these tests, that folder has
+//! partition 0 of the topic.
 
 use super::{Cluster, TOPIC};
 use ottla_core::broker::Upkeep;

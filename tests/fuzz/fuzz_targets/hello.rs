@@ -1,4 +1,4 @@
-//! Fuzzes the hello and the handshake between brokers, with the same function as the test `hostile`.
+//! Fuzzes the first message and the handshake between brokers, with the same function as the test `hostile`.
 
 #![no_main]
 

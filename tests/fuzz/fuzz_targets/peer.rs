@@ -1,4 +1,4 @@
-//! Fuzzes the frames that the core gets from another broker, with the same function as the test `hostile`.
+//! Fuzzes the messages that a broker gets from another broker, with the same function as the test `hostile`.
 
 #![no_main]
 

@@ -5,12 +5,13 @@ const { openShop } = require('./shop');
 const { topics, groups, brokers, overview } = require('./keyboard');
 const { records, million } = require('./records');
 const { timeline, replay } = require('./timeline');
+const { page } = require('./page');
 const { hostile } = require('./hostile');
 const { start, secure } = require('./dev');
 const { weight, kill } = require('./frame');
 
 // The pictures come before the hostile names. The part `kill` leaves two brokers, and `timeline` shows what happened to the third.
-const PARTS = { start, weight, records, topics, groups, brokers, secure, replay, overview, million, hostile, kill, timeline };
+const PARTS = { page, start, weight, records, topics, groups, brokers, secure, replay, overview, million, hostile, kill, timeline };
 
 async function attempt(name, part) {
   const began = Date.now(), known = failures.length;
@@ -21,7 +22,7 @@ async function attempt(name, part) {
 
 (async () => {
   for (const name of plan.parts) if (!PARTS[name]) fail(`there is no part ${name}; the parts are ${Object.keys(PARTS).join(', ')}`);
-  if (!failures.length) await attempt('shop', openShop);
+  if (!failures.length && plan.brokers.length) await attempt('shop', openShop);
   if (!failures.length) {
     for (const [name, part] of Object.entries(PARTS)) if (!plan.parts.length || plan.parts.includes(name)) await attempt(name, part);
   }

@@ -21,7 +21,7 @@ class Tab {
     const context = await browser.newContext({ viewport: WIDE, ignoreHTTPSErrors: true, colorScheme: 'light', timezoneId: 'UTC', locale: 'en-US' });
     context.setDefaultTimeout(PATIENCE_MS);
     await context.addInitScript(() => addEventListener('securitypolicyviolation', (e) => console.error(`CSP report: ${e.violatedDirective} ${e.blockedURI}`)));
-    const tab = Object.assign(new Tab(), { page: await context.newPage(), base: plan.brokers[0].console });
+    const tab = Object.assign(new Tab(), { page: await context.newPage(), base: plan.brokers[0]?.console });
     tab.page.on('pageerror', (error) => fail(`${tab.place} threw ${error.stack}`));
     tab.page.on('dialog', (dialog) => { fail(`${tab.place} opened an alert`); dialog.dismiss(); });
     tab.page.on('console', (message) => {

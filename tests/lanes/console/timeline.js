@@ -21,6 +21,10 @@ async function timeline() {
   await inspectElection(tab);
   await tab.enter('button', 'Zoom to it');
   await tab.audit('timeline');
+  await tab.enter('button', 'Follow now');
+  await tab.enter('button', 'Try this in the simulator');
+  await tab.sees(/crash broker=\d/, 'dialog');
+  await tab.audit('plan');
 }
 
 async function replay() {

@@ -1,7 +1,8 @@
 //! Compares our codec with another one: for every API and version that both know, `kafka-protocol` must read our bytes and write
 //! them unchanged. The messages are random, but follow the layouts, so they cover all fields of all versions.
 //!
-//! It is its own package, because the other codec is the largest of all dependencies. Other tests need not wait for its build.
+//! This test is a package of its own, because the other codec is the largest of all dependencies. Other tests need not wait for
+//! its build.
 
 #![cfg(test)]
 

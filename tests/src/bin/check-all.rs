@@ -1,7 +1,7 @@
 //! `cargo check-all` runs every quick check of the project and changes no file. `cargo fix-all` repairs formatting, lint
 //! suggestions, the answers in stories, and generated tables. CI runs the same commands.
 //!
-//! Only calls cargo, and knows no rule itself. Exit code 0 if all checks passed, else 1.
+//! This program only calls cargo, and has no rules of its own. Its exit code is 0 if all checks passed, else 1.
 
 use std::process::{Command, ExitCode};
 use std::time::Instant;
@@ -37,6 +37,7 @@ const FIXES: &[Check] = &[
         cargo: &["test", "-q", "-p", "ottla-tests", "--test", "tidy", "--test", "stories"],
         update: true,
     },
+    Check { name: "plan language", cargo: &["test", "-q", "-p", "ottla-plan", "--test", "book"], update: true },
     Check { name: "reference", cargo: &["test", "-q", "-p", "ottla", "--test", "process", "reference"], update: true },
 ];
 

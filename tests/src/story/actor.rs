@@ -1,7 +1,7 @@
-//! Carries out the commands of a story and returns the answers that a Kafka user sees.
+//! Carries out the commands of a story (a test script in `tests/scenarios`) and returns the answers that a Kafka user sees.
 //!
-//! A client asks the reachable broker with the lowest id for the leader and goes there, unless `at=` names a broker. Time is
-//! simulated.
+//! In a story, a client asks the reachable broker with the lowest id for the leader, and sends its request there, unless `at=`
+//! names a broker. Time is simulated.
 
 mod admin;
 mod faults;

@@ -1,6 +1,7 @@
 //! One line of a story: a verb, its objects and named options, as in `produce orders/0 records=a,b acks=all`.
 //!
-//! Knows the form only, no command. An unknown option is an error, so that the runner never ignores a misspelt one.
+//! This parser knows only the form of a line, not the commands. An unknown option is an error, so that the runner never ignores a
+//! misspelt one.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! A consumer of a story. Whenever time passes, it takes part in its group by itself, as Kafka's consumers do.
 //!
-//! It reads and commits only on command, and knows nothing of the other consumers. It reports each partition that it gets or
-//! gives up, in the words of Kafka's `ConsumerRebalanceListener`.
+//! The consumer reads and commits only on command, and knows nothing of the other consumers. It reports each partition that it
+//! gets or gives up, in the words of Kafka's `ConsumerRebalanceListener`.
 //!
 //! Source: Kafka's `AbstractCoordinator` and `ConsumerCoordinator`; KIP-345, KIP-429, KIP-848.
 

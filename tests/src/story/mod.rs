@@ -1,5 +1,5 @@
-//! Stories: files in `tests/scenarios/` that a Kafka user can read, played by the unchanged core in a world without random
-//! faults.
+//! Stories: files in `tests/scenarios/` that a Kafka user can read, and that run on the real broker code in a simulated cluster
+//! without random faults.
 //!
 //! A story starts with the promise that it shows: `# You may rely on: …`. Commands follow, each with its answer below it.
 //! `tests/scenarios/README.md` explains the commands. `UPDATE_EXPECT=1` in the environment rewrites the answers instead of

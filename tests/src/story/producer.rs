@@ -1,4 +1,4 @@
-//! A transactional producer of a story, with the numbers that Kafka's `TransactionManager` keeps.
+//! A transactional producer of a story, with the producer id, epoch and sequence numbers that Kafka's `TransactionManager` keeps.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
 //! The text of a story: its promise as comments, then commands, each with its answer on indented lines below it.
 //!
-//! Knows no command. Invariant: [`Script::render`] of a parsed file whose lines have no trailing blanks is that file.
+//! This parser does not know the commands. Invariant: [`Script::render`] of a parsed file whose lines have no trailing blanks is
+//! that file.
 
 /// The first line of every story starts with this, after `# `. The promise follows on the same line.
 pub const PROMISE: &str = "You may rely on: ";

@@ -1,4 +1,5 @@
-//! The book is whole: every link leads somewhere, every page is in the table of contents, and every story is listed.
+//! Checks that the book is complete: every link leads somewhere, every page is in the table of contents, and every story is
+//! listed.
 
 use super::markdown::{Link, anchors, links};
 use super::readme::documents;

@@ -1,6 +1,7 @@
-//! No two files of `core/src/broker/` import each other: one of the two could not be read, or changed, without the other.
+//! Checks that no two files of `core/src/broker/` import each other: one of the two could not be read, or changed, without the
+//! other.
 //!
-//! Looks at `super::name` and `crate::broker::name` outside comments, literals and unit tests.
+//! The check looks at `super::name` and `crate::broker::name` outside comments, literals and unit tests.
 
 use super::rust_text::{code_only, without_tests};
 use super::{Findings, Tree};

@@ -1,7 +1,8 @@
-//! The README and the book name only things that exist: settings, error codes, APIs and metrics.
+//! Checks that the README and the book name only things that exist: settings, error codes, APIs and metrics.
 //!
-//! Each kind has its spelling: `log.dirs`, NOT_LEADER_OR_FOLLOWER, ListOffsets, `ottla_disk_full`. The commands are checked against the program,
-//! in `bin/tests/manual.rs`. A page lists the names of other programs in comments: `<!-- other names: connector.class StatefulSet -->`.
+//! The check recognises each kind of name by its spelling: `log.dirs`, NOT_LEADER_OR_FOLLOWER, ListOffsets, `ottla_disk_full`.
+//! The commands are checked against the program, in `bin/tests/manual.rs`. A page lists the names of other programs in comments:
+//! `<!-- other names: connector.class StatefulSet -->`.
 
 use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;

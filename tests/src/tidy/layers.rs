@@ -1,10 +1,10 @@
-//! Imports inside core only go down: `ids time random disk limits error` ← `record config` ← `log` ← `raft` ←
-//! `partition` ← `controller` ← `coordinator` ← `api` ← `broker`.
+//! Checks that each module of `core` imports only from lower layers. From the lowest to the highest, the layers are: `ids time
+//! random disk limits error` ← `record config` ← `log` ← `raft` ← `partition` ← `controller` ← `coordinator` ← `api` ← `broker`.
 //!
-//! Looks at every `crate::…` path outside comments, literals and unit tests, grouped imports included. Modules of one layer may
-//! know each other. A module that is in no layer is a finding: give it a place here.
+//! The check looks at every `crate::…` path outside comments, literals and unit tests, grouped imports included. Modules of one
+//! layer may know each other. A module that is in no layer fails the check: add it to a layer in this file.
 //!
-//! The binary has fewer rules: see [`BINARY_LAYERS`].
+//! The package in `bin/` has fewer rules about imports: see [`BINARY_LAYERS`].
 
 use super::rust_text::{code_only, without_tests};
 use super::{Findings, Tree};
@@ -12,7 +12,7 @@ use super::{Findings, Tree};
 /// The layers from the bottom up. `output` speaks of disks, peers and what is worked on beside the core; `input` carries
 /// requests, so it lies above `api`.
 pub const LAYERS: &[&[&str]] = &[
-    &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden"],
+    &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden", "tracked"],
     &["record", "config"],
     &["security", "log"],
     &["output"],

@@ -1,4 +1,5 @@
-//! Every limit has a test that names it. The behaviour at a limit is a promise, and normal use never reaches it.
+//! Checks that every limit of the broker has a test that names it. The behaviour at a limit is a promise, and normal use never
+//! reaches it.
 
 use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};

@@ -1,6 +1,7 @@
 //! Markdown as text: quoted words, code blocks, links, anchors and paragraphs, with their line numbers.
 //!
-//! Knows only the Markdown that our documents use: fenced blocks, `code` in single backticks, `[title](target)`, headings with `#`, lists and tables.
+//! This parser knows only the Markdown that our documents use: fenced blocks, `code` in single backticks, `[title](target)`,
+//! headings with `#`, lists and tables.
 
 use std::collections::BTreeSet;
 

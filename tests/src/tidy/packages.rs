@@ -1,8 +1,8 @@
-//! Directions between packages, read from what cargo resolves: `core` depends on `protocol` and nothing else of ours, `net →
-//! core`, `sim → net, core`, `bin → net, core`, nothing depends on `tests`; the simulator's runtime and the deliberate bugs never
-//! reach the binary.
+//! Checks the dependencies between Ottla's packages, as cargo resolves them. Of our packages, `core` depends only on `protocol`,
+//! and `net` on `core`. `sim` and `bin` depend on `net` and `core`. No package depends on `tests`. The simulator's runtime and
+//! the deliberate bugs never get into the broker's binary.
 //!
-//! Reads `cargo tree --frozen`, which resolves one package alone, as `cargo build -p` does.
+//! The check reads `cargo tree --frozen`, which resolves one package alone, as `cargo build -p` does.
 
 use super::Findings;
 use super::tree::root;
@@ -20,11 +20,14 @@ pub struct Package {
 /// Our packages, and the ones among them that each may depend on.
 pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
+    ("ottla-plan", &[]),
+    ("ottla-history", &[]),
     ("ottla-core", &["ottla-protocol"]),
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
-    ("ottla-sim", &["ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla", &["ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla-tests", &["ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-sim", &["ottla-plan", "ottla-history", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
+    ("ottla-tests", &["ottla-plan", "ottla-history", "ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
     // These two have dependencies only in their tests.
     ("ottla-core-tests", &[]),
     ("ottla-oracle", &[]),
@@ -33,7 +36,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
 pub const RUNTIMES: &[(&str, &[&str])] =
-    &[("tokio", &["ottla"]), ("madsim", &["ottla-sim", "ottla-tests"]), ("clap", &["ottla"])];
+    &[("tokio", &["ottla"]), ("madsim", &["ottla-sim", "ottla-tests"]), ("clap", &["ottla", "ottla-jepsen"])];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.
 ///

@@ -1,8 +1,8 @@
-//! The README and the book stay true: the files and names that they mention exist, and the table of APIs is the one that the
-//! broker advertises.
+//! Checks that the README and the book stay true: the files and names that they mention exist, and the table of APIs is the one
+//! that the broker advertises.
 //!
-//! In the sections "Follow one …" every numbered step names files in backticks and, in backticks too, names that must be found in
-//! those files. Everywhere, a path that starts with one of our folders must exist, in backticks and in code blocks.
+//! In the sections "Follow one …", every numbered step must name files and identifiers in backticks, and those files must contain
+//! the identifiers. Everywhere, a path that starts with one of our folders must exist, in backticks and in code blocks.
 
 use super::markdown::{fenced, quoted};
 use super::rust_text::{code_only, has_word};

@@ -1,7 +1,7 @@
-//! The table of settings is true: the code reads each setting that the table calls effective, and no other.
+//! Checks that the table of settings is true: the code reads each setting that the table calls effective, and no other.
 //!
-//! "Reads" means that code outside the tables and tests names the setting in quotes, or names the broker setting behind a topic's
-//! setting. If a setting is parsed into a field, other code must use that field.
+//! The code "reads" a setting if code outside the tables and tests names the setting in quotes, or names the broker setting
+//! behind a topic's setting. If a setting is parsed into a field, other code must use that field.
 
 use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};

@@ -1,4 +1,5 @@
-//! Rules about single files: module docs, size, open marks without an issue, and traces of the machine that they were written on.
+//! Checks single source files: each needs a module doc, must not be too long, and must not name the machine that it was written
+//! on. An ignored test needs a reason.
 
 use super::rust_text::code_only;
 use super::{Findings, Tree};

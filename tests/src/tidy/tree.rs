@@ -1,6 +1,7 @@
 //! All text files of the project: those that git tracks, or everything outside `target` where there is no git.
 //!
-//! Does not know any rule. Invariant: paths are relative to the root of the workspace, with `/`, ascending.
+//! This file only reads the files, and applies no rule to them. Invariant: paths are relative to the root of the workspace, with
+//! `/`, ascending.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,8 +1,8 @@
 //! Writes random messages directly from the layout files, without generated code: a second, slower implementation of the same
 //! format.
 //!
-//! It writes canonical messages (tagged fields ascending and only if they differ from the default, no unknown ones), so the codec
-//! must write the same bytes again after reading them.
+//! This second encoder writes canonical messages (tagged fields ascending and only if they differ from the default, no unknown
+//! ones), so the codec must write the same bytes again after reading them.
 
 #[path = "../../../core/protocol/build/parse.rs"]
 #[allow(dead_code, reason = "the generator uses the rest")]

@@ -2,7 +2,7 @@
 //! the CRC, and each record's offset, timestamp, key size, value size and number of headers. The batches use all codecs of the
 //! Java client and of librdkafka.
 //!
-//! Segments and dumps: `tests/golden/records/` of the workspace. The test ignores the dump's payload column, which is lossy.
+//! `tests/golden/records/` has Kafka's segments and their dumps. The test ignores the dump's payload column, which is lossy.
 
 use ottla_core::ids::{LeaderEpoch, Offset};
 use ottla_core::record::{BatchHeader, Continuity, Record, Records, decompress_body, verify_batch};

@@ -1,5 +1,5 @@
-//! The tables of the core equal those of a real Kafka 4.3.1: names, types, defaults, order, read-only and sensitive flags of all
-//! settings, the versions of every served API, and all error codes. Golden files: `tests/golden/tables/` of the workspace.
+//! Tests that the broker's tables equal those of a real Kafka 4.3.1: names, types, defaults, order, read-only and sensitive flags
+//! of all settings, the versions of every served API, and all error codes. `tests/golden/tables/` has Kafka's tables.
 
 use ottla_core::api::SERVED;
 use ottla_core::config::{BROKER_SETTINGS, CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, Setting, TOPIC_SETTINGS};

@@ -1,4 +1,4 @@
-//! Makes hostile frames from valid ones. The result depends only on a seed and a number.
+//! Makes damaged and malicious requests from valid ones. The result depends only on a seed and a number.
 
 use crate::layout::{Side, Words, apis, body_of, key, parse::Api};
 use bytes::{Bytes, BytesMut};

@@ -1,4 +1,5 @@
-//! Passes damaged hellos and handshakes to both ends of a real connection between brokers. The fuzz target uses the same code.
+//! Passes damaged first messages and handshakes to both ends of a real connection between brokers. The fuzz target uses the same
+//! code.
 
 use super::script::messages;
 use bytes::{Bytes, BytesMut};

@@ -1,7 +1,7 @@
-//! Sends a great many hostile frames through the functions of a connection and into a broker. The broker must never panic, must
-//! answer each frame or close its connection, and must stay within its memory limits.
+//! Sends a great many damaged and malicious requests (*frames*) through the functions of a connection and into a broker. The
+//! broker must never panic, must answer each frame or close its connection, and must stay within its memory limits.
 //!
-//! A seed decides everything. `HOSTILE_FRAMES` is the number of frames (default 20,000; the lane `hostile` of `.ci/run` sends a
+//! A seed decides everything. `HOSTILE_FRAMES` is the number of frames (default 20,000; the CI job `hostile` of `.ci/run` sends a
 //! million), `HOSTILE_SEED` the seed. A failure prints the number and the bytes of its frame.
 
 #![allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_possible_wrap, missing_docs)]

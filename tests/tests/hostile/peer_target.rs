@@ -1,4 +1,4 @@
-//! Passes damaged frames of another broker to the core. The fuzz target uses the same code.
+//! Passes damaged messages of another broker to a broker's state machine. The fuzz target uses the same code.
 
 use super::bare::{Bare, Cost, Tap, VERSION, produce_request};
 use super::script::messages;

@@ -1,4 +1,4 @@
-//! Sends brokers the frames of a broker that went mad: real frames with impossible numbers in every field. The others must drop
+//! Sends brokers the messages of a broken broker: real messages with impossible numbers in every field. The others must drop
 //! them: no term, leader or log changes, and they still accept records.
 
 use bytes::Bytes;

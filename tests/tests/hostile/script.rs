@@ -1,4 +1,5 @@
-//! Turns any bytes into a conversation of damaged messages. A fuzzer needs no seeds then: each message starts from a good one.
+//! Turns any bytes into a conversation of damaged messages. Each message is a damaged copy of a valid one, so a fuzzer needs no
+//! sample inputs.
 //!
 //! ```text
 //! step | 0 kind of damage | 1 which good message | 2..4 place in it | 4 length N | 5..5+N bytes |

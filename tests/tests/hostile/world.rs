@@ -1,4 +1,4 @@
-//! One broker with a disk in memory, and many hostile clients with their own connection for one frame each.
+//! One broker with a disk in memory, and many malicious clients, each of which opens a connection for a single request.
 
 use bytes::{BufMut, Bytes};
 use ottla_core::api::{Ask, ClientRequest};

@@ -1,4 +1,4 @@
-//! [`Figures`]: the result of a measurement, and its table.
+//! [`Figures`]: the results of a benchmark, and the table that shows them.
 
 use super::super::output::{Cell, Section};
 use hdrhistogram::Histogram;

@@ -1,9 +1,9 @@
 //! `ottla bench`: measures the throughput and latency of brokers.
 //!
-//! The generator encodes each batch once and pipelines its requests, so that it measures the broker and not a client library. `bench null`
-//! is a server that answers the same requests without a log: its figures are the ceiling of this machine and of the generator. With
-//! `--rate` (open loop), a latency starts at the time at which the request was due, so a stall raises the latency of every request that it
-//! delays. Without a rate (closed loop), every connection keeps its pipeline full.
+//! The load generator encodes each batch once and pipelines its requests, so that it measures the broker and not a client
+//! library. `bench null` is a server that answers the same requests without a log: it shows the most that this machine and the
+//! generator can do. With `--rate` (open loop), a latency starts at the time at which the request was due, so a stall raises the
+//! latency of every request that it delays. Without a rate (closed loop), every connection keeps its pipeline full.
 
 mod consume;
 mod cpu;

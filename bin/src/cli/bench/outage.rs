@@ -1,7 +1,7 @@
 //! `ottla bench outage`: produces one record after the other and measures the longest time without an acknowledgement.
 //!
-//! The partitions take turns. When a leader fails, the producer sends a record to each of its partitions. The outage lasts from that
-//! leader's last acknowledgement until all of them have accepted theirs.
+//! The benchmark writes to one partition after the other. When a leader fails, the producer sends a record to each partition of
+//! that leader. The outage lasts from that leader's last acknowledgement until all these partitions have accepted their records.
 
 use super::super::output::{Cell, Report, Section};
 use super::super::{Failed, Print, Reach};

@@ -1,7 +1,7 @@
 //! Sends a benchmark's requests over one connection, either at a fixed rate or with a fixed number in flight.
 //!
-//! The request is encoded once; only its correlation id differs. If the load needs different requests, each is encoded when it is sent.
-//! Answers come in order, so the oldest request is the one answered.
+//! The benchmark encodes a request once and sends it many times; only the correlation id differs. If the load needs different
+//! requests, it encodes each one just before sending. Responses come in order, so each one belongs to the oldest open request.
 
 use super::figures::Figures;
 use crate::client::Link;

@@ -1,6 +1,7 @@
 //! `ottla cluster wait`: waits until the cluster can lose a broker, so that a script can restart brokers one by one.
 //!
-//! Metadata lists a stopped broker as online and in sync for some seconds. So the command asks each broker itself.
+//! For some seconds after a broker has stopped, Metadata responses still list it as online and in sync. So `ottla cluster wait`
+//! asks each broker directly.
 
 use crate::cli::{Failed, Reach, print};
 use crate::client::{Client, Failure, Target};

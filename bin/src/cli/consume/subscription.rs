@@ -1,6 +1,7 @@
 //! [`Subscription`]: the partitions that a consumer group gives to this reader, and the offsets that it commits.
 //!
-//! Only offsets of printed records are committed, so a record is printed at least once: again, if the tool ends before the next commit.
+//! The tool commits only the offsets of records that it has printed. So it prints each record at least once. If it ends before
+//! the next commit, the next run prints those records again.
 
 use super::super::Failed;
 use crate::client::{ClassicMember, Client, Committed, EARLIEST, LATEST, Member, Reader, Standing, TopicPartition};

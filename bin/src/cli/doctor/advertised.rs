@@ -1,4 +1,4 @@
-//! Checks one broker at its advertised address.
+//! `ottla doctor` uses this file to check that one broker is reachable at its advertised address.
 
 use super::knock::{Answer, knock};
 use super::trouble::{Trouble, trap};

@@ -1,7 +1,7 @@
 //! [`knock`]: connects to an address and detects its protocol: Kafka, TLS, HTTP, another one, or none.
 //!
-//! It sends ApiVersions, which every Kafka broker answers before authentication, and checks the first bytes of the answer. If none arrive, it
-//! sends a TLS ClientHello on a second connection.
+//! The check sends an ApiVersions request, which every Kafka broker answers before authentication, and checks the first bytes of
+//! the answer. If none arrive, it sends a TLS ClientHello on a second connection.
 
 use super::trouble::Trouble;
 use crate::client::Security;

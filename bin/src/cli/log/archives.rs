@@ -1,7 +1,8 @@
 //! Verifies the archives (the compacted part) of a log, and compares them between replicas.
 //!
-//! Offsets ascend, with gaps, up to the first segment, and every batch has the right CRC. Replicas that have compacted up to the same entry have
-//! the same batches. Each replica compacts at its own pace, so archives of different compactions are not compared.
+//! In the compacted part of a log, offsets must ascend (gaps are allowed) and end before the first uncompacted segment. Every
+//! batch must have the right CRC. Replicas that have compacted up to the same point must have the same batches. Each replica
+//! compacts at its own pace, so the tool does not compare the results of different compactions.
 
 use super::segments::{Batch, LogFiles, SegmentReader};
 use ottla_core::ids::{Index, Offset};

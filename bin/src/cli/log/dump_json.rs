@@ -1,8 +1,9 @@
 //! `ottla log dump --output json`: prints each batch or record as a JSON object on its own line.
 //!
-//! All lines of a kind have the same members; what a batch or record does not have is `null`. `"type":"batch"` has `kind` `records`, or the kind
-//! of a batch that takes no offset, whose `offset_last` is `null` and whose `offset_first` is that of the next record. Keys and values are
-//! whole; bytes that are no UTF-8 are replaced, the sizes are those of the bytes.
+//! All JSON lines of one type have the same fields, and a field without a value is `null`. In a line with `"type":"batch"`, the
+//! field `kind` is `records`, or it names one of Ottla's own batches. Such a batch has no offset: its `offset_last` is `null`,
+//! and its `offset_first` is the offset of the next record. The dump never shortens keys and values. It replaces bytes that are
+//! not UTF-8, but the sizes count the original bytes.
 
 use super::dump::{marker, private_kind, timestamp};
 use super::segments::Batch;

@@ -1,4 +1,4 @@
-//! Segments of a real Kafka 4.3.1: our dump tells what Kafka's own dump of the same file tells, fact by fact.
+//! Tests with segment files of a real Kafka 4.3.1: `ottla log dump` must report the same facts as Kafka's own dump tool.
 
 use super::*;
 use serde_json::Value;

@@ -1,7 +1,8 @@
 //! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is impossibly high. Such a term does not come from
 //! elections: another program sent it to the broker.
 //!
-//! Works on the data folders of stopped brokers. The core decides the new terms (`raft/term_repair.rs`); this file reads and writes.
+//! The repair works on the data folders of stopped brokers. `core/src/raft/term_repair.rs` chooses the new terms, and this file
+//! reads and writes the files.
 
 use crate::data_folder::lock;
 use crate::disk::{FoundDisk, Layout, META, sync_folder};

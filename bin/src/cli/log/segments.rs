@@ -1,12 +1,14 @@
 //! Finds the segment files of a data folder by name, and reads them batch by batch.
 //!
-//! Names: `<label>.<log_id>/<base offset, 20 digits>.<base index, 16 hex digits>.log` as in `ottla_core::disk`. A bare
-//! `<base offset>.log`, as Kafka writes it, is read too, without indices. Memory: one batch per open log.
+//! A segment file has the path `<label>.<log_id>/<base offset, 20 digits>.<base index, 16 hex digits>.log` (see
+//! `ottla_core::disk`). The base index is the position of its first batch in Raft's log. The reader also accepts Kafka's name,
+//! `<base offset>.log`, which has no such index. It keeps one batch per open log in memory.
 //!
-//! Compaction writes `<base offset>.<index of the Compact entry>.archive.log`. While a broker compacts, its folder has the files
-//! of two compactions. Those of the newer one are in use as soon as the segments begin where it ended.
+//! Compaction writes files named `<base offset>.<index of the Compact entry>.archive.log`. The Compact entry is the leader's
+//! order to compact. While a broker compacts, the log's folder has the files of two compactions. The newer files count as soon as
+//! the remaining segments begin where that compaction ended.
 //!
-//! Does not check that one segment continues the other: callers do.
+//! The reader does not check that each segment continues the one before it. Its callers do that.
 
 use crate::disk::Links;
 use ottla_core::ids::{Index, LogId, Offset};

@@ -1,16 +1,18 @@
 //! `ottla log verify`: checks the segments of data folders, and compares replicas.
 //!
-//! For each log of a folder: every batch has the right CRC, offsets are dense, leader epochs never decrease, and each segment starts where its
-//! name says and the previous one ended. Only the last segment may end with a torn append (truncated, or zeros). That is no damage: the broker
-//! truncates it at the next start.
+//! In each log, the tool checks that every batch has the right CRC, that offsets have no gaps, and that leader epochs never
+//! decrease. Each segment must start at the offset in its name, where the previous one ended. Only the last segment may end with
+//! an incomplete write (cut off, or zeros). That is no damage: the broker truncates it at the next start.
 //!
-//! `archives.rs` does the same for records that were compacted.
+//! `archives.rs` verifies the compacted part of a log.
 //!
-//! Between folders: the entries that two replicas share are equal byte by byte; segment boundaries may differ. The tool prints a line per log,
-//! then `replicas equal: yes` or `no` (also no after damage). A lagging replica is fine, and its line says so. While the cluster runs, entries
-//! that are not committed may differ. JSON is one object with `logs` and `whole`.
+//! With several folders, the tool compares the replicas of each log: the batches that both have must be equal byte by byte, but
+//! segment boundaries may differ. It prints a line per log, then `replicas equal: yes` or `no` (also `no` if it found damage). A
+//! lagging replica is fine, and its line says so. While the cluster runs, uncommitted batches may differ. The JSON output is one
+//! object with the fields `logs` and `whole`.
 //!
-//! The tool does not read the meta log: a broker checks it at each start. Memory: one batch per folder.
+//! The tool does not read the broker's file of Raft terms and votes (the meta log), because the broker checks that file at each
+//! start. It keeps one batch per folder in memory.
 
 use super::archives::{self, Archived};
 use super::segments::{Batch, LogFiles, SegmentReader, logs_of};

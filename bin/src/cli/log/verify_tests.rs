@@ -1,4 +1,4 @@
-//! Folders as a broker leaves them, and each kind of damage that must be named.
+//! Tests that `ottla log verify` accepts data folders as a broker leaves them, and reports each kind of damage.
 
 use super::super::dump;
 use super::*;

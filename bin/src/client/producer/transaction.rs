@@ -1,9 +1,11 @@
 //! [`Transaction`]: a producer's side of transactions. Consumers with `read_committed` see all records of a transaction, or none.
 //!
-//! Brokers of Kafka 4.0 and later speak the second version of the protocol (KIP-890): they add a partition to the transaction when they get
-//! its first record, and each end gives the producer a new epoch. For older brokers, the producer adds the partitions itself.
+//! Brokers of Kafka 4.0 and later speak version 2 of the transaction protocol (KIP-890). They add a partition to the transaction
+//! when they get its first record, and each commit or abort gives the producer a new epoch. For older brokers, the producer adds
+//! the partitions itself.
 //!
-//! A program that ends without a commit leaves its transaction open. The next one with the same id aborts it, or the timeout does.
+//! A program that ends without a commit leaves its transaction open. The coordinator aborts it when a producer with the same
+//! transactional id starts, or when the transaction times out.
 
 use crate::client::{Client, Failure, Target};
 use ottla_core::protocol::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, request::V3AndBelowTopics};

@@ -1,7 +1,8 @@
-//! [`Cursor`]: reads the range of one partition piece by piece, and holds the matches until their turn comes.
+//! [`Cursor`]: reads one partition piece by piece for a search in the console. It keeps the matching records until the search
+//! merges them with those of other partitions.
 //!
-//! Kafka's protocol reads only forwards. So "newest first" reads a window of offsets before the part that it has read. Windows
-//! start small and grow until they are about one fetch.
+//! Kafka's protocol reads only forwards. To show the newest records first, the cursor reads a range of offsets (a window), then
+//! the window before that one, and so on. Windows start small, and grow until each fills about one Fetch response.
 
 use super::hit::Hit;
 use super::limits::{FETCH_BYTES_FIRST, FETCH_BYTES_MAX, OUTAGE_MAX};

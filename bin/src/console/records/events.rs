@@ -1,6 +1,8 @@
-//! [`Events`]: a search as server-sent events: `record`, `progress` and `end`.
+//! [`Events`]: streams the results of a record search to the browser, as server-sent events of the types `record`, `progress` and
+//! `end`.
 //!
-//! Keys and values travel as strings, also if they are JSON. So the reader's parser never sees their numbers or their depth.
+//! The stream carries keys and values as strings, even if they contain JSON. So the browser's JSON parser can't round their
+//! numbers or fail on their nesting.
 
 use super::hit::Hit;
 use super::limits::{SHOWN_BYTES_MAX, SHOWN_HEADERS_MAX};

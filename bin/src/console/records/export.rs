@@ -1,7 +1,9 @@
-//! [`Export`]: a search as a file of JSON lines or CSV. Nothing is cut, and nothing waits in memory.
+//! [`Export`]: streams the results of a record search as a file of JSON lines or CSV. It shortens no record, and does not collect
+//! the file in memory.
 //!
-//! JSON lines keep every byte, and `POST` takes them back. CSV has the decoded text, for spreadsheets. The status of the response
-//! has left long before a failure, so an incomplete file says so in its last line.
+//! An export in JSON lines keeps every byte, so a `POST` request can produce the records again. CSV has the decoded text, for
+//! spreadsheets. If an export fails, the server has already sent the HTTP status. So the last line of the file says that it is
+//! incomplete.
 
 use super::hit::Hit;
 use super::output::{End, Output, Progress, TOO_OLD};

@@ -1,7 +1,7 @@
-//! [`Hit`]: a record that has passed the filters, with its place.
+//! [`Hit`]: a record that matches a search in the console, with its partition and offset.
 //!
-//! It keeps a copy of the record's bytes as the log has them. So it holds no batch in memory, and a million headers cost no more
-//! than they did in the log.
+//! A hit keeps a copy of the record's encoded bytes. So it does not keep its whole batch in memory, and a record with a million
+//! headers takes no more memory than it takes in the log.
 
 use ottla_core::record::{Record, Records};
 

@@ -1,7 +1,7 @@
-//! The bounds of the viewer.
+//! The limits of the console's message viewer.
 //!
-//! Memory of one search ≤ one fetched batch + [`DECOMPRESSED_BYTES_MAX`] + [`HELD_BYTES_MAX`] + [`WINDOW_HIT_BYTES_MAX`] + two
-//! copies of one record.
+//! One search needs at most this much memory: one fetched batch, [`DECOMPRESSED_BYTES_MAX`], [`HELD_BYTES_MAX`],
+//! [`WINDOW_HIT_BYTES_MAX`], and two copies of one record.
 
 use std::time::Duration;
 

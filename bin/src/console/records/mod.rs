@@ -13,7 +13,8 @@
 //! | `pace` | rests while producers write |
 //! | `limits` | all bounds |
 //!
-//! A search is a Kafka consumer without a group. It runs on its stream's thread, with a low priority.
+//! A search is a Kafka consumer without a group. It runs with a low priority, on the thread that streams its results to the
+//! browser.
 
 mod cursor;
 mod events;

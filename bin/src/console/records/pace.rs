@@ -1,7 +1,8 @@
-//! [`Pace`]: makes a search rest between short pieces of work while producers write to its broker.
+//! [`Pace`]: makes a search in the console sleep between short pieces of work while producers write to the same broker.
 //!
-//! A low priority is not enough. On a virtual machine with two cores, any thread that never rests made fsyncs wait: the p99 of acks=all rose
-//! from 1.3 to 6.5 ms, also when the thread yielded. With rests, it stayed as it was. On a broker that fsyncs nothing, a search never rests.
+//! A low thread priority is not enough to protect producers from a search. On a virtual machine with two cores, any thread that
+//! never slept delayed fsyncs: the p99 latency of acks=all rose from 1.3 to 6.5 ms, even when the thread yielded. With short
+//! sleeps, the latency did not rise. On a broker that fsyncs nothing, a search never sleeps.
 
 use super::limits::{BUSY_AFTER_FSYNC, REST_FACTOR, REST_MAX, WORK_MIN};
 use crate::http::Fsyncs;

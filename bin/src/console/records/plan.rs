@@ -1,6 +1,7 @@
-//! Turns a query into a range of offsets for each partition. A time becomes an offset by ListOffsets, as for any consumer.
+//! Turns the parameters of a record search into a range of offsets for each partition. Like any consumer, it finds the offset for
+//! a time with ListOffsets.
 //!
-//! It runs before the response begins, so that an unknown topic or a missing ACL gets its HTTP status.
+//! This step runs before the HTTP response begins, so that an unknown topic or a missing ACL still gets the right HTTP status.
 
 use super::output::Progress;
 use super::query::{Order, Place, Query};

@@ -1,4 +1,4 @@
-//! [`Query`]: the parameters of a search, checked. Does not know the cluster.
+//! [`Query`]: the validated parameters of a record search in the console. The validation does not ask the cluster.
 
 use super::sieve::Sieve;
 use crate::console::input::parameter as given;

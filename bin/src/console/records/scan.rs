@@ -1,6 +1,7 @@
 //! [`Scan`]: walks through fetched batches, gives each record to the filters, and keeps the matches in a [`Catch`].
 //!
-//! It looks at the reader and the clock after every [`WORK_BETWEEN_LOOKS`], so a search stops soon, however costly its filter is.
+//! After each [`WORK_BETWEEN_LOOKS`] of work, the scan checks the clock, and whether the browser is still connected. So a search
+//! stops soon, however costly its filter is.
 
 use super::hit::{Hit, take_record};
 use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX};

@@ -1,7 +1,7 @@
 //! [`Search`]: reads the partitions of a topic side by side, merges their matches by time, and then follows new records.
 //!
-//! The matches of one partition keep the order of their offsets. A match leaves when no other partition can have an earlier turn,
-//! or when too many wait. New records leave as they arrive.
+//! The matching records of one partition keep the order of their offsets. The search sends a record when no other partition can
+//! have one that comes before it, or when too many records wait. It sends newly produced records as they arrive.
 
 use super::cursor::Cursor;
 use super::hit::Hit;

@@ -1,6 +1,7 @@
-//! [`Sieve`]: the three filters of a search. A record must pass all that are given.
+//! [`Sieve`]: the three filters of a record search in the console. A record must pass each filter that the user has set.
 //!
-//! The cheap ones come first, and none decodes a record. In an internal topic, the word and the expression see the record as JSON.
+//! The search applies the cheap filters first, and no filter decodes a record. The exception is an internal topic: there, the
+//! search word and the filter expression see the record as JSON.
 
 use crate::cel::{Fault, Filter, Subject};
 use crate::decode::Layout;

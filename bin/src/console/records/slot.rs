@@ -1,4 +1,4 @@
-//! [`Slots`]: counts the searches that run in this broker.
+//! [`Slots`]: counts the console's record searches that run in this broker.
 
 use super::limits::SEARCHES_MAX;
 use crate::http::Refusal;

@@ -1,7 +1,7 @@
 //! [`Source`]: fetches the batches of one topic from the nearest replica.
 //!
 //! This broker's own replica comes first if it is in sync (KIP-392), so that a search loads no leader and no network. The leader
-//! is the second choice. Does not know records, and does not retry.
+//! is the second choice. This file neither parses records nor retries a fetch.
 
 use crate::client::{Client, EARLIEST, Failure, Target, TopicPartition};
 use ottla_core::protocol::messages::fetch::{FetchRequest, request, response};

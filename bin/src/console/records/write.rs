@@ -1,6 +1,8 @@
-//! Writes the records of a request's body: one JSON object, or one on each line, as an export has them.
+//! Produces the records in the body of an HTTP request to the console. The body is one JSON object, or one on each line, as in an
+//! exported file.
 //!
-//! It checks all records before it sends the first. The producer is idempotent and waits for acks=all, but has no transaction.
+//! The handler checks all records before it sends the first. The producer is idempotent and waits for acks=all, but has no
+//! transaction.
 
 use super::limits::ANSWER_MAX;
 use super::plan::no_partition;

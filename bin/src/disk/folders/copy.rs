@@ -1,6 +1,7 @@
 //! Copies the files of a log to another data folder. It copies in several passes, because the broker keeps writing to the log.
 //!
-//! Does not know what the files contain. A file only grows unless the pass lists it as stale, so a pass copies only the new bytes.
+//! The copy does not look at the content of files. Files only grow, so each pass copies only the new bytes. The exception is a
+//! file that the caller lists as stale: the pass copies it again.
 
 use crate::disk::layout::entries;
 use crate::disk::room::volume_of;

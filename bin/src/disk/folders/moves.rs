@@ -6,10 +6,10 @@
 //! 3. The thread copies the rest, gives the copy its final name, and changes the link. That is the moment of the move.
 //! 4. The held operations go to the new folder. The thread deletes the old files in `<old folder>/ottla-trash`.
 //!
-//! A start begins a move again if it finds its folder in `future`. It deletes all folders that lost against a link, unless
-//! it can't read the linked one.
+//! If the broker finds an unfinished copy in `future` at startup, it begins that move again. It also deletes each folder of a log
+//! whose symbolic link points elsewhere, unless it can't read the linked folder.
 //!
-//! Source: KIP-113.
+//! The behaviour follows KIP-113.
 
 use super::copy::{Pass, Progress};
 use super::{Absent, Folders};

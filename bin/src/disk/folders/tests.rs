@@ -1,4 +1,4 @@
-//! Several folders on a real file system.
+//! Tests a broker with several data folders on a real file system.
 
 mod races;
 

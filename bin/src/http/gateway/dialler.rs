@@ -1,7 +1,8 @@
-//! [`Dialler`]: gives a blocking handler a stream to any broker.
+//! [`Dialler`]: gives an HTTP handler of the console a blocking connection to any broker.
 //!
-//! The handler always gets one end of a socket pair. This broker adopts the other end as a client's connection. For another broker, the
-//! HTTP thread opens a gateway connection and copies bytes between the two, so the broker's loop never carries them.
+//! The handler always gets one end of a socket pair. If the handler talks to its own broker, that broker takes the other end as a
+//! client connection. For another broker, the HTTP thread connects to that broker's gateway and copies the bytes. So the main
+//! loop of this broker never carries them.
 
 use crate::client::Tunnel;
 use crate::host::TokioHost;

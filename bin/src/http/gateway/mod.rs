@@ -1,7 +1,8 @@
-//! [`Gateway`]: connects handlers to every broker as Kafka clients with the caller's principal and address. It keeps no password.
+//! [`Gateway`]: connects the console's HTTP handlers to every broker, as Kafka clients with the principal and address of the
+//! logged-in user. It keeps no password.
 //!
-//! It also carries the questions of [`Call::ask_brokers`], and answers those of other brokers, even if this broker's console is off.
-//! The protocol between the brokers is in `net/src/peer/gateway.rs`.
+//! The gateway also sends the console's queries to other brokers ([`Call::ask_brokers`]). It answers the queries of other
+//! brokers, even if this broker's console is off. The protocol between the brokers is in `net/src/peer/gateway.rs`.
 
 mod dialler;
 mod questions;

@@ -1,7 +1,8 @@
-//! [`Questions`]: one user's connections for [`crate::http::Call::ask_brokers`].
+//! [`Questions`]: the connections over which the console queries other brokers for one user ([`crate::http::Call::ask_brokers`]).
 //!
-//! A question is the path and the query of a route. Its answer is `+` and JSON, or `-` and a sentence. Both travel in the frames of
-//! brokers. The handler writes to all brokers before it reads, so they work in parallel.
+//! A question to another broker is the path and the query string of an HTTP route. The answer is `+` followed by JSON, or `-`
+//! followed by an error message. Both use the framing of messages between brokers. The handler sends its question to all brokers
+//! before it reads an answer, so that they work in parallel.
 
 use super::dialler::{Dialler, Opening};
 use crate::client::is_idle;

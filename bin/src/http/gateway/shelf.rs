@@ -1,6 +1,8 @@
-//! [`Shelf`]: keeps the connections of recent callers, so that a page that polls does not connect again each time.
+//! [`Shelf`]: caches the broker connections of the console's recent users, so that a page that polls does not connect again each
+//! time.
 //!
-//! Items ≤ [`IDLE_CALLERS_MAX`]; the oldest goes first. An item waits at most twice [`IDLE_MAX`]. An empty shelf has no timer.
+//! The cache has the connections of at most [`IDLE_CALLERS_MAX`] users, and drops the oldest first. Unused connections stay for
+//! at most twice [`IDLE_MAX`]. An empty cache runs no timer.
 
 use crate::http::Caller;
 use crate::http::limits::{IDLE_CALLERS_MAX, IDLE_MAX};

@@ -1,4 +1,5 @@
-//! [`Entity`]: the options of `kafka-configs` that name the owner of settings, in Kafka's long and short spelling.
+//! [`Entity`]: the options of `kafka-configs` that say whose settings to show or change, such as a topic or a user, in Kafka's
+//! long and short spelling.
 
 use crate::cli::Failed;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueEnum};

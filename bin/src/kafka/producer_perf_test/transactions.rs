@@ -1,6 +1,7 @@
 //! The load of `kafka-producer-perf-test` in transactions: one batch after the other, with a commit from time to time.
 //!
-//! A latency is that of a batch; commits count for the rates only. Kafka's tool measures the same way.
+//! The tool measures the latency of each batch. The time of commits lowers the throughput, but is no part of a latency. Kafka's
+//! tool measures the same way.
 
 use super::{Load, Part, ProducerPerfTest};
 use crate::cli::Failed;

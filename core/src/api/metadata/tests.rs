@@ -1,4 +1,5 @@
-//! The rules of Metadata, named after the golden cases.
+//! Tests the broker's answers to Metadata. The tests are named after the cases in `tests/golden`, which has Kafka's recorded
+//! answers.
 
 use super::*;
 use crate::broker::rig::Rig;

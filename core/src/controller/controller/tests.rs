@@ -1,4 +1,4 @@
-//! Controllers of one cluster around a log that a test drives by hand: what is proposed is committed when the test says so.
+//! Tests the controllers of several brokers with a fake metadata log. The test decides when a proposed record is committed.
 
 use super::changes::label;
 use super::*;

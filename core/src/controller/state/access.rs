@@ -3,7 +3,7 @@
 //! A broker repeats a request until it has the response. A late copy must not bring back an ACL or a password that another client
 //! has removed since, so the state remembers the last requests.
 //!
-//! Invariant: all of it is empty below [`ACCESS_LEVEL`].
+//! Invariant: the cluster has no ACLs, users, tokens or quotas while its feature level is below [`ACCESS_LEVEL`].
 
 use super::super::access_bytes::{read_edits, write_edits};
 use super::super::bytes_io::{ByteReader, ByteWriter};

@@ -1,6 +1,7 @@
 //! The binary form of the cluster's state: in the controller's snapshots, on disk and between brokers.
 //!
-//! Little-endian, texts, lists and options as in commands (see `controller/command.rs`):
+//! A metadata snapshot is little-endian, and encodes texts, lists and options as metadata records do (see
+//! `controller/command.rs`):
 //! ```text
 //! 0         4        8
 //! +---------+--------+-----------------------------------------------
@@ -20,9 +21,9 @@
 //! part 8  after the first change of access: revision u64, revision of ACLs u64, decoy key option 32 bytes,
 //!         requests list (incarnation u64, number u64), edits list (see `controller/access_bytes.rs`)
 //! ```
-//! The CRC-32C covers all parts. A later version may add fields at the end of a part, and parts at the end. It uses the default
-//! for a field that is missing. A reader refuses unknown fields: a broker that ignored them would differ from the others for
-//! ever.
+//! The CRC-32C covers all parts of the snapshot. A later release may add fields at the end of a part, and parts at the end. It
+//! uses the default for a field that is missing. A reader refuses unknown fields: a broker that ignored them would differ from
+//! the others for ever.
 
 use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};

@@ -3,9 +3,10 @@
 //! Clients keep the highest leader epoch of a partition and ignore Metadata with a smaller one. librdkafka does so by name
 //! (confluentinc/librdkafka#4898): a recreated topic that began at epoch 0, as in Kafka, would stop its producers for good.
 //!
-//! `epochs.rs` finds the highest epoch of a topic when a client deletes it.
+//! When a client deletes a topic, `epochs.rs` finds the highest leader epoch that the topic may have had.
 //!
-//! Invariants: at most [`DELETED_NAMES_REMEMBERED`] names; `forgotten_epoch_max` ≥ the epoch of each name that was forgotten.
+//! Invariants: the controller remembers at most [`DELETED_NAMES_REMEMBERED`] deleted topics. `forgotten_epoch_max` is at least as
+//! high as the leader epoch of each topic that it has forgotten.
 
 use super::super::bytes_io::{ByteReader, ByteWriter};
 use crate::ids::LeaderEpoch;

@@ -1,8 +1,8 @@
 //! Holds the cluster metadata that level 1 of the feature `ottla.version` adds: each broker's roles and abilities, changed
 //! replica sets, and unregistered brokers.
 //!
-//! Invariants: all of it is empty at level 0; the controller's log has an assignment from level 1 on; a partition's `replicas` are
-//! the target of its assignment, followed by the other members.
+//! Invariants: at feature level 0, this metadata is empty. From level 1 on, the controller's log has a replica assignment, too.
+//! The list `replicas` of a partition has the target replicas first, and then the replicas that are moving away.
 
 use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};

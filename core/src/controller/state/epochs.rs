@@ -1,11 +1,11 @@
 //! Tracks an upper bound on the leader epochs that partitions have used.
 //!
-//! Clients ignore Metadata whose leader epoch is lower than one they have seen. So a partition that begins anew must begin above
-//! all epochs of the partition before it: after its topic was deleted and created again, or after its only replica was lost with
-//! a data folder. Every `epoch_max` here is such a bound: no leader had an epoch above it.
+//! Clients ignore Metadata whose leader epoch is lower than one they have seen. So a partition that starts again with an empty
+//! log must begin above all epochs of the partition before it: after its topic was deleted and created again, or after its only
+//! replica was lost with a data folder. Every `epoch_max` here is such a bound: no leader had an epoch above it.
 //!
-//! The controller does not see elections. Brokers tell it their `epoch_max` before they reach it, at least
-//! [`LEADER_EPOCHS_AHEAD`] elections ahead.
+//! The controller does not see the elections of partitions. So each broker reports an upper bound for its leader epochs
+//! (`epoch_max`) in advance, at least [`LEADER_EPOCHS_AHEAD`] elections before it reaches that bound.
 
 use super::{BrokerState, ClusterState, PartitionState, TopicState};
 use crate::ids::{BrokerId, LeaderEpoch};

@@ -1,10 +1,9 @@
-//! [`ClusterState::check_invariants`]: the maps of the cluster's state agree with each other.
+//! [`ClusterState::check_invariants`]: checks that the maps of the cluster's state agree with each other.
 
 use super::super::topic_name::collision_key;
 use super::ClusterState;
 use crate::ids::LogId;
 use crate::limits::{CONFIG_RESOURCES_MAX, DELETED_TOPICS_REMEMBERED};
-use std::collections::BTreeSet;
 
 impl ClusterState {
     /// Asserts the invariants of the module doc. Walks everything: for simulation and tests.
@@ -27,8 +26,8 @@ impl ClusterState {
                 assert_eq!(self.partition_of(partition.log_id), Some((topic.id, number)), "logs lead to partitions");
                 assert!(!partition.replicas.is_empty(), "a partition has a replica");
                 assert!(partition.replicas.iter().all(|b| self.brokers.contains_key(b)), "replicas are registered");
-                let distinct: BTreeSet<_> = partition.replicas.iter().collect();
-                assert_eq!(distinct.len(), partition.replicas.len(), "no replica stands twice in a list");
+                let is_twice = |(place, broker)| partition.replicas[..place].contains(broker);
+                assert!(!partition.replicas.iter().enumerate().any(is_twice), "no replica stands twice in a list");
             }
         }
         assert_eq!(logs, self.logs.len(), "no log without a partition");

@@ -1,4 +1,4 @@
-//! Commands change the cluster's state, and illegal ones change nothing.
+//! Tests that metadata records (*commands*) change the cluster's metadata, and that illegal ones change nothing.
 
 use super::super::command::tests::any_command;
 use super::super::command::{NewPartition, ProposalId};

@@ -1,7 +1,7 @@
 //! [`Ask`] is a client's request to the group coordinator, and [`Answer`] is the coordinator's response.
 //!
-//! Both carry the messages of Kafka's protocol as they are. Where a request names several groups, each group is a question of its
-//! own, with the part of the request that concerns it.
+//! Requests and responses carry the messages of Kafka's protocol unchanged. If a request names several groups, the broker splits
+//! it, and asks the coordinator about each group separately.
 
 use crate::coordinator::answers::answers;
 use crate::protocol::messages::{

@@ -1,7 +1,7 @@
 //! [`ByTopic`] maps the names of a group's topics to values, in the order of the names.
 //!
-//! Most groups read one topic, and a coordinator has 100,000 groups. A `BTreeMap` takes room for eleven topics at once, which was
-//! a quarter of a group's memory. A look-up costs O(log n); only a new or removed topic moves the others.
+//! Most groups read one topic, and a coordinator may have 100,000 groups. A `BTreeMap` takes room for eleven topics at once,
+//! which was a quarter of a group's memory. A look-up costs O(log n); only a new or removed topic moves the others.
 
 use crate::protocol::Text;
 

@@ -1,8 +1,9 @@
 //! OffsetCommit and TxnOffsetCommit: the coordinator checks the member, then writes one record for each offset.
 //!
-//! Does not know the rules for members: the protocol of the group has them.
+//! This file does not decide whether a member may commit. The code of the group's protocol, classic or consumer, does that.
 //!
-//! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`; `txn-offset-*` of the wire goldens.
+//! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`. Tests compare with the recorded answers of a real
+//! Kafka: the cases `txn-offset-*` in `tests/golden`.
 
 use super::classic::ClassicGroups;
 use super::consumer::Commits;

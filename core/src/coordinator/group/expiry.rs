@@ -3,11 +3,11 @@
 //! An offset expires `offsets.retention.minutes` after its commit, or after a classic group lost its last member if that was later.
 //! It stays while a member subscribes to the topic, or may do so. The offsets of a deleted topic expire at once.
 //!
-//! While a transaction with an offset of the partition is open, nothing expires there: the tombstone would come after the pending
-//! offset in the log, and outlast it.
+//! A committed offset does not expire while an open transaction has a newer offset for the same partition. The tombstone would
+//! come after that pending offset in the log, and so delete it, too.
 //!
-//! The coordinator examines [`EXPIRY_GROUPS_PER_TURN`] groups at a time, and writes about [`EXPIRY_BYTES_PER_TURN`] of
-//! tombstones. It serves other clients in between.
+//! To expire offsets, the coordinator examines [`EXPIRY_GROUPS_PER_TURN`] groups at a time, and writes about
+//! [`EXPIRY_BYTES_PER_TURN`] of tombstones. It serves other clients in between.
 //!
 //! Source: Kafka `OffsetExpirationConditionImpl`, `GroupCoordinatorShard.cleanupGroupMetadata`.
 
@@ -72,7 +72,9 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Grou
         if group.offsets.pending.has(topic, partition) && !turn.context.mutant.is(Mutant::ExpiryOverridesPending) {
             return false;
         }
-        if is_of_deleted_topic(turn.context.cluster, topic, value) {
+        let is_taken_for_deleted =
+            turn.context.mutant.is(Mutant::UnknownTopicIsDeleted) && turn.context.cluster.topic(topic).is_none();
+        if is_of_deleted_topic(turn.context.cluster, topic, value) || is_taken_for_deleted {
             return true;
         }
         if is_kept(topic) && !turn.context.mutant.is(Mutant::ExpiryIgnoresMembers) {

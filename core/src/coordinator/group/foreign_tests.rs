@@ -1,5 +1,5 @@
-//! Records that no coordinator wrote. A client with the client id of Kafka's admin client may write to `__consumer_offsets`, so a
-//! coordinator may load any record. It has to go on with all groups, whatever it finds.
+//! Tests the coordinator with records that no coordinator wrote. A client with the client id of Kafka's admin client may write to
+//! `__consumer_offsets`, so a coordinator may load any record. It must go on serving all groups, whatever it finds.
 
 use super::record::{
     ConsumerGroupCurrentMemberAssignmentKey, ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataKey,
@@ -267,6 +267,7 @@ impl Values {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_coordinator_goes_on_whatever_it_finds_in_its_log() {
     for seed in 0..300 {
         let mut rig = Rig::new(&[("group.initial.rebalance.delay.ms", "0"), ("offsets.retention.check.interval.ms", "5000")]);

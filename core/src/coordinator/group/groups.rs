@@ -1,11 +1,12 @@
 //! [`Groups`]: all groups whose records are in one partition of `__consumer_offsets`.
 //!
-//! The state of a group is what its records say. The classic protocol needs more: members that wait for a rebalance, and the
-//! subscriptions of all members. [`Live`] has that, and a new coordinator builds it from the records of the last generation.
+//! The state of a group follows from its records in `__consumer_offsets`. The classic protocol needs more: members that wait for
+//! a rebalance, and the subscriptions of all members. [`Live`] has that, and a new coordinator builds it from the records of the
+//! last generation.
 //!
-//! Does not know how a protocol works: `classic` and `consumer` do.
+//! The rules of the two group protocols are not in this file, but in the modules `classic` and `consumer`.
 //!
-//! Invariant: a group without members and without offsets is not in the map, unless the log has a record of it.
+//! Invariant: a group without members and without offsets stays in memory only while `__consumer_offsets` has a record of it.
 
 use super::classic::ClassicGroups;
 use super::consumer::{self, ConsumerGroup};

@@ -1,7 +1,7 @@
 //! Stores, looks up and deletes the committed offsets of a group. The `commit` module writes new ones.
 //!
-//! A commit names its topic by id. A deleted topic has no offsets any more, also if a new topic gets its name. `expiry` removes
-//! the records later.
+//! The coordinator stores each committed offset with the id of its topic. So the offsets of a deleted topic are gone, even if a
+//! new topic gets the same name. The module `expiry` removes their records later.
 
 use super::by_topic::ByTopic;
 use super::classic::{CONSUMER, ClassicGroups};

@@ -3,9 +3,9 @@
 //! A transactional producer commits the offsets that it consumed together with the records that it made of them. The offset is
 //! pending until the marker of the transaction is in this partition of `__consumer_offsets`. Then it is committed, or gone.
 //!
-//! A commit counts from its own place in the log on, and not from the marker's. So a later record of the same partition, whether
-//! a plain commit or a deletion, outlasts a pending offset before it. The partition remains unstable all the same, until the
-//! transaction ends (KIP-447).
+//! A transactional offset commit counts from its own position in `__consumer_offsets`, not from the position of the transaction's
+//! marker. So a later plain commit or deletion for the same partition overrides the pending offset. The partition's offset still
+//! counts as unstable until the transaction ends (KIP-447).
 //!
 //! Invariants: the pending offsets of a partition are in the order of the log, and each producer has at most one. No partition
 //! has an empty list.

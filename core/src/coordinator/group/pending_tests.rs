@@ -1,4 +1,4 @@
-//! Offsets in transactions: what consumers see of them, and what stays of them in the log.
+//! Tests offset commits in transactions: when consumers see them, and which of their records stay in the log.
 
 use crate::coordinator::group::rig::Rig;
 use crate::coordinator::group::{Answer, Question};

@@ -6,7 +6,8 @@
 //! value: version i16, then the fields of the value; none for a tombstone
 //! ```
 //!
-//! A record of a type or version that this file does not know is `None`: later versions of Kafka and Ottla may write some.
+//! The decoder returns `None` for a record of an unknown type or version, because later versions of Kafka and Ottla may write
+//! such records.
 
 use crate::coordinator::CoordinatorRecord;
 use crate::protocol::{Bytes, Reader, Text, Writer};

@@ -1,9 +1,11 @@
 //! The transaction coordinator commits or aborts a transaction at its producer's request (EndTxn).
 //!
-//! With transaction version 0, the epoch stays. A complete transaction accepts the same end again.
+//! With transaction version 0, the producer keeps its epoch when a transaction ends. If the producer repeats its commit or abort,
+//! the coordinator confirms it again.
 //!
-//! With version 2 (KIP-890), each end gives the client the next epoch, and so a late request can't end the next transaction. A
-//! request with the epoch before is a repetition. Without an open transaction, the coordinator answers:
+//! With transaction version 2 (KIP-890), each commit or abort gives the producer the next epoch, so a late request can't end the
+//! next transaction. An EndTxn request with the previous epoch is a retry. If no transaction is open, the coordinator answers as
+//! follows:
 //!
 //! | state | abort, epoch before | abort, present epoch | commit, epoch before | commit, present epoch |
 //! |---|---|---|---|---|
@@ -11,16 +13,19 @@
 //! | `CompleteAbort` | the same answer | next epoch | PRODUCER_FENCED | CONCURRENT_TRANSACTIONS |
 //! | `CompleteCommit` | INVALID_TXN_STATE | next epoch | the same answer | CONCURRENT_TRANSACTIONS |
 //!
-//! Kafka 4.3 answers INVALID_TXN_STATE to each commit without an open transaction. After this error, a producer is of no use any more.
-//! There are two cases in which the client did nothing wrong:
-//! - The coordinator has aborted the transaction, because it took too long. After PRODUCER_FENCED, Kafka Streams goes on (KAFKA-20785).
-//! - Java's producer sometimes commits before it sends the records of the transaction: `Sender` looks for unsent records, and then waits
-//!   for the lock with which the application adds some. After CONCURRENT_TRANSACTIONS, it sends them and commits again.
+//! Kafka 4.3 answers INVALID_TXN_STATE to each commit without an open transaction. After this error, a producer is of no use any
+//! more. Ottla answers differently in two cases in which the client did nothing wrong:
+//! - The coordinator has aborted the transaction, because it took too long. After PRODUCER_FENCED, Kafka Streams goes on
+//!   (KAFKA-20785).
+//! - Java's producer sometimes commits before it sends the records of the transaction: `Sender` looks for unsent records, and
+//!   then waits for the lock with which the application adds some. After CONCURRENT_TRANSACTIONS, it sends them and commits
+//!   again.
 //!
-//! Clients get epochs up to [`CLIENT_EPOCH_MAX`]. After that they get a new producer id with epoch 0. One epoch is left, so that
-//! the coordinator can always fence a producer; it never gives that epoch to a client (KAFKA-19367, KAFKA-20090).
+//! Producers get epochs up to [`CLIENT_EPOCH_MAX`]. After that they get a new producer id with epoch 0. One epoch is left, so
+//! that the coordinator can always fence a producer; it never gives that epoch to a client (KAFKA-19367, KAFKA-20090).
 //!
-//! Source: Kafka `TransactionCoordinator.endTransaction`; golden `txn-end-*`, `tv2-*`.
+//! Source: Kafka `TransactionCoordinator.endTransaction`. Tests compare with the recorded answers of a real Kafka: the cases
+//! `txn-end-*`, `tv2-*` in `tests/golden`.
 
 use super::transactions::Step;
 use super::{Answer, Producer, State, Transaction, TransactionVersion};

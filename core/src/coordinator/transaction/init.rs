@@ -1,4 +1,5 @@
-//! A producer starts: it gets the transactional id's producer id with the next epoch, which fences the producer before it.
+//! Handles InitProducerId for a transactional id. The producer gets that id's producer id with the next epoch, which fences the
+//! previous producer.
 //!
 //! | the transactional id | the client names its former producer | answer |
 //! |---|---|---|
@@ -10,10 +11,11 @@
 //! | else | none, or the present one | the next epoch |
 //! | else | the epoch before | the present epoch again: the client did not get the first answer |
 //!
-//! If no epoch is left, the answer is a new producer id with epoch 0. Kafka also lets a fenced producer abort the transaction of
-//! its successor; here it gets PRODUCER_FENCED at once.
+//! If a producer id has used up its epochs, the producer gets a new producer id with epoch 0. Kafka lets a fenced producer abort
+//! the transaction of its successor. In Ottla, the fenced producer gets PRODUCER_FENCED at once.
 //!
-//! Source: KIP-98, KIP-360; golden `init-txn-*`.
+//! The behaviour follows KIP-98, KIP-360. Tests compare with the recorded answers of a real Kafka: the cases `init-txn-*` in
+//! `tests/golden`.
 
 use super::end::CLIENT_EPOCH_MAX;
 use super::transactions::Step;
@@ -21,8 +23,8 @@ use super::{Answer, Producer, State, Transaction, TransactionVersion};
 use crate::protocol::ErrorCode;
 use std::collections::BTreeMap;
 
-/// Decides. `fresh` is an unused producer id.
-pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Producer>, fresh: i64, now_ms: i64) -> Step {
+/// Decides. `fresh` is an unused producer id, with the epoch in which a new transactional id begins.
+pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Producer>, fresh: Producer, now_ms: i64) -> Step {
     let Some(known) = known else { return started(fresh, timeout_ms, now_ms) };
     if known.state.is_ending() {
         return Step::refuse(ErrorCode::ConcurrentTransactions);
@@ -45,7 +47,7 @@ pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Produce
     }
     let epoch = if is_repeated { present.epoch } else { present.epoch.saturating_add(1) };
     let (producer, last_epoch) = if epoch > CLIENT_EPOCH_MAX {
-        (Producer { id: fresh, epoch: 0 }, former.map_or(-1, |former| former.epoch))
+        (Producer { epoch: 0, ..fresh }, former.map_or(-1, |former| former.epoch))
     } else {
         (Producer { epoch, ..present }, if is_repeated { known.last_epoch } else { former.map_or(-1, |former| former.epoch) })
     };
@@ -53,13 +55,12 @@ pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Produce
     Step { write: Some(next), answer: Ok(Answer::Producer(producer)) }
 }
 
-fn started(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Step {
-    let producer = Producer { id: producer_id, epoch: 0 };
+fn started(producer: Producer, timeout_ms: i32, now_ms: i64) -> Step {
     let transaction = Transaction {
         state: State::Empty,
         producer,
         last_epoch: -1,
-        previous_producer_id: producer_id,
+        previous_producer_id: producer.id,
         next_producer_id: -1,
         timeout_ms,
         partitions: BTreeMap::new(),

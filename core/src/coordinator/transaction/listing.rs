@@ -1,6 +1,7 @@
 //! Lists and describes transactions, as `kafka-transactions` shows them.
 //!
-//! Source: KIP-664, KIP-994 (duration), KIP-1152 (pattern); golden `txn-list-*`, `txn-describe-*`.
+//! Source: KIP-664, KIP-994 (duration), KIP-1152 (pattern). Tests compare with the recorded answers of a real Kafka: the cases
+//! `txn-list-*`, `txn-describe-*` in `tests/golden`.
 
 use super::transactions::Transactions;
 use super::{State, Transaction};

@@ -20,12 +20,14 @@
 //! | `end` | a transaction ends |
 //! | `listing` | lists and describes transactions |
 //!
-//! A transaction ends in two steps. The record `PrepareCommit` or `PrepareAbort` is the decision. When it is committed, the
-//! client has its answer, and the broker gets [`Answer::Ending`]: it writes a marker into each partition, and then asks
-//! [`Question::Ended`]. Until then, the client's next request gets CONCURRENT_TRANSACTIONS, and it asks again.
+//! A transaction ends in two steps. First the coordinator writes its decision, the record `PrepareCommit` or `PrepareAbort`. When
+//! that record is committed, the client gets its response, and the broker gets [`Answer::Ending`]. Then the broker writes a
+//! marker into each partition, and reports that with [`Question::Ended`]. Until then, the client's next request gets
+//! CONCURRENT_TRANSACTIONS, and the client retries.
 //!
-//! There are two versions of the protocol. Clients of the second one (KIP-890) add no partitions, because the partitions' leaders
-//! do it for them, and each end of a transaction gives them the next epoch. The version of the request tells them apart.
+//! There are two versions of the transaction protocol. Clients of the second one (KIP-890) add no partitions, because the
+//! partitions' leaders do it for them, and each end of a transaction gives them the next epoch. The version of the request tells
+//! them apart.
 //!
 //! Source: Kafka 4.3 `TransactionCoordinator`, `TransactionMetadata`, `TransactionStateManager`; KIP-98, 360, 890; answers of a
 //! real Kafka 4.3.1.

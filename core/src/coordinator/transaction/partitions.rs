@@ -2,7 +2,8 @@
 //!
 //! If one partition does not exist, no partition is added. A client adds the same partitions again after a lost answer.
 //!
-//! Source: KIP-98, KIP-890; golden `txn-add-*`, `txn-batch-*`.
+//! The behaviour follows KIP-98, KIP-890. Tests compare with the recorded answers of a real Kafka: the cases `txn-add-*`,
+//! `txn-batch-*` in `tests/golden`.
 
 use super::transactions::Step;
 use super::{Answer, NamedPartition, Producer, State, Transaction, TransactionVersion};

@@ -5,9 +5,9 @@
 //! value: version i16 = 1, then the fields of `TransactionLogValue`; none for a tombstone
 //! ```
 //!
-//! Version 0 is read, too. Two fields are Ottla's own, with tags that Kafka skips. `last_producer_epoch` lets a client repeat
-//! InitProducerId after the coordinator has moved. `log_ids` tells a deleted partition from one that this broker does not know
-//! yet.
+//! The coordinator also reads version 0 of these records. Ottla adds two tagged fields, which Kafka skips. `last_producer_epoch`
+//! lets a client repeat InitProducerId after the coordinator has moved. `log_ids` tells a deleted partition from one that this
+//! broker does not know yet.
 
 use super::transaction::{State, Transaction};
 use super::{NamedPartition, Producer, TransactionVersion};

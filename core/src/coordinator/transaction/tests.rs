@@ -1,5 +1,6 @@
-//! The answers to a transactional producer, in each state of its transaction. The first lines of `init`, `end` and `partitions`
-//! have the tables. `api/transaction_coordinator_tests.rs` compares the answers with those of a real Kafka.
+//! Tests the coordinator's answers to a transactional producer, in each state of its transaction. The module docs of `init`,
+//! `end` and `partitions` list the expected answers. `api/transaction_coordinator_tests.rs` compares the answers with those of a
+//! real Kafka.
 
 use super::rig::{ID, Rig, init, orders};
 use super::{Answer, CLIENT_EPOCH_MAX, End, Filter, Producer, Question, State, TransactionVersion, record};

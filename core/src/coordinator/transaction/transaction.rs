@@ -1,6 +1,6 @@
 //! [`Transaction`]: the state of one transactional id, as its last record says.
 //!
-//! Invariant: [`State::Empty`] and the complete states have no partitions.
+//! Invariant: a transaction has no partitions while its state is [`State::Empty`], `CompleteCommit` or `CompleteAbort`.
 
 use super::TransactionVersion;
 use crate::coordinator::Producer;

@@ -1,11 +1,10 @@
 //! [`Transactions`]: all transactional ids whose records are in one partition of `__transaction_state`.
 //!
-//! Each transactional id has one timer. Its meaning depends on the state: an open transaction times out, the broker is asked
-//! again for the markers of one that ends, and an id that no producer uses expires. So a timeout costs O(log n), and nothing is
-//! scanned. As in Kafka, timeouts are rounded up to the next check: see
-//! `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
+//! Each transactional id has one timer. When it fires, the coordinator aborts an open transaction, or has the markers of an
+//! ending transaction sent again, or expires an unused id. So a timeout costs O(log n), and nothing is scanned. As in Kafka,
+//! timeouts are rounded up to the next check: see `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
 
-use super::{Answer, Ask, Ending, Question, State, Transaction, end, init, listing, partitions, record};
+use super::{Answer, Ask, Ending, Producer, Question, State, Transaction, end, init, listing, partitions, record};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Decision, Timers};
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
@@ -68,11 +67,16 @@ impl Coordinator for Transactions {
         let (id, step) = match ask.question {
             Question::Init { transactional_id: id, timeout_ms, former } => {
                 let known = self.ids.get(&id);
-                let step = match ask.producer_id {
-                    Some(fresh) => init::init(known, timeout_ms, former, fresh, now_ms),
+                let mut step = match ask.producer_id {
+                    Some(id) => {
+                        init::init(known, timeout_ms, former, Producer { id, epoch: context.first_producer_epoch }, now_ms)
+                    }
                     None => Step::refuse(ErrorCode::CoordinatorLoadInProgress),
                 };
-                if step.write.as_ref().is_some_and(|next| next.state == State::PrepareAbort) {
+                if let Some(next) = step.write.as_mut().filter(|next| next.state == State::PrepareAbort) {
+                    if context.mutant.is(Mutant::EpochRaisedTwice) {
+                        next.producer.epoch = next.producer.epoch.wrapping_add(1);
+                    }
                     changes.push(CoordinatorChange::TransactionFenced { transactional_id: id.clone() });
                 }
                 (id, step)

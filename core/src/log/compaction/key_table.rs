@@ -1,9 +1,10 @@
 //! Maps each record key to its newest offset during a compaction. The table grows up to a fixed size.
 //!
-//! Knows keys only by a hash of 16 bytes with a secret salt, as Kafka does with MD5. Two keys with the same hash would be taken
-//! for one. That does not happen by accident, and no client knows the salt.
+//! The table knows keys only by a hash of 16 bytes with a secret salt, as Kafka does with MD5. Two keys with the same hash would
+//! be taken for one. That does not happen by accident, and no client knows the salt.
 //!
-//! If the keys do not fit, the caller takes only a [`Part`] of them. Source: Kafka `SkimpyOffsetMap`.
+//! If the keys do not fit into the table, the compaction handles only a [`Part`] of them in each pass. Source: Kafka
+//! `SkimpyOffsetMap`.
 
 use crate::ids::Offset;
 use std::hash::{DefaultHasher, Hasher};

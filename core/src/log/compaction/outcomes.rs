@@ -1,4 +1,4 @@
-//! The outcomes of the transactions in a part of a log, from the markers that end them.
+//! Finds out from the transaction markers which transactions in a part of a log were committed, and which were aborted.
 //!
 //! A transaction belongs to a producer, and a producer has one at a time. So its marker ends everything that the producer wrote
 //! since the marker before. Source: KIP-98, Kafka `CleanedTransactionMetadata`.

@@ -1,6 +1,6 @@
 //! Plans reads from the archive (the compacted, older part of a log), and plans the compaction that writes the next archive.
 //!
-//! Invariant: all records of the archive are before the first record of the live part.
+//! Invariant: all compacted records (the archive) come before the first uncompacted record.
 
 use super::ReplicaLog;
 use super::reading::{ReadPlan, Stretch};

@@ -22,9 +22,10 @@ impl ReplicaLog {
         let mut entries = Vec::new();
         let (mut at, mut index, mut offset) = (0, plan.first, plan.stretch.offset);
         let mut is_known = mutant.is(Mutant::PlaceNotChecked);
+        let trusts_no_ops = mutant.is(Mutant::NoOpNotChecked);
         loop {
             match Batch::parse_whole(&read[at..]) {
-                Ok(batch) if is_elsewhere(&plan.stretch, at, &batch, &mut is_known) => {
+                Ok(batch) if !(trusts_no_ops && batch.is_noop()) && is_elsewhere(&plan.stretch, at, &batch, &mut is_known) => {
                     let position = plan.position + at as u64;
                     return Err(format!("{:?} position {position}: another batch where entry {index} was written", plan.file));
                 }
@@ -46,7 +47,9 @@ impl ReplicaLog {
                     index.0 += 1;
                 }
                 // A read to the end of the segment ends with a whole batch.
-                Err(BatchError::Short(_)) if index > low && (at == read.len() || !plan.is_to_end) => return Ok(entries),
+                Err(BatchError::Short(_)) if index > low && (at == read.len() || !plan.is_to_end || trusts_no_ops) => {
+                    return Ok(entries);
+                }
                 Err(error) => {
                     let position = plan.position + at as u64;
                     return Err(format!("{:?} position {position}: {error:?} where entry {index} was written", plan.file));

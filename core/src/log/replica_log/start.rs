@@ -5,6 +5,7 @@ use crate::disk::FileName;
 use crate::ids::{Index, Offset};
 use crate::log::segment::Segment;
 use crate::log::{Archive, LogStart};
+use crate::mutant::Mutant;
 
 impl ReplicaLog {
     /// The new start of the log if consumers can read from `offset` on. The log begins with a segment, so it keeps the one that
@@ -48,7 +49,7 @@ impl ReplicaLog {
     ///
     /// Source: Kafka `UnifiedLog.deleteOldSegments`.
     #[must_use]
-    pub fn expired(&self, now_ms: i64, ms: i64, bytes: i64, end: Offset) -> Option<Offset> {
+    pub fn expired(&self, now_ms: i64, ms: i64, bytes: i64, end: Offset, mutant: Mutant) -> Option<Offset> {
         let mut excess = match u64::try_from(bytes) {
             Ok(bytes) => self.bytes().saturating_sub(bytes),
             Err(_) => 0,
@@ -67,7 +68,7 @@ impl ReplicaLog {
             }
             excess = excess.saturating_sub(length);
             // A segment without records moves nothing. If a compaction removed all records before it, their offsets stay valid.
-            if !is_empty {
+            if !is_empty || mutant.is(Mutant::EmptySegmentMovesStart) {
                 start = start.max(next);
             }
         }
@@ -87,6 +88,6 @@ mod tests {
         let start = LogStart { index: Index(8), base_offset: Offset(2), ..LogStart::BIRTH };
         let mut log = ReplicaLog::resumed(LogId(1), start, u64::MAX, 0);
         log.append(encode_private(PrivateKind::Noop, Offset(2), Term(4), &[]), &mut Vec::new());
-        assert_eq!(log.expired(0, -1, -1, Offset(2)), None);
+        assert_eq!(log.expired(0, -1, -1, Offset(2), Mutant::None), None);
     }
 }

@@ -1,8 +1,8 @@
 //! Reads the compacted part of a log (the *archive*) at startup, or while the broker copies it from another broker.
 //!
-//! All of it was durable before a record named it, so any damage is fatal. Startup reads the index files instead of the archived
-//! files, if they are there. It deletes archived files that no record names: a compaction left them behind, or was about to
-//! delete them.
+//! The compacted files were durable before the broker recorded their names, so any damage in them is fatal. At startup, the
+//! broker reads their index files instead, if those exist. It deletes compacted files that it has no record of: a compaction left
+//! them behind, or was about to delete them.
 
 use super::ScanStep;
 use super::repairs::Repairs;

@@ -1,15 +1,17 @@
 //! Compacts this replica's log when the leader requests it with a Compact entry in that log.
 //!
-//! Every replica compacts for itself. It handles the entries in the order of the log, each when it is committed and durable here:
-//! 1. The replica reads the log and writes new archived files in small steps (`log/compaction.rs`). Consumers and followers still
-//!    use the old files. At most [`APPENDS_MAX`] appends are not durable, because an fsync of a client may have to wait for them.
-//! 2. When all new files are durable, `start` records the new archive and the new start of the live part, with one record of the
-//!    meta log. Then it deletes the old files.
+//! Every replica compacts its own files. It handles the leader's Compact entries in the order of the log, each when it is
+//! committed and on this replica's disk:
+//! 1. The replica reads the log and writes the compacted files in small steps (`log/compaction.rs`). Consumers and followers
+//!    still use the old files. At most [`APPENDS_MAX`] of these writes wait for an fsync, because the fsync of a client's records
+//!    may have to wait for them.
+//! 2. When all new files are durable, the module `start` switches to them, with one record in the broker's file of Raft state
+//!    (the meta log). Then it deletes the old files.
 //!
-//! After a crash, an entry whose border is not the start of the live part yet is handled again. Startup has deleted the new files.
+//! If the broker crashes before it has switched to the new files, it deletes them at startup. Then it runs the compaction again.
 //!
-//! A replica that copies its leader's log does not compact: the copy has what the leader compacted, and the two must not write files
-//! with the same names. The names say which Compact entry made a file.
+//! A replica does not compact while it copies its leader's log. The copy already has the leader's compacted files, and a local
+//! compaction would write files with the same names. A file's name says which of the leader's orders to compact produced it.
 
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::{DiskAction, FileName};
@@ -193,7 +195,7 @@ impl RaftGroup {
             Place::Over => return self.end_compacting(round),
             Place::OnDisk(..) | Place::Away | Place::Removing(_) => return false,
         };
-        job.is_abandoned |= round.cleaner.is_out_of_room(now);
+        job.is_abandoned |= round.cleaner.is_out_of_room(now, round.config.mutant);
         let is_last = job.is_abandoned || compaction.is_over();
         if job.appends.len() >= if is_last { 1 } else { APPENDS_MAX } {
             return false;
@@ -220,7 +222,7 @@ impl RaftGroup {
             matches!(&step, CompactionStep::Read { file, .. } if file == open)
                 || matches!(&step, CompactionStep::Remove(files) if files.contains(open))
         };
-        if job.appends.values().any(is_used) {
+        if job.appends.values().any(is_used) && !round.config.mutant.is(Mutant::PassReadsEarly) {
             job.held = Some(step);
             return false;
         }

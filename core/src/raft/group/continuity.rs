@@ -1,7 +1,7 @@
 //! A follower drops entries from the leader if their offsets do not continue its log.
 //!
-//! Raft compares only terms and indexes. The log stops the process at an offset that is not the next one, so such an append must
-//! not get that far.
+//! Raft compares only the terms and indexes of entries, not their Kafka offsets. The log stops the broker if an appended batch
+//! does not begin at the next offset. So the follower must drop such entries before they reach the log.
 
 use super::RaftGroup;
 use crate::ids::{Index, Offset};

@@ -1,16 +1,17 @@
 //! Installs a snapshot on a follower whose next entry the leader has already deleted.
 //!
-//! The replica copies the leader's segments first and gives the snapshot to raft afterwards. Raft would forget its log at once,
-//! before there is anything to replace it. The steps are:
-//! 1. The leader sends a manifest, a list of segments. The replica asks for them in parts and writes them under the names of
-//!    copies. It checks each batch as at startup.
+//! The replica copies the leader's segments first and gives the snapshot to the Raft library afterwards. Otherwise the library
+//! would forget its log at once, before there is anything to replace it. The steps are:
+//! 1. The leader sends a manifest, a list of segments. The replica asks for them in parts and writes them under temporary names.
+//!    It checks each batch as at startup.
 //! 2. When all of it is durable, the replica gives the snapshot to raft. If raft takes it, the copy replaces the log in memory at
 //!    once.
-//! 3. The meta log records the install, and the host renames the files (see `log/meta_state.rs`). Raft's answers wait for that as
-//!    for any write.
+//! 3. The broker records the installation in its file of Raft state, and renames the files (see `log/meta_state.rs`). Raft's
+//!    answers wait for that as for any write.
 //!
-//! Copied entries are committed, so they stay valid under every leader. A later snapshot, also of another leader, continues with
-//! the segments that both have in common. The replica deletes the files of an unfinished copy after a while, and at startup.
+//! A follower copies only committed entries from its leader, so they stay valid under every leader. A later snapshot, also of
+//! another leader, continues with the segments that both have in common. The replica deletes the files of an unfinished copy
+//! after a while, and at startup.
 //!
 //! Source: Raft section 7. The follower fetches the snapshot itself, as in KIP-630 (`FetchSnapshot`).
 
@@ -21,6 +22,7 @@ use crate::limits::{SNAPSHOT_COPIES_MAX, SNAPSHOT_LEASE_MS, SNAPSHOT_PART_BYTES_
 use crate::log::{
     FileRange, Install, LogScan, LogStart, Manifest, MetaRecord, ProducerTable, ScanStep, Scanned, decode_producers,
 };
+use crate::mutant::Mutant;
 use crate::raft::MessageKind;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
@@ -215,6 +217,7 @@ impl RaftGroup {
         let commit = self.raw.raft.raft_log.committed;
         // Raft knows entries that arrived since the last visit. The log does not.
         let term = self.raw.raft.raft_log.term(commit).expect("what is committed is kept, or the entry before the start");
+        let term = if config.mutant.is(Mutant::SnapshotAsksLog) { self.log().term(Index(commit)).0 } else { term };
         let metadata = message.mut_snapshot().mut_metadata();
         (metadata.index, metadata.term) = (commit, term);
         metadata.set_conf_state(self.raw.raft.store().conf_state());
@@ -523,6 +526,9 @@ impl RaftGroup {
 
     /// Sends the messages about snapshots.
     pub(super) fn say(&mut self, round: &mut Round<'_>) {
+        if self.said.is_empty() {
+            return;
+        }
         for (to, name, message) in self.said.drain(..) {
             round.outbox.other(to, MessageKind::Copy.number(), message.encode(name));
         }

@@ -1,5 +1,5 @@
-//! Passes proposals, messages of peers, ticks and disk completions to raft. Sets the election timeout after every call (see
-//! `group.rs`).
+//! Passes proposals, messages of peers, timer ticks and disk completions to the Raft library. Sets the election timeout after
+//! every call (see `group.rs`).
 
 use super::{Pending, Proposal, ProposeError, Proposed, RaftGroup, Role};
 use crate::ids::{BrokerId, DiskId, Index};
@@ -135,7 +135,9 @@ impl RaftGroup {
         }
         let (is_rejected, index) = (message.reject, message.index);
         let is_accepted = self.raw.step(message).is_ok();
-        if let Some(waited) = candidate.filter(|_| self.raw.raft.vote != from.peer()) {
+        if let Some(waited) =
+            candidate.filter(|_| self.raw.raft.vote != from.peer() && !config.mutant.is(Mutant::RefusalResetsTimeout))
+        {
             self.raw.raft.election_elapsed = waited;
         }
         if is_led && self.is_leader() {
@@ -232,7 +234,7 @@ impl RaftGroup {
             return false;
         }
         self.retry += 1;
-        if self.is_only_voter() && self.has_followers() {
+        if self.is_only_voter() && self.has_followers() && !config.mutant.is(Mutant::OnlyVoterLeadsEarly) {
             self.elect_itself();
         } else {
             let _ = self.raw.campaign();
@@ -249,11 +251,13 @@ impl RaftGroup {
     }
 
     /// Every ten ticks, records how far the log is durable. Recovery then knows damage from a torn tail.
-    pub(crate) fn mark(&mut self, meta: &mut MetaLog) {
+    pub(crate) fn mark(&mut self, meta: &mut MetaLog, mutant: Mutant) {
         let durable = self.pipeline.durable();
         // Uses the commit index of the last visit, not raft's. Raft's may already include entries that will replace others when
         // the next visit truncates the log. A crash can keep this record and lose the one of the truncation.
-        let commit = self.shown_commit.min(durable);
+        let commit =
+            if mutant.is(Mutant::CommitMarkedEarly) { Index(self.raw.raft.raft_log.committed) } else { self.shown_commit };
+        let commit = commit.min(durable);
         if self.is_open && self.ticks.is_multiple_of(10) && (durable, commit) != self.marked {
             self.marked = (durable, commit);
             meta.record_lazily(&MetaRecord::Mark { log_id: self.id, durable, commit });

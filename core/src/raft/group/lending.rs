@@ -3,12 +3,12 @@
 //! The snapshot is a manifest, a list of segments. The follower copies the segments in parts, and meanwhile they are *on loan*:
 //! retention removes them from the log, but the broker deletes a file only when no loan needs it.
 //!
-//! Raft asks for a snapshot in the middle of sending appends and can't wait. So the group notes the request, asks the broker for
-//! the producer state, and lets raft ask again when the manifest is complete.
+//! The Raft library asks for a snapshot in the middle of sending appends and can't wait. So the group notes the request, asks the
+//! broker for the producer state, and lets raft ask again when the snapshot's list of segments is ready.
 //!
-//! Each request for a part renews the loan. Without requests the loan ends after [`SNAPSHOT_LEASE_MS`]; raft learns of the
-//! failure and starts again when the follower answers. A loan also ends with the leadership: the next leader sends its own
-//! snapshot.
+//! The leader keeps the segments of a snapshot as long as the follower keeps requesting parts of them. After
+//! [`SNAPSHOT_LEASE_MS`] without a request, the leader gives up this *loan*, and starts again when the follower answers. A loan
+//! also ends with the leadership: the next leader sends its own snapshot.
 
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::{DiskAction, FileName};
@@ -130,9 +130,10 @@ impl RaftGroup {
 
     /// Sends snapshots, reads requested parts, and ends loans.
     pub(super) fn lend(&mut self, round: &mut Round<'_>) {
-        let wanted = core::mem::take(&mut self.raw.raft.store().catchup.borrow_mut().snapshot_wanted);
+        while let Some(peer) = self.raw.raft.store().catchup.borrow_mut().snapshot_wanted.pop_first() {
+            self.lending.wanted.insert(peer);
+        }
         if self.is_leader() {
-            self.lending.wanted.extend(wanted);
             self.offer_snapshot(round);
         } else {
             self.lending.wanted.clear();

@@ -1,8 +1,8 @@
 //! A replica applies changes to the members of its Raft group, and rejects messages that those changes have made obsolete.
 //!
-//! Each raft message carries the sender's epoch of the members. Messages of leaders also name the replica that they are for, by
-//! the epoch in which it began. Both travel in fields that raft does not use in that kind of message, and are 0 until the members
-//! change. The rules:
+//! Each change of a partition's replicas or voters (its *members*) has an epoch, and each Raft message carries the sender's
+//! epoch. Messages of leaders also name the replica that they are for, by the epoch in which it began. Both travel in fields that
+//! raft does not use in that kind of message, and are 0 until the members change. The rules:
 //! - A replica does not vote for a candidate with older members.
 //! - A replica ignores messages from and for an earlier replica of the same broker.
 //! - A follower *confirms* members to its leader when they are on its disk, in the answers to heartbeats.
@@ -91,7 +91,8 @@ impl RaftGroup {
     pub(super) fn stand_in(&mut self, config: &ReplicasConfig) -> bool {
         let is_leaving = self.id == LogId::CONTROLLER && self.members.pending == Some(self.me) && !self.members.is_voter(self.me);
         let is_turn = self.ticks.is_multiple_of(config.raft.election_ticks as u64) && self.is_idle_on_disk();
-        let runs = is_leaving && is_turn && self.timeouts_without_leader(config) > Some(1);
+        let runs =
+            is_leaving && is_turn && self.timeouts_without_leader(config) > Some(1) && !config.mutant.is(Mutant::NoStandIn);
         if runs {
             let _ = self.raw.campaign();
             self.impose_timeout(config);
@@ -121,7 +122,8 @@ impl RaftGroup {
         let after = &self.members;
         let differing = |one: &Members, other: &Members| one.voters().filter(|voter| !other.is_voter(*voter)).count();
         let changes = differing(&before, after) + differing(after, &before);
-        let is_candidate = matches!(self.role(), Role::PreCandidate | Role::Candidate);
+        let is_candidate =
+            matches!(self.role(), Role::PreCandidate | Role::Candidate) && !config.mutant.is(Mutant::CandidateKeepsVotes);
         let must_resign = self.is_leader() && (changes > 1 || !after.is_voter(self.me));
         // Votes and acknowledgements from before must not make a majority of other voters.
         if after.term > self.term() || is_candidate || must_resign {
@@ -226,12 +228,14 @@ impl RaftGroup {
         if kind == MessageType::MsgHeartbeatResponse {
             contact.confirmed = contact.confirmed.max((Term(message.term), epoch));
         }
+        let is_silent = config.mutant.is(Mutant::LostReplicaSilent) && self.members.is_voter(self.me);
+        let is_stand_in = kind == MessageType::MsgRequestVote && !self.members.is_voter(from);
         if is_of_leader(kind) && message.term >= self.raw.raft.term {
             self.membership.led_at = self.ticks;
-        } else if kind == MessageType::MsgHeartbeat && !self.may_lead() {
+        } else if kind == MessageType::MsgHeartbeat && !self.may_lead() && !is_silent {
             // A learner or a lost replica does not run for leader, so only an answer tells the leader of its later term.
             self.answer_unasked(from, MessageType::MsgAppendResponse);
-        } else if kind == MessageType::MsgRequestVote && message.term < self.raw.raft.term && !self.members.is_voter(from) {
+        } else if is_stand_in && message.term < self.raw.raft.term && !config.mutant.is(Mutant::StandInNotTold) {
             // Nobody asks a stand-in for its vote, so only an answer tells it the current term.
             self.answer_unasked(from, MessageType::MsgAppendResponse);
         }

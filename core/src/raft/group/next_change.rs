@@ -1,13 +1,14 @@
 //! Chooses which replica of a partition should gain or lose its Raft vote next. A replica then requests that change from the
 //! controller.
 //!
-//! The leader gives the vote to learners that have caught up. It takes the vote from replicas that move away, and from dead ones
-//! as far as `min.insync.replicas` allows. After each change it waits until a majority of the new voters has the new members and
-//! all earlier entries, and then *settles* the change. If exactly half of the voters are dead, there is no leader. Then any
-//! other voter asks.
+//! The leader gives a vote to new replicas (*learners*) that have caught up. It takes the vote from replicas that move away, and
+//! from dead ones as far as `min.insync.replicas` allows. After each change, it waits until a majority of the new voters has
+//! stored the change and all earlier entries. Then it declares the change complete (it *settles* the change). If exactly half of
+//! the voters are dead, there is no leader, so any live voter asks the controller for the change.
 //!
-//! Only the settlement matters for safety. The other rules decide how available the partition is. Silence is counted in ticks, so
-//! that a broker does not take the others for dead after its own pause.
+//! Safety depends only on the rule that a change of voters is complete before the next one begins. The other rules decide how
+//! available the partition is. A broker measures the silence of other replicas in its own timer ticks, so that it does not take
+//! them for dead after its own pause.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Term};

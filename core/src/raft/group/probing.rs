@@ -1,19 +1,19 @@
 //! The leader detects that a follower has lost entries that the follower had already acknowledged.
 //!
-//! A follower acknowledges only fsynced entries, so within a term raft's `matched` never goes back. Some disks lose in a power
-//! cut what they reported as synced: after a failed fsync, with a write cache without a battery, or when a volume is restored to
-//! an earlier state. Raft 0.7 sends nothing to a follower that seems to have everything. So the follower would stay behind until
-//! the next write, and the leader would count it as a holder of records that it lacks.
+//! A follower acknowledges only fsynced entries, so the Raft library assumes that a follower never loses an acknowledged entry.
+//! Some disks lose in a power cut what they reported as synced: after a failed fsync, with a write cache without a battery, or
+//! when a volume is restored to an earlier state. Raft 0.7 sends nothing to a follower that seems to have everything. So the
+//! follower would stay behind until the next write, and the leader would count it as a holder of records that it lacks.
 //!
-//! Two rules prevent that:
+//! Two rules keep a leader from counting on entries that a follower has lost:
 //! - When a connection breaks or is restored, the leader no longer relies on the follower's acknowledgements (raft's state
-//!   *probe*). With the next answered heartbeat it sends one empty append after the last entry that the follower should have,
-//!   and repeats it until the follower answers. Heartbeats are spread over the groups, so 10,000 probes make no burst.
+//!   *probe*). With the next answered heartbeat it sends one empty append after the last entry that the follower should have, and
+//!   repeats it until the follower answers. Heartbeats are spread over the groups, so 10,000 probes make no burst.
 //! - A follower that rejects an append after an entry that it had acknowledged has lost the entry. The leader takes the
 //!   acknowledgement back, counts the follower as out of sync until it has caught up, and sends the missing entries.
 //!
-//! A delayed answer from before the acknowledgement looks the same. It costs one probe. Taking an acknowledgement back is always
-//! safe, because it can only delay a commit.
+//! A delayed rejection from before an acknowledgement looks as if the follower had lost the entry. That mistake only costs one
+//! extra message. Taking an acknowledgement back is always safe, because it can only delay a commit.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Index};

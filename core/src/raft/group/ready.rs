@@ -43,7 +43,9 @@ impl RaftGroup {
             self.say(round);
             self.tell_wish();
         }
-        round.events.extend(self.events.drain(..).map(|event| (self.id, event)));
+        if !self.events.is_empty() {
+            round.events.extend(self.events.drain(..).map(|event| (self.id, event)));
+        }
     }
 
     fn handle_readies(&mut self, round: &mut Round<'_>) {
@@ -110,7 +112,7 @@ impl RaftGroup {
             let ticket = self.tickets.pop_front().expect("looked at above");
             // After a truncation, the same entries may have come back and may still be on their way to the disk. So only a ticket
             // from after the truncation tells raft that they are durable.
-            if ticket.truncation == self.truncations || round.config.mutant.is(Mutant::EarlierSuffixCounted) {
+            if ticket.truncation == self.truncations {
                 number = Some(ticket.number);
             }
             self.send(ticket.messages, round);
@@ -137,7 +139,7 @@ impl RaftGroup {
                 let is_in_log = (log.first_index()..=log.last_index()).contains(&index);
                 !entry.data.is_empty() || (is_in_log && log.term(index).0 == entry.term && log.entry(index).is_some())
             };
-            if !message.entries.iter().all(is_here) {
+            if !message.entries.iter().all(is_here) && !round.config.mutant.is(Mutant::StaleEntriesSent) {
                 continue;
             }
             self.add_epochs(round.config, &mut message);
@@ -295,6 +297,9 @@ impl RaftGroup {
 
     fn start_catch_up_reads(&mut self, round: &mut Round<'_>) {
         let store = self.raw.raft.store();
+        if store.catchup.borrow().wanted.is_empty() {
+            return;
+        }
         let wanted = core::mem::take(&mut store.catchup.borrow_mut().wanted);
         if !self.is_leader() {
             return;

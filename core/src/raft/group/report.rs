@@ -1,5 +1,5 @@
-//! Reports a Raft group's changes to the broker after each visit (`ready.rs`): leadership, written and committed entries,
-//! commands.
+//! Reports a Raft group's changes to the broker after each pass over its pending work (`ready.rs`): leadership, written and
+//! committed entries, and metadata records.
 
 use super::{LogEvent, RaftGroup, Role, Round, Shown};
 use crate::ids::Index;
@@ -16,7 +16,9 @@ impl RaftGroup {
                 if leads {
                     let last = self.last_proposed();
                     self.lag.begin(self.members.brokers().filter(|broker| *broker != self.me), last, round.now.monotonic);
-                    self.members.learners().for_each(|learner| self.lag.forget(learner));
+                    if !round.config.mutant.is(Mutant::LaggingLearnerPromoted) {
+                        self.members.learners().for_each(|learner| self.lag.forget(learner));
+                    }
                     self.membership.covers = last;
                 }
             }

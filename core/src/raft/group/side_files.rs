@@ -1,7 +1,7 @@
 //! The files beside a log's segments: producer state as of an entry (`.producers`), and the index of a complete segment (`.idx`).
 //!
-//! Knows which of them exist or are being written. Does not know when one is needed: `start` writes them when the log start moves
-//! or a segment is complete, and `copying` writes the producer state that comes with a snapshot.
+//! This module tracks which of these files exist or are being written. Other modules decide when to write them: `start` does when
+//! the log start offset moves or a segment is complete, and `copying` writes the producer state that comes with a snapshot.
 
 use super::RaftGroup;
 use crate::disk::{DiskAction, FileName};

@@ -1,24 +1,27 @@
 //! Moves the log start offset: the leader decides, every replica records the decision, and then deletes segments.
 //!
-//! A new start takes these steps, and a crash between any two of them is safe:
-//! 1. The log start entry is committed.
-//! 2. If segments are to go, the producer state is written to a file of its own, because it must outlive them.
-//! 3. The meta log records the new start.
-//! 4. Consumers see the new start, and the host deletes the files. The next startup deletes files that a crash left behind.
+//! A replica moves its log start offset in these steps, and a crash between any two of them is safe:
+//! 1. Raft commits the leader's entry with the new offset.
+//! 2. If segments will be deleted, the replica writes the producer state to a separate file, because that state must outlive
+//!    them.
+//! 3. The broker records the new start in its file of Raft state (the meta log).
+//! 4. Consumers see the new start, and the broker deletes the files. The next startup deletes files that a crash left behind.
 //!
-//! A compaction moves the start of the live part in the same way (see `compacting`). The record then also has the new archive.
+//! A compaction replaces old segments with the same steps (see `compacting`). The broker's record of the new start then also
+//! lists the compacted files.
 //!
-//! When a segment is complete and committed, the group also writes the segment's index and the producer state to files. Startup
-//! then reads those instead of the segment. The group waits until the meta log has every log start entry up to the end of the
-//! segment.
+//! When a segment is complete and committed, the replica also writes the segment's index and the producer state to files. At
+//! startup, the broker reads those instead of the segment. The replica writes them only after it has durably recorded every
+//! change of the log start offset in that segment.
 //!
-//! In the controller's group, a snapshot of the cluster's state takes the place of the producer state, and no leader proposes a
-//! start. The group writes a snapshot whenever a segment is complete, and then deletes all segments before that one. The complete
-//! segment stays, so that a follower that is a little behind needs no snapshot.
+//! In the controller's log, a snapshot of the cluster's metadata takes the place of the producer state, and the leader does not
+//! move the log start. Each replica writes a snapshot whenever a segment is complete, and then deletes all segments before that
+//! one. The complete segment stays, so that a follower that is a little behind needs no snapshot.
 //!
-//! The leader does not wait for followers that still lack deleted entries. They get a snapshot.
+//! The leader deletes old segments even if a follower still lacks their entries. Such a follower catches up from a snapshot.
 //!
-//! Source: KIP-107. The file with the producer state is Kafka's `.snapshot`, which also outlives its segments (KAFKA-7190).
+//! The behaviour follows KIP-107. The file with the producer state is Kafka's `.snapshot`, which also outlives its segments
+//! (KAFKA-7190).
 
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::FileName;

@@ -1,19 +1,21 @@
 //! Replaces a dead leader at once. The kernel closes the connections of a dead process, so its followers need not wait for an
 //! election timeout.
 //!
-//! A follower that loses the connection to its leader has a *vacancy*: it asks for pre-votes, and it grants them although it has
-//! just heard from the leader. Other replicas still ignore such requests. So a term ends only if a majority lost the leader.
-//! - The followers take turns, [`TURN_MS`] apart, in an order that differs from log to log. So they share the dead broker's logs.
+//! A follower that loses the connection to its leader considers the leadership *vacant*. It starts Raft's trial election
+//! (pre-vote), and supports other candidates although it has just heard from the leader. Other replicas still ignore such
+//! requests. So a term ends only if a majority lost the leader.
+//! - The followers take turns, [`TURN_MS`] apart, in an order that differs from log to log. So they share the leaderships of the
+//!   dead broker.
 //! - If two ask at the same time, one withdraws. Otherwise each would vote for itself, and both would wait for a timeout.
 //! - A follower with a write in progress asks as soon as that write is durable.
-//! - Messages of the leader do not end the vacancy: a dead process's last frames may arrive after its connection broke.
-//!   They can make a follower refuse the vote that it promised. Then it runs itself.
+//! - Messages of the leader do not end the vacancy: a dead process's last frames may arrive after its connection broke. They can
+//!   make a follower refuse the vote that it promised. Then that follower runs for leader itself.
 //!
-//! A paused process or a dead machine closes no connection. So a vacancy also begins after the shortest election timeout without a
-//! message of the leader. Any such message ends that one.
+//! A paused process or a dead machine closes no connection. So a follower also considers the leadership vacant when it has not
+//! heard from the leader for the shortest election timeout. In that case, any message of the leader ends the vacancy.
 //!
-//! The vacancy ends with a new leader, when the old one connects again, or after an election timeout. It changes only when
-//! replicas ask for votes and when they listen, never who may win.
+//! A follower stops treating the leadership as vacant when it learns of a new leader, when the old one connects again, or after
+//! an election timeout. A vacancy only changes the timing of elections, never which replica may win.
 //!
 //! Source: Raft thesis 9.6; `core/decisions/2026-12-25-a-dead-leader-is-replaced-at-once.md`.
 

@@ -1,8 +1,8 @@
 //! Creates a replica on this broker: records it in the local file of Raft state (the *meta log*), creates its folder, and
 //! initializes Raft.
 //!
-//! A group begins in a term without a vote, and its first leader has the next term. That first term is [`Term::BIRTH`]. It is
-//! higher if clients know leader epochs of an earlier partition with the same name.
+//! A new Raft group begins in the term [`Term::BIRTH`], in which no replica has voted. Its first leader has the next term. The
+//! group begins in a higher term if clients know leader epochs of an earlier partition with the same name.
 
 use super::Replicas;
 use crate::disk::DiskAction;

@@ -1,8 +1,10 @@
 //! Replicas whose data folder has failed. To the other brokers, such a replica is like one on a broker that is down.
 //!
-//! The meta log keeps its members, term and vote, so it continues at the next start if the folder is back. If the operator gives the
-//! folder up, the replica begins again like one of a broker that lost its disk (`raft/recalls.rs`):
-//! 1. It tells the controller, until the members have a newer epoch. That voids the requests of the lost replica.
+//! The broker keeps the replica set, Raft term and vote of an offline replica in its first data folder. So the replica continues
+//! at the next start if its folder is back. If the operator gives the folder up, the replica begins again like one of a broker
+//! that lost its disk (`raft/recalls.rs`):
+//! 1. It reports the loss to the controller, until the replica set has a newer epoch. That voids its requests from before the
+//!    loss.
 //! 2. It records that its log is empty.
 //! 3. When that record is durable, it gets a new folder. In the other order, a crash would leave a log that looks damaged.
 

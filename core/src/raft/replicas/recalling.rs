@@ -129,7 +129,7 @@ impl Replicas {
         let lost_term = if begins_anew { Some(Term::BIRTH) } else { self.lost_term };
         let Some(lost_term) = lost_term.filter(|_| group.is_made()) else { return };
         let before = group.promises();
-        if before == Promises::Known {
+        if before == Promises::Known && !self.config.mutant.is(Mutant::LateRecallTaken) {
             // The replica caught up while it was asking again.
             return;
         }

@@ -1,5 +1,5 @@
 //! Removes replicas. The broker deletes a replica's folder when no disk operation uses it any more. It remembers the removal as
-//! long as a command of the controller's log could create the replica again.
+//! long as a record of the metadata log could create the replica again.
 
 use super::Replicas;
 use crate::disk::DiskAction;
@@ -108,6 +108,9 @@ impl Replicas {
     /// Forgets removed groups that no command can create again. Startup applies the commands of the controller's log after the
     /// last recorded snapshot, and the snapshot itself does not contain the groups.
     pub(super) fn forget_removed(&mut self) {
+        if self.covered.is_none() {
+            return;
+        }
         let recorded = self.groups.get(&LogId::CONTROLLER).and_then(RaftGroup::snapshot_recorded);
         if let Some((_, groups)) = self.covered.take_if(|(index, _)| recorded.is_some_and(|recorded| *index <= recorded)) {
             // While the folder exists, the record has to stay: without it the next startup would not delete the folder.

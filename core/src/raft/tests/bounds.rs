@@ -1,4 +1,5 @@
-//! The bounds of snapshots and of unsynced appends: each test reaches one. A single replica, whose peers are played by the test.
+//! Tests the limits of snapshots, and of appends that are not fsynced yet. Each test drives one replica to a limit, and plays the
+//! other replicas itself.
 
 use super::cluster::GROUP;
 use super::sending::{Alone, NOW, OTHER, PEER, answer, message, vote};
@@ -296,6 +297,7 @@ fn with_two_logs() -> Alone {
 const NEXT_GROUP: LogId = LogId(8);
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_follower_with_a_stalled_disk_bounds_its_memory_and_pauses_the_leader() {
     let mut alone = with_two_logs();
     let append = |index: u64| {

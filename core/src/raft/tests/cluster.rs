@@ -1,8 +1,8 @@
-//! A cluster in memory. Disks lose what was not fsynced, messages get lost and overtake each other, and brokers crash at any
-//! time.
+//! A cluster in memory, for tests of the replication. Disks lose what was not fsynced, messages get lost and overtake each other,
+//! and brokers crash at any time.
 //!
-//! Checks after every round: each term has one leader per group, replicas with the same commit index have the same log, and
-//! acknowledged entries are never truncated.
+//! After every step, the test cluster checks three things: each term of a Raft group has one leader, replicas with the same
+//! commit index have the same log, and acknowledged entries are never truncated.
 
 use super::mem_disk::MemDisk;
 use crate::disk::{DiskAction, DiskDone, DiskOp, FileName};

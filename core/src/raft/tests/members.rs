@@ -1,4 +1,4 @@
-//! Replicas take over new members. The tests play the controller.
+//! Tests how replicas apply a changed replica set. The tests play the controller.
 
 use super::cluster::{Cluster, GROUP};
 use crate::disk::DiskAction;

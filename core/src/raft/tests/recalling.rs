@@ -1,4 +1,4 @@
-//! A broker that lost its disk comes back without breaking a vote or an acknowledgement that it had given.
+//! Tests that a broker that lost its disk comes back without breaking a vote or an acknowledgement that it had given.
 
 use super::cluster::{Cluster, GROUP};
 use super::stories::write;
@@ -66,6 +66,7 @@ fn with_one_behind_and_one_wiped(seed: u64, mutant: Mutant) -> (Cluster, usize, 
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_broker_that_lost_its_disk_comes_back_whole() {
     for (seed, brokers) in (0..24).zip([3, 2, 3, 5].into_iter().cycle()) {
         let mut cluster = Cluster::new(seed, brokers, Mutant::None);
@@ -93,6 +94,7 @@ fn a_broker_that_lost_its_disk_comes_back_whole() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_replica_without_its_promises_waits_for_all_other_voters() {
     for seed in 0..12 {
         let (mut cluster, leader, behind, wiped) = with_one_behind_and_one_wiped(seed, Mutant::None);

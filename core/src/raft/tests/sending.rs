@@ -1,7 +1,7 @@
-//! Messages that a replica sends are still true when they leave, and stay within their bounds. Also: when a replica runs for
-//! leader.
+//! Tests that the messages of a replica are still true when they leave, and stay within their limits. Also tests when a replica
+//! runs for leader.
 //!
-//! There is one replica. The test plays its two peers and decides when the disk completes an operation.
+//! Each test runs one replica. It plays the other two replicas, and decides when the disk completes an operation.
 
 use super::cluster::GROUP;
 use crate::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};

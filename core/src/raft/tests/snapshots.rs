@@ -1,4 +1,4 @@
-//! A follower whose next entry the leader has deleted gets a snapshot.
+//! Tests that a follower gets a snapshot if the leader has deleted the next entry that it needs.
 
 use super::cluster::{Cluster, GROUP};
 use super::stories::{chaos_with, write};
@@ -38,6 +38,7 @@ fn delete(cluster: &mut Cluster, leader: usize, end: Offset) {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn a_follower_behind_the_log_start_catches_up_from_a_snapshot() {
     for seed in 0..10 {
         let (mut cluster, behind, _) = with_one_behind(seed);

@@ -1,4 +1,4 @@
-//! The promises of the engine, one test each.
+//! Tests the guarantees of the replication engine, with one test for each.
 
 use super::cluster::{Cluster, GROUP};
 use crate::disk::FileName;
@@ -153,6 +153,7 @@ fn log_starts_never_go_back_in_chaos() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn the_same_seed_gives_the_same_trace() {
     for seed in [5, 6] {
         let (first, second) = (chaos(seed, Mutant::None, 20_000), chaos(seed, Mutant::None, 20_000));
@@ -192,6 +193,7 @@ fn assert_same_records(one: &RecordRun, other: &RecordRun) {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn records_come_back_as_they_were_written_from_memory_and_disk() {
     let mut cluster = Cluster::new(9, 1, Mutant::None);
     write(&mut cluster, 60);

@@ -1,4 +1,4 @@
-//! Terms that are too high for any election, in another broker's frames and in the data folder.
+//! Tests Raft terms that are too high for any election, in messages from another broker and in the data folder.
 
 use super::cluster::GROUP;
 use super::sending::{Alone, NOW, OTHER, PEER, config, message};

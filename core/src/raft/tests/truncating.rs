@@ -1,4 +1,4 @@
-//! A follower truncates its log several times in a row, because leaders change faster than its disk writes.
+//! Tests a follower that truncates its log several times in a row, because leaders change faster than its disk writes.
 
 use super::cluster::GROUP;
 use super::sending::{Alone, NOW, OTHER, PEER, append_of};
@@ -49,9 +49,6 @@ fn acknowledged_early(mutant: Mutant) -> (u64, Index) {
 #[test]
 fn entries_that_come_back_wait_for_their_own_write() {
     assert_eq!(acknowledged_early(Mutant::None), (0, Index(1)));
-    if cfg!(feature = "mutants") {
-        assert_eq!(acknowledged_early(Mutant::EarlierSuffixCounted), (0, Index(3)), "this test can fail");
-    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Followers replace a leader whose connections broke, without waiting for an election timeout. Here network and disks take no
-//! time, so the tests count only the time that replicas wait.
+//! Tests that followers replace a leader whose connections broke, without waiting for an election timeout. Here network and disks
+//! take no time, so the tests count only the time that replicas wait.
 
 use super::cluster::Cluster;
 use crate::ids::{BrokerId, Term};

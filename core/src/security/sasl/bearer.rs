@@ -1,4 +1,4 @@
-//! [`BearerValidator`]: the messages of OAUTHBEARER. The host decides whether a token is valid.
+//! [`BearerValidator`]: the messages of OAUTHBEARER. The server's OAuth code decides whether a token is valid.
 //!
 //! ```text
 //! | n, | a=authorization id, or nothing | , | 0x01 | auth=Bearer TOKEN | 0x01 | name=value 0x01, any number | 0x01 |

@@ -1,7 +1,8 @@
 //! [`Decoys`]: invents the SCRAM salt and iterations of an unknown user, so that a stranger can't find out which users exist.
 //!
-//! A decoy has the shape of one of the real credentials. It depends only on a secret key, the name, and the set of these shapes.
-//! Kafka differs: it refuses an unknown user one message earlier than a wrong password.
+//! An invented credential (a *decoy*) looks like one of the real ones. It depends only on a secret key, the user name, and the
+//! shapes of the real credentials. Kafka reveals which users exist: it refuses an unknown user one message earlier than a wrong
+//! password.
 
 use crate::limits::SCRAM_SHAPES_MAX;
 use crate::random::keyed;

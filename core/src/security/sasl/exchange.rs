@@ -1,6 +1,7 @@
-//! [`Exchange`]: the messages of one mechanism, from the client's first one to the broker's decision.
+//! [`Exchange`]: the messages of one SASL mechanism, from the client's first one to the broker's decision.
 //!
-//! It knows neither Kafka's requests nor earlier logins of the connection.
+//! An exchange sees only the SASL messages. It knows neither the Kafka requests that carry them nor earlier logins of the
+//! connection.
 
 use super::scram_server::Challenged;
 use super::{Keyring, Method, bearer};

@@ -1,7 +1,7 @@
 //! [`Keyring`]: the SCRAM credentials of users and delegation tokens at one moment. All threads with connections share it.
 //!
-//! The credential of a token follows from its password, which takes milliseconds. The keyring derives it at the first login, and
-//! keeps it as long as the token exists.
+//! Deriving the SCRAM credential of a delegation token from its password takes milliseconds. So the keyring derives it at the
+//! first login, and keeps it as long as the token exists.
 
 use super::decoy::Decoys;
 use super::scram_text::to_base64;

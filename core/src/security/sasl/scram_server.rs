@@ -7,7 +7,8 @@
 //! broker: v=SIGNATURE
 //! ```
 //!
-//! An unknown user gets a decoy, and fails at the proof as a wrong password does.
+//! An unknown user gets an invented salt and iteration count. The login then fails at the client's proof, as it does with a wrong
+//! password.
 //!
 //! Source: RFC 5802; KIP-48 for `tokenauth`. librdkafka before 2.6.1 writes CLIENT_NONCE before NONCE in its last message. Kafka 4 refuses
 //! that, and Kafka 3.9 accepts any prefix. Ottla accepts this one prefix: the proof still covers the broker's random text.

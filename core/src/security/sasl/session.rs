@@ -4,7 +4,8 @@
 //! ApiVersions, optional ─► SaslHandshake ─► messages of the mechanism ─► logged in ─► SaslHandshake again (KIP-368)
 //! ```
 //!
-//! After version 1 of the handshake, each message is a SaslAuthenticate request. After version 0, it is a bare frame.
+//! After version 1 of SaslHandshake, the client sends each SASL message in a SaslAuthenticate request. After version 0, it sends
+//! the messages without a Kafka header.
 //! - Before the first login, only ApiVersions passes, at most [`SASL_API_VERSIONS_MAX`] times. The session decodes no other body.
 //! - No request passes during a later login, after a failure, or after the session has expired.
 //! - A later login has the mechanism and the principal of the first one.

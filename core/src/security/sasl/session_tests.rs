@@ -1,4 +1,4 @@
-//! A session lets a client in only with the proof, and answers as Kafka does.
+//! Tests that a SASL login succeeds only if the client proves who it is, and that the broker answers as Kafka does.
 
 use super::scram_text::{to_base64, xor};
 use super::*;

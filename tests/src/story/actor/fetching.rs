@@ -1,4 +1,4 @@
-//! Commands of a story that read records, and what consumers make of the batches.
+//! Commands of a story that read records, and the code that decodes the fetched batches as consumers do.
 
 use super::{Actor, Lines, PATIENCE_MS, error_name, hint, silent};
 use crate::story::Command;

@@ -1,7 +1,7 @@
 //! Commands of a story about consumer groups: their members, their partitions and their committed offsets.
 //!
-//! Requests to a group go to its coordinator. As in Kafka's clients, the answer that there is none at the moment leads to another
-//! attempt.
+//! Requests to a group go to its coordinator. As in Kafka's clients, a client retries if the group has no coordinator at the
+//! moment.
 
 use super::fetching::{Fetched, Isolation, fetched};
 use super::time::{TICK_MS, millis};

@@ -1,4 +1,4 @@
-//! Time in a story: it passes while a command waits, and the consumers act meanwhile.
+//! Advances the simulated time of a story. Time passes while a command waits, and the consumers act meanwhile.
 
 use super::{Actor, Lines};
 use crate::story::Command;

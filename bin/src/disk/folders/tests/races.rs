@@ -1,4 +1,5 @@
-//! Changes, failures and new orders that meet one step of a move from folder 1 to folder 2.
+//! Tests the move of a log from data folder 1 to data folder 2, while the log changes, a folder fails or another move is
+//! requested at each step.
 
 use super::*;
 use crate::disk::flush::{Flusher, Syncs};

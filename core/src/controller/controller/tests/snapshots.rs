@@ -1,4 +1,4 @@
-//! A broker that takes over a snapshot of the cluster's state.
+//! Tests a broker that installs a snapshot of the cluster's metadata.
 
 use super::*;
 

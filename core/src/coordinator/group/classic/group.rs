@@ -1,10 +1,13 @@
 //! [`ClassicGroup`]: the members of a group, its leader, its generation, and its protocol.
 //!
-//! Does not know requests and timers. `rebalance` leads the group from one state to the next.
+//! This struct only holds the group's state, and handles neither requests nor timers. The module `rebalance` takes the group from
+//! one state to the next.
 //!
-//! Invariants: `ready` is the number of members that are ready; `supporters` counts the members of each protocol; `instances` has
-//! every static member; the leader is a member, unless there is none; a pending id belongs to no member. No method takes more
-//! than O(log n), unless it says so.
+//! Invariants of a classic group:
+//! - `ready` counts the members that are ready, and `supporters` counts the members that support each protocol.
+//! - `instances` has every static member.
+//! - The group's leader, if it has one, is a member. A pending member id belongs to no member yet.
+//! - No method takes more than O(log n) time for n members, unless it says so.
 
 use super::member::Member;
 use crate::limits::{CLASSIC_GROUP_BYTES_MAX, CLASSIC_MEMBERS_MAX};

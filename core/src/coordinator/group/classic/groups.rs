@@ -1,8 +1,9 @@
 //! [`ClassicGroups`]: the groups of the classic protocol that have members, or that clients are joining.
 //!
-//! The broker drops them when it loses the leadership. A group without members has only its record.
+//! The broker drops this in-memory state when it stops being the coordinator. A group without members exists only as its record
+//! in `__consumer_offsets`.
 //!
-//! Invariant: the list of waiting clients has exactly those that a member knows.
+//! Invariant: the list of waiting clients has exactly the JoinGroup and SyncGroup requests that wait at some member.
 
 use super::super::Turn;
 use super::super::groups::Timer;

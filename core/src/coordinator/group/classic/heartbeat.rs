@@ -1,6 +1,6 @@
 //! Heartbeats, commits and session timeouts: whether a member is alive, and whether it belongs to the present generation.
 //!
-//! A heartbeat costs O(log n).
+//! The coordinator handles a heartbeat in O(log n) time, for n members.
 
 use super::super::{Answer, Turn};
 use super::group::{ClassicGroup, State};

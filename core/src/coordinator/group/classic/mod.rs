@@ -21,8 +21,8 @@
 //! | `rebalance` | from one generation to the next |
 //! | `snapshot` | the group as the record says, and as DescribeGroups shows it |
 //!
-//! A generation is in the log as soon as its leader has assigned. A new coordinator continues from that record: members of a
-//! later generation join again.
+//! The coordinator writes each generation of a group to `__consumer_offsets` as soon as the group's leader has assigned the
+//! partitions. A new coordinator continues from that record. Members that were already in a later generation join again.
 //!
 //! Source: Kafka `GroupMetadataManager`, `ClassicGroup`; KIP-134, 345, 389, 394, 559, 814; answers of a real Kafka 4.3.1.
 

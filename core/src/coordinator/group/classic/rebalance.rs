@@ -5,10 +5,10 @@
 //!    not join are removed, except static ones. The next generation begins, and each member gets its leader.
 //! 3. `sync`: the leader assigns, and the group is stable. Members that do not sync within the rebalance timeout are removed.
 //!
-//! An empty group waits `group.initial.rebalance.delay.ms` for more members, and again as long as more arrive, but no longer than
-//! the rebalance timeout.
+//! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members, and
+//! again as long as more arrive, but no longer than the rebalance timeout.
 //!
-//! A rebalance of n members costs O(n log n) altogether: each step above looks at all members once.
+//! A rebalance of n members costs O(n log n) altogether: each of its three steps looks at all members once.
 
 use super::super::Turn;
 use super::group::{ClassicGroup, Phase, State};

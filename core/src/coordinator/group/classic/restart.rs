@@ -1,6 +1,7 @@
 //! A static member joins again without its member id: its process was restarted (KIP-345).
 //!
-//! It gets a new member id, and the old one is fenced. In a stable group it keeps its assignment, and the others notice nothing.
+//! The restarted static member gets a new member id, and the old one is fenced. In a stable group it keeps its assignment, and
+//! the others notice nothing.
 
 use super::group::{ClassicGroup, State};
 use super::member::Member;

@@ -1,6 +1,7 @@
 //! SyncGroup: the group leader sends the assignments to the coordinator, and each member receives its own.
 //!
-//! All answers wait until the record of the generation is committed, so that no later coordinator knows another assignment.
+//! All SyncGroup responses wait until the record of the generation is committed, so that no later coordinator knows another
+//! assignment.
 
 use super::super::{Answer, Client, Turn};
 use super::group::{ClassicGroup, State};

@@ -1,7 +1,8 @@
 //! [`GroupTurn`] collects the responses, timers and records that result from one decision of the coordinator about a classic
 //! group.
 //!
-//! Keeps a list of the clients that wait, so that a client that disconnects costs no search.
+//! The coordinator keeps a list of the clients that wait for a response. So when a client disconnects, it need not search all
+//! members.
 
 use super::super::groups::Timer;
 use super::super::{Answer, Record, Turn};

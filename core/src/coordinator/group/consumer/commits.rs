@@ -1,7 +1,8 @@
 //! Checks whether a member of a consumer group may commit or fetch offsets.
 //!
-//! A member commits with its epoch. A commit on its way while the member gets the next epoch counts for partitions that the
-//! member has had since before (KIP-1251). Without that, a rebalance would fail the commits of all members.
+//! A member sends its epoch with each commit. If the member gets the next epoch while a commit is on its way, the coordinator
+//! still accepts that commit for the partitions that the member already had (KIP-1251). Otherwise a rebalance would make the
+//! commits of all members fail.
 //!
 //! Source: Kafka `ConsumerGroup.validateOffsetCommit`, `validateOffsetFetch`.
 

@@ -1,10 +1,11 @@
-//! Groups change their protocol while they run (KIP-848), as far as `group.consumer.migration.policy` allows it.
+//! Converts a running group between the classic protocol and the consumer protocol (KIP-848), if
+//! `group.consumer.migration.policy` allows it.
 //!
 //! - Upgrade: a consumer joins a group of the classic protocol with the consumer protocol. The other members keep their
 //!   partitions, and stay with the classic protocol: see `mixed`.
 //! - Downgrade: the last member with the consumer protocol leaves. The others join again, and one of them assigns.
 //!
-//! A group without members has no protocol: the next member decides.
+//! A group without members has no protocol. It takes the protocol of the next member that joins.
 //!
 //! Source: Kafka `GroupMetadataManager.convertToConsumerGroup`, `convertToClassicGroup`.
 

@@ -1,6 +1,7 @@
 //! The coordinator removes a member that leaves the group, or whose session timeout or rebalance timeout expires.
 //!
-//! Their partitions are free at once. The group gets a new epoch, and the next heartbeat of a member makes a new assignment.
+//! The partitions of a removed member are free at once. The group gets a new epoch, and the next heartbeat of a member makes a
+//! new assignment.
 
 use super::group::ConsumerGroup;
 use super::member::{LEAVES_FOR_A_WHILE, Member, Progress};

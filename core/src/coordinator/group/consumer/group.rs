@@ -5,10 +5,10 @@
 //! subscriptions, topics ─► group epoch ─► target assignment, with its epoch ─► members, each with an epoch ≤ that
 //! ```
 //!
-//! Only [`ConsumerGroup::replay`] changes it. Records may come from anyone with the right permissions, and compaction removes old
-//! ones, so records of one member come in any order. One that makes no sense changes nothing.
+//! Only [`ConsumerGroup::replay`] changes the group. Any client with the right permissions may write records, and compaction
+//! removes old ones. So the records of one member may come in any order. The group ignores a record that makes no sense.
 //!
-//! Invariant: the group knows for each partition how many members hold it. `reconcile` keeps that at most one.
+//! Invariant: the group knows for each partition how many members hold it. The module `reconcile` ensures that at most one does.
 
 use super::member::{Member, Progress};
 use super::partitions::Partitions;

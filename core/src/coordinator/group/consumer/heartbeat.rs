@@ -7,7 +7,8 @@
 //! | -1 | leaves |
 //! | -2 | is static, leaves, and will be back within its session timeout |
 //!
-//! The answer has the assignment only if it has changed, or if the request has all fields.
+//! The heartbeat response has the member's assignment only if it has changed, or if the member sent a full heartbeat with all
+//! fields.
 //!
 //! Source: Kafka `GroupCoordinatorService` for the checks of requests, `GroupMetadataManager` for the rest.
 

@@ -1,8 +1,8 @@
 //! Finds the topics that match the regular expressions of a group.
 //!
-//! A search starts when a member brings a new regular expression, or when the cluster has new topics. It examines some topics at
-//! a time, so that no client waits for all of them. The group gets a new epoch in the same batch as the changed
-//! topics of a regular expression: the next coordinator would not know that one is missing.
+//! The coordinator searches for matching topics when a member subscribes with a new regular expression, or when the cluster has
+//! new topics. It examines a few topics at a time, so that no client waits for the whole search. It writes the new matches and
+//! the group's new epoch in one batch. Otherwise, after a crash, the next coordinator would not know that the epoch is missing.
 //!
 //! Source: Kafka `GroupMetadataManager.maybeUpdateRegularExpressions`, which searches in a thread of its own.
 

@@ -1,7 +1,8 @@
 //! Notices when the topics of a group change: new ones, deleted ones, more partitions, other racks.
 //!
-//! [`hash_of`] sums up the topics of a group. The records have it, so that a new coordinator knows whether something has changed.
-//! Computing it takes time for each partition, so the coordinator does so only after the [`Revision`] of the cluster has changed.
+//! [`hash_of`] computes a hash over the metadata of a group's topics. The group's records contain it, so that a new coordinator
+//! knows whether the topics have changed. The hash takes time for each partition, so the coordinator computes it only after the
+//! cluster's metadata has a new [`Revision`].
 //!
 //! Source: Kafka `Utils.computeGroupHash` (KIP-1101). The hash is the same as Kafka's.
 

@@ -1,8 +1,9 @@
-//! Members with the classic protocol in a group of the consumer protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
+//! Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup from members that use the classic protocol in a group of the consumer
+//! protocol (KIP-848).
 //!
-//! To such a member the coordinator looks like a leader that assigns at once. JoinGroup gives it an epoch as its generation, and
-//! SyncGroup the partitions. When it has to give up partitions or may get others, a heartbeat tells it to join again. Its next
-//! JoinGroup names the partitions that it still has.
+//! To a classic member of such a group, the coordinator acts like a group leader that assigns at once. JoinGroup gives it an
+//! epoch as its generation, and SyncGroup the partitions. When it has to give up partitions or may get others, a heartbeat tells
+//! it to join again. Its next JoinGroup names the partitions that it still has.
 //!
 //! Source: Kafka `GroupMetadataManager.classicGroupJoinToConsumerGroup` and its neighbours.
 

@@ -7,7 +7,8 @@
 //!   └───────────────── all partitions are free ──────┴───────┘
 //! ```
 //!
-//! 1. The member gives up what is not in its target. It keeps its epoch until a heartbeat names its partitions without these.
+//! 1. The member gives up the partitions that are not in its target assignment. It keeps its epoch until its heartbeat confirms
+//!    that.
 //! 2. Then it gets the epoch of the target, and all partitions of the target that no other member holds.
 //! 3. It gets the others as soon as they are free.
 //!

@@ -1,9 +1,9 @@
 //! [`Subscriptions`]: the topics that the members of a group want to read, by name and by regular expression.
 //!
-//! Members mostly have equal subscriptions, so the group has each one once. It also has the topics that each regular expression
-//! matched when the coordinator last looked (`matching` does).
+//! Members mostly have equal subscriptions, so the group stores each distinct subscription once. It also stores the topics that
+//! each regular expression matched when the coordinator last looked (see `matching`).
 //!
-//! Does not know which topics exist.
+//! The subscriptions may name topics that do not exist. This file does not check that.
 
 use crate::protocol::Text;
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! Members of the consumer protocol against the coordinator, through its whole runtime.
+//! Tests members of the consumer protocol (KIP-848) against the real group coordinator, including the code that loads and writes
+//! its records.
 
 use super::group::ConsumerGroup;
 use crate::coordinator::group::rig::Rig;

@@ -1,11 +1,11 @@
 //! The coordinator updates a consumer group in three steps when a member joins, or reports its subscription and partitions:
 //!
 //! 1. A changed subscription, or changed topics, give the group a new epoch.
-//! 2. A group whose epoch is ahead of its target assignment gets a new one, at most once per
+//! 2. A group whose epoch is ahead of its target assignment gets a new target assignment, at most once per
 //!    `group.consumer.assignment.interval.ms`.
 //! 3. The member takes its next step towards its target.
 //!
-//! Each member does this for itself. Nothing looks at all members, except an assignor.
+//! These steps run for one member at a time, at its heartbeat. Only the assignor looks at all members.
 //!
 //! Source: Kafka `GroupMetadataManager.consumerGroupHeartbeat`.
 

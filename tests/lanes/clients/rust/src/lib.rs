@@ -1,4 +1,5 @@
-//! The rule of `../README.md`: what each producer writes, and the digest of what a consumer read.
+//! The records that each tested client must produce, and the digest of the records that it has consumed. `../README.md` defines
+//! both for all clients.
 
 use sha2::{Digest as _, Sha256};
 

@@ -1,4 +1,4 @@
-//! Another broker becomes the coordinator, or the log takes no records.
+//! Tests classic groups when another broker becomes the coordinator, or when `__consumer_offsets` accepts no records.
 
 use super::*;
 

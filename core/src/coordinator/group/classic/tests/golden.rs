@@ -1,6 +1,6 @@
-//! The questions of our probe about groups of the classic protocol, and what a real Kafka answered.
+//! Tests that the coordinator answers requests about classic groups as a real Kafka did.
 //!
-//! `golden.tsv` has the answers. Names in angle brackets stand for ids that differ in each run.
+//! `golden.tsv` has Kafka's recorded answers. Names in angle brackets stand for ids that differ in each run.
 
 use super::super::super::{Answer, Question};
 use super::*;

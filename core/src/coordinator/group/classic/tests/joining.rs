@@ -1,4 +1,4 @@
-//! Members join, assign, rebalance and leave.
+//! Tests how the members of a classic group join, get assignments, rebalance and leave.
 
 use super::*;
 use crate::coordinator::group::Record;

@@ -1,4 +1,4 @@
-//! A group of 5,000 members. With work of O(n²) this test would take minutes.
+//! Tests a group of 5,000 members. If a rebalance took O(n²) time, this test would run for minutes.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Bounds of a group, and how Ottla shows its state.
+//! Tests the limits of a classic group, and how Ottla shows the group's state.
 
 use super::*;
 use crate::limits::{CLASSIC_GROUP_BYTES_MAX, CLASSIC_MEMBERS_MAX, CLASSIC_PROTOCOLS_MAX};
@@ -20,6 +20,7 @@ fn ids_that_are_given_out_count_as_members() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run test` runs it"]
 fn metadata_and_assignments_fit_into_one_record() {
     let mut rig = rig();
     let half = CLASSIC_GROUP_BYTES_MAX / 2 - 2000;

@@ -1,4 +1,4 @@
-//! Groups of the classic protocol, as their members see them. The group is always `g`.
+//! Tests groups of the classic protocol from their members' point of view. The group id is always `g`.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a test expects one answer and fails with any other")]
 

@@ -1,5 +1,5 @@
-//! Random clients, and what always holds: a partition has one owner in each generation, the log has generations that only grow,
-//! and each request gets one answer.
+//! Tests classic groups with random clients. In each generation a partition must have one owner, generations in the log must only
+//! grow, and each request must get one response.
 
 use super::*;
 use crate::coordinator::group::Record;

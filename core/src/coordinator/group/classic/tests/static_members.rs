@@ -1,4 +1,4 @@
-//! Members with an instance id (KIP-345).
+//! Tests static members, which have a `group.instance.id` (KIP-345).
 
 use super::*;
 

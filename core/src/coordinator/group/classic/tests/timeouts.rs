@@ -1,4 +1,4 @@
-//! Members that are late or silent, and clients that disconnect.
+//! Tests members that are late or silent, and clients that disconnect.
 
 use super::*;
 

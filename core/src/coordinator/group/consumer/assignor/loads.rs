@@ -1,9 +1,10 @@
 //! [`Loads`]: how many partitions each member has. [`Subscribers`] finds the subscriber of a topic with the fewest.
 //!
-//! Members with equal subscriptions are in one order by load. A topic needs to compare only the first member of each order, so that
-//! a thousand topics for thousands of members cost no more than one topic with as many partitions.
+//! The assignor keeps the members with equal subscriptions in one list, sorted by their number of partitions. To find the least
+//! loaded subscriber of a topic, it compares only the first member of each list. So a thousand topics for thousands of members
+//! cost no more than one topic with as many partitions.
 //!
-//! Ties go to the member with the lower number.
+//! If two members have equally many partitions, the assignor chooses the one with the lower number.
 
 use super::{Owners, Problem};
 use core::cmp::Reverse;

@@ -7,10 +7,12 @@
 //! | `racks` | swaps partitions between members, so that more of them have a replica in their member's rack |
 //! | `loads` | finds the member with the fewest partitions |
 //!
-//! An assignor knows members and partitions by their numbers only. It does not know epochs, and not which member holds a
-//! partition now: see `reconcile`. It is deterministic, and as fast for many subscriptions as for one that all members share.
+//! An assignor knows members and partitions by their numbers only. It only computes the target assignment. The module `reconcile`
+//! deals with epochs, and with the member that holds a partition now. It is deterministic, and as fast for many subscriptions as
+//! for one that all members share.
 //!
-//! Source: Kafka `UniformAssignor`, `RangeAssignor`. Kafka's own ignore racks; its client-side assignors heed them (KIP-881).
+//! Source: Kafka `UniformAssignor`, `RangeAssignor`. Kafka's server-side assignors ignore racks, and only its client-side
+//! assignors use them (KIP-881).
 
 mod loads;
 mod racks;

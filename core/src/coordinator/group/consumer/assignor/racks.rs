@@ -1,8 +1,8 @@
 //! Swaps partitions between members, so that more of them have a replica in the rack of their member. A consumer in the same rack
 //! as a replica reads without traffic between racks (KIP-392).
 //!
-//! A swap leaves both members with as many partitions as before. It brings at least one partition closer, and none further away.
-//! With a replica in every rack there is nothing to do.
+//! A swap leaves both members with as many partitions as before. It gives at least one partition a member in the rack of a
+//! replica, and no partition loses that. If every rack has a replica, the assignor swaps nothing.
 
 use super::Problem;
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 //! subscribers get one extra partition.
 //!
 //! Static members come first, by instance id, so that a restart changes nothing. Topics with equally many partitions and the same
-//! subscribers are split alike: the member with partition 3 of one has partition 3 of all. Joins need that. Members then swap such
-//! rows of partitions for ones with replicas in their racks, if there are racks.
+//! subscribers are split alike: the member with partition 3 of one has partition 3 of all. Stream joins need that. If there are
+//! racks, members then swap such sets of partitions for sets with replicas in their own racks.
 //!
 //! Source: Kafka `RangeAssignor`.
 

@@ -1,4 +1,4 @@
-//! Both assignors with random groups, and with the cases that a person can check.
+//! Tests both assignors with random groups, and with small cases that a person can check by hand.
 
 use super::*;
 use proptest::prelude::*;

@@ -6,11 +6,11 @@
 //! 3. A member with two partitions more than another subscriber of a topic gives one of that topic away.
 //! 4. Members swap partitions for ones with replicas in their racks.
 //!
-//! Result: if all members have the same subscription, no member has two partitions more than another. With different
-//! subscriptions that can be impossible. Then no single partition could move to improve the balance, unless [`PASSES_MAX`] was
-//! reached. Without a change of members, topics or racks, no partition moves.
+//! After the `uniform` assignor has run: if all members have the same subscription, no member has two partitions more than
+//! another. With different subscriptions that can be impossible. Then no single partition could move to improve the balance,
+//! unless [`PASSES_MAX`] was reached. Without a change of members, topics or racks, no partition moves.
 //!
-//! Source: Kafka `UniformAssignor`, whose order is balance, then stickiness.
+//! Source: Kafka `UniformAssignor`, whose priorities are balance first, then stickiness.
 
 use super::loads::{Loads, Subscribers};
 use super::{Owners, Problem, racks};

@@ -1,4 +1,4 @@
-//! Answers and records are those of a real Kafka 4.3.1.
+//! Tests that the coordinator's responses and records for the consumer protocol equal those of a real Kafka 4.3.1.
 
 use super::*;
 use crate::coordinator::CoordinatorRecord;

@@ -1,4 +1,4 @@
-//! The bounds of a group of the consumer protocol.
+//! Tests the limits of a group of the consumer protocol (KIP-848).
 
 use super::super::identity::check_size;
 use super::{Consumer, error, send};
@@ -26,6 +26,7 @@ fn a_group_has_a_bounded_number_of_members() {
         cluster: &cluster,
         settings: &settings,
         room: Ok(()),
+        first_producer_epoch: 0,
         mutant: Mutant::None,
     };
     let mut group = ConsumerGroup::default();

@@ -1,4 +1,4 @@
-//! Groups change their protocol while they run.
+//! Tests running groups that change between the classic protocol and the consumer protocol.
 
 use super::classic::{Classic, Step};
 use super::*;

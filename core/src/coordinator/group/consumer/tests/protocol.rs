@@ -1,4 +1,4 @@
-//! What members may rely on.
+//! Tests the guarantees that the consumer protocol (KIP-848) gives to members.
 
 use super::*;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, request as commit};

@@ -1,4 +1,4 @@
-//! Random members of both protocols, lost answers, pauses and new coordinators.
+//! Tests groups with random members of both protocols, while responses get lost, members pause, and the coordinator changes.
 
 use super::classic::{Classic, Step};
 use super::*;

@@ -1,4 +1,5 @@
-//! The crate rdkafka under the rule of `../../../README.md`.
+//! Tests Ottla with the Rust client `rdkafka`. It produces and consumes the records that `../../../README.md` prescribes for all
+//! clients.
 
 use ottla_clients::{Consume, Digest, Job, Login, PARTITIONS, Produce, RECORDS};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};

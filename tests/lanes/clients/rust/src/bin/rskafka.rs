@@ -1,4 +1,5 @@
-//! rskafka under the rule of `../../../README.md`.
+//! Tests Ottla with the Rust client `rskafka`. It produces and consumes the records that `../../../README.md` prescribes for all
+//! clients.
 
 use chrono::DateTime;
 use ottla_clients::{Digest, Job, Login, PARTITIONS, Produce, RECORDS};

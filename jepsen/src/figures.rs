@@ -1,0 +1,121 @@
+//! Counts the faults and the evidence of all rounds, for the table at the end of a run.
+
+use ottla_history::Verdict;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+/// The effect of one fault.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Outcome {
+    /// A process ended or stopped, packets or requests of a disk were hit, a volume was full, or a broker showed the wrong time.
+    Bit,
+    /// The fault was injected, but no effect could be seen.
+    Unnoticed,
+    /// The broker was down already.
+    Missed,
+    /// The fault was not injected, for this reason.
+    Skipped(String),
+}
+
+impl Outcome {
+    /// The outcome of a fault that was injected.
+    pub fn of(has_bitten: bool) -> Outcome {
+        if has_bitten { Outcome::Bit } else { Outcome::Unnoticed }
+    }
+
+    fn column(&self) -> usize {
+        match self {
+            Outcome::Bit => 0,
+            Outcome::Unnoticed => 1,
+            Outcome::Missed => 2,
+            Outcome::Skipped(_) => 3,
+        }
+    }
+}
+
+const COLUMNS: [&str; 4] = ["bit", "unnoticed", "missed", "skipped"];
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(COLUMNS[self.column()])
+    }
+}
+
+/// The sums of a run.
+#[derive(Default)]
+pub struct Figures {
+    faults: BTreeMap<String, [u64; 4]>,
+    reasons: BTreeSet<(String, String)>,
+    evidence: Vec<(&'static str, u64)>,
+    allowed: BTreeMap<&'static str, u64>,
+    recoveries: Vec<Duration>,
+}
+
+impl Figures {
+    /// Counts a fault. Prints the reason why it was skipped, once.
+    pub fn add_fault(&mut self, name: String, outcome: Outcome) {
+        self.faults.entry(name.clone()).or_default()[outcome.column()] += 1;
+        if let Outcome::Skipped(reason) = outcome
+            && self.reasons.insert((name.clone(), reason.clone()))
+        {
+            println!("SKIPPED {name}: {reason}");
+        }
+    }
+
+    /// Counts the time from the healing until all replicas were in sync.
+    pub fn add_recovery(&mut self, time: Duration) {
+        self.recoveries.insert(self.recoveries.partition_point(|other| *other < time), time);
+    }
+
+    /// Counts the evidence of a round.
+    pub fn add_verdict(&mut self, verdict: &Verdict) {
+        let compared = &verdict.compared;
+        let rows = [
+            ("rounds judged", 1),
+            ("anomalies", verdict.broken().map(|finding| finding.count).sum()),
+            ("operations that succeeded", compared.ok),
+            ("operations that failed", compared.failed),
+            ("operations with an unknown outcome", compared.unknown),
+            ("records acknowledged", compared.acknowledged),
+            ("records polled", compared.polled),
+            ("transactions committed", compared.committed),
+            ("transactions aborted", compared.aborted),
+            ("offsets committed", compared.offsets_committed),
+            ("rebalances", compared.rebalances),
+            ("topics deleted", compared.topics_deleted),
+        ];
+        let before = |place: usize| self.evidence.get(place).map_or(0, |(_, sum)| *sum);
+        self.evidence = rows.into_iter().enumerate().map(|(place, (name, count))| (name, before(place) + count)).collect();
+        for finding in verdict.findings.iter().filter(|finding| finding.allowed.is_some()) {
+            *self.allowed.entry(finding.anomaly.name()).or_default() += finding.count;
+        }
+    }
+
+    /// The kinds of faults in the plans that never bit. The run says nothing about them.
+    pub fn untried(&self) -> Vec<&str> {
+        self.faults.iter().filter(|(_, counts)| counts[0] == 0).map(|(name, _)| name.as_str()).collect()
+    }
+}
+
+impl fmt::Display for Figures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let total: [u64; 4] = std::array::from_fn(|column| self.faults.values().map(|counts| counts[column]).sum());
+        writeln!(f, "{:<24}{}", "fault", COLUMNS.map(|name| format!("{name:>11}")).concat())?;
+        for (name, counts) in self.faults.iter().map(|(name, counts)| (name.as_str(), counts)).chain([("all", &total)]) {
+            writeln!(f, "{name:<24}{}", counts.map(|count| format!("{count:>11}")).concat())?;
+        }
+        writeln!(f)?;
+        for (name, count) in &self.evidence {
+            writeln!(f, "{name:<36}{count:>10}")?;
+        }
+        for (name, count) in &self.allowed {
+            writeln!(f, "{:<36}{count:>10}", format!("allowed: {name}"))?;
+        }
+        if let Some(longest) = self.recoveries.last() {
+            let median = self.recoveries[self.recoveries.len() / 2];
+            writeln!(f, "from the healing until all replicas are in sync: median {median:.1?}, longest {longest:.1?}")?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! A story that no plan can tell: one broker's disk fills up with its own records, and an operator makes room.
+//!
+//! Below its reserve, the broker refuses records with KAFKA_STORAGE_ERROR and still serves consumers. With no byte left it waits. After a
+//! topic is deleted it accepts records again, and every acknowledged record is still there.
+
+use crate::Result;
+use crate::broker::Ending;
+use crate::cluster::{Cluster, PATIENCE, RESERVE_BYTES};
+use crate::lab::Lab;
+use crate::tool::{Doing, output, retry};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::time::Duration;
+
+const RECORD_BYTES: usize = 10_000;
+/// Records of one request.
+const BATCH: usize = 50;
+/// Room above the reserve at the start.
+const ROOM_BYTES: u64 = 14 << 20;
+/// The time after which a request that must fail counts as refused.
+const REFUSAL: Duration = Duration::from_secs(2);
+
+/// Tells the story. An error is a broken promise; the broker's log is then in `full-disk/` of the run's folder.
+pub fn check(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::new(lab, 1, &BTreeMap::new())?;
+    let outcome = Story { cluster: &cluster, value: "x".repeat(RECORD_BYTES) }.tell();
+    let folder = lab.folder.join("full-disk");
+    if outcome.is_err() && std::fs::create_dir_all(&folder).is_ok() {
+        cluster.move_logs(&folder);
+    }
+    outcome
+}
+
+struct Story<'a> {
+    cluster: &'a Cluster<'a>,
+    value: String,
+}
+
+impl Story<'_> {
+    fn tell(&self) -> Result<()> {
+        let broker = &self.cluster.brokers[0];
+        let volume = broker.volume.as_ref().ok_or("the broker has no volume")?;
+        self.cluster.heal().and_then(|()| self.cluster.wait_whole())?;
+        volume.fill(RESERVE_BYTES + ROOM_BYTES)?;
+        for topic in ["first", "second"] {
+            self.run(&["topic", "create", topic, "--partitions", "1"], PATIENCE)?;
+        }
+        let first = 24 * BATCH;
+        self.produce("first", first, PATIENCE)?;
+        let second = self.produce_until_refused("second")?;
+        let free = volume.free_bytes()?;
+        expect((1..=RESERVE_BYTES).contains(&free), &format!("the broker refuses records with {free} bytes free"))?;
+        self.expect_records("first", first).and_then(|()| self.expect_records("second", second))?;
+
+        // Another program takes the reserve. The partitions of a new topic can't write their first entry.
+        volume.fill(0)?;
+        let _ = self.run(&["topic", "create", "third", "--partitions", "50"], REFUSAL);
+        let serves = |patience| self.run(&["consume", "third", "--partition", "49", "--timeout-ms", "200"], patience);
+        expect(serves(REFUSAL).is_err(), "with no byte free, the broker serves a new partition")?;
+        expect(broker.reap().is_none(), "the broker ends when no byte is free")?;
+        self.expect_records("second", second)?;
+        volume.give_back(RESERVE_BYTES - (2 << 20))?;
+        retry(PATIENCE, || {
+            self.run(&["topic", "create", "third", "--partitions", "50", "--if-not-exists"], PATIENCE)
+                .and_then(|_| serves(PATIENCE))
+        })?;
+        expect(self.produce_until_refused("second")? == 0, "the broker accepts records below its reserve")?;
+
+        self.run(&["topic", "delete", "first"], PATIENCE)?;
+        self.produce("second", 2 * BATCH, PATIENCE).doing("produce after a topic is deleted")?;
+        self.expect_records("second", second + 2 * BATCH)?;
+        broker.crash(Ending::Kill)?.ok_or("the broker is down")?.start()?;
+        self.expect_records("second", second + 2 * BATCH)?;
+        broker.take_findings().into_iter().next().map_or(Ok(()), Err)
+    }
+
+    fn run(&self, words: &[&str], patience: Duration) -> Result<String> {
+        output(&mut self.cluster.tool(words, &self.cluster.bootstrap(), patience))
+    }
+
+    fn produce(&self, topic: &str, count: usize, patience: Duration) -> Result<()> {
+        let path = self.cluster.lab.folder.join("cluster/records");
+        std::fs::write(&path, format!("{}\n", self.value).repeat(count)).doing("write records to a file")?;
+        let mut tool = self.cluster.tool(&["produce", topic, "--batch", &BATCH.to_string()], &self.cluster.bootstrap(), patience);
+        let done = tool.stdin(File::open(&path).doing("open the records")?).output().doing("run ottla")?;
+        expect(done.status.success(), String::from_utf8_lossy(&done.stderr).trim())
+    }
+
+    /// Returns the number of records that the topic has gained.
+    fn produce_until_refused(&self, topic: &str) -> Result<usize> {
+        let before = self.count(topic)?;
+        for _ in 0..(ROOM_BYTES + RESERVE_BYTES) as usize / (BATCH * RECORD_BYTES) {
+            if self.produce(topic, BATCH, REFUSAL).is_err_and(|reason| reason.contains("KAFKA_STORAGE_ERROR")) {
+                return Ok(self.count(topic)? - before);
+            }
+            // The broker measures its volume once a second. A faster producer would use up the whole reserve meanwhile.
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        Err("the broker never answers KAFKA_STORAGE_ERROR".to_string())
+    }
+
+    fn count(&self, topic: &str) -> Result<usize> {
+        let mut tool = std::process::Command::new(&self.cluster.lab.binary);
+        tool.args(["kafka-get-offsets", "--topic", topic, "--bootstrap-server", &self.cluster.bootstrap()]);
+        retry(PATIENCE, || output(&mut tool)?.trim().rsplit(':').next().unwrap_or_default().parse().doing("read the end offset"))
+    }
+
+    fn expect_records(&self, topic: &str, count: usize) -> Result<()> {
+        let (wanted, timeout) = (count.to_string(), PATIENCE.as_millis().to_string());
+        let read = self.run(&["consume", topic, "--max-messages", &wanted, "--timeout-ms", &timeout], PATIENCE)?;
+        let (found, end) = (read.lines().filter(|line| *line == self.value).count(), self.count(topic)?);
+        expect(
+            (found, end) == (count, count),
+            &format!("{topic} must have {count} records, but ends at {end}, and a consumer reads {found}"),
+        )
+    }
+}
+
+fn expect(holds: bool, otherwise: &str) -> Result<()> {
+    if holds { Ok(()) } else { Err(otherwise.to_string()) }
+}

@@ -1,0 +1,205 @@
+//! Strikes the faults of a plan at their times, and finds out whether each one really bit.
+//!
+//! Each fault has a thread, which begins it, waits and ends it. No fault lasts beyond the plan's `heal`. Does not know the clients.
+
+use crate::Result;
+use crate::blow::{Blow, name_of};
+use crate::broker::{Broker, Down, Ending, HTTP_PORT};
+use crate::cluster::{Cluster, RESERVE_BYTES};
+use crate::disk::Volume;
+use crate::figures::Outcome;
+use crate::network::{End, address};
+use crate::tool::{Doing, locked, retry};
+use ottla_history::{History, Op};
+use ottla_plan::{FaultKind, Plan, Statement};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+/// How often the nemesis looks for brokers that have ended.
+const WATCH: Duration = Duration::from_millis(100);
+/// A supervisor such as systemd starts such a broker again after this time.
+const RESTART_US: u64 = 500_000;
+/// A broker has seen a jump of its clock after this time.
+const CLOCK_US: u64 = 2_100_000;
+
+/// The faults of one round, as they happened.
+#[derive(Default)]
+pub struct Struck {
+    /// The name and the outcome of each fault.
+    pub outcomes: Vec<(String, Outcome)>,
+    /// Their beginnings and ends.
+    pub history: History,
+}
+
+/// Strikes until the plan's `heal`. Time 0 of the plan is now. An error is a failure of this program, not of a broker.
+pub fn strike(cluster: &Cluster<'_>, plan: &Plan) -> Result<Struck> {
+    let nemesis =
+        Nemesis { cluster, plan, began: Instant::now(), has_lost_disk: AtomicBool::new(false), struck: Mutex::default() };
+    let nemesis = &nemesis;
+    std::thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for (at, fault) in plan.faults.iter().map(|fault| (fault.at, Some(&fault.kind))).chain([(plan.heal_at, None)]) {
+            while let Some(rest) = Duration::from_micros(at).checked_sub(nemesis.began.elapsed()) {
+                for down in cluster.brokers.iter().filter_map(Broker::reap) {
+                    threads.push(scope.spawn(|| nemesis.start_after(down, RESTART_US)));
+                }
+                std::thread::sleep(rest.min(WATCH));
+            }
+            threads.extend(fault.map(|kind| scope.spawn(|| nemesis.inject(kind))));
+        }
+        threads.into_iter().try_for_each(|thread| thread.join().expect("a fault returns its errors"))
+    })?;
+    Ok(std::mem::take(&mut locked(&nemesis.struck)))
+}
+
+struct Nemesis<'a> {
+    cluster: &'a Cluster<'a>,
+    plan: &'a Plan,
+    began: Instant,
+    has_lost_disk: AtomicBool,
+    struck: Mutex<Struck>,
+}
+
+impl<'a> Nemesis<'a> {
+    fn inject(&self, kind: &FaultKind) -> Result<()> {
+        let named = kind.clone().with_broker(self.plan.brokers(), |dice| self.leader(dice), || self.controller());
+        let outcome = match Blow::of(&named, self.plan) {
+            Err(reason) => Outcome::Skipped(reason.to_string()),
+            Ok((blow, us)) => match blow.obstacle(self.cluster.lab) {
+                Some(reason) => Outcome::Skipped(reason.clone()),
+                None => {
+                    let (word, text) = (kind.row().name, named.describe(1));
+                    self.note(word, &text);
+                    let outcome = self.strike(blow, us).doing(format_args!("inject `{}`", kind.write(self.plan.first_id())))?;
+                    self.note(&format!("{word}-ends"), &format!("{outcome}: {text}"));
+                    outcome
+                }
+            },
+        };
+        locked(&self.struck).outcomes.push((name_of(kind), outcome));
+        Ok(())
+    }
+
+    fn strike(&self, blow: Blow, us: u64) -> Result<Outcome> {
+        match blow {
+            Blow::Crash(id, ending) => self.crash(&[self.broker(id)], ending, us),
+            Blow::CrashAll(ending) => self.crash(&self.cluster.brokers.iter().collect::<Vec<_>>(), ending, us),
+            Blow::Pause(id) => {
+                let broker = self.broker(id);
+                let Some(life) = broker.pause() else { return Ok(Outcome::Missed) };
+                self.wait(us);
+                Ok(Outcome::of(broker.resume(life)))
+            }
+            Blow::Jump(id, ms) => {
+                let clock = self.broker(id).clock.as_ref().ok_or("the broker has the machine's clock")?;
+                clock.jump(ms)?;
+                // An earlier question would leave the old time in the HTTP server's cache, where it outlasts a jump back.
+                self.wait(CLOCK_US);
+                let port = format!("{}:{HTTP_PORT}", address(id)).parse().expect("an address and a port");
+                let is_shown = || if clock.is_shown_at(port) { Ok(()) } else { Err(String::new()) };
+                Ok(Outcome::of(retry(self.rest().min(Duration::from_secs(10)), is_shown).is_ok()))
+            }
+            Blow::Links(links, effect) => {
+                let rule = self.cluster.lab.network.apply(links, effect);
+                self.wait(us);
+                Ok(Outcome::of(rule.hits() > 0))
+            }
+            Blow::Disk(id, health) => {
+                let before = self.volume(id)?.begin(health)?;
+                self.wait(us);
+                Ok(Outcome::of(self.volume(id)?.end(health)? > before))
+            }
+            Blow::FailDisk(id) => self.fail_disk(id, us),
+            Blow::FillDisk(id, left_bytes) => {
+                // The broker meets its reserve first, and then maybe the end of the volume.
+                let volume = self.volume(id)?;
+                volume.fill(RESERVE_BYTES / 2)?;
+                self.wait(us / 2);
+                let free = volume.fill(left_bytes)?;
+                self.wait(us / 2);
+                volume.make_room();
+                Ok(Outcome::of(free < RESERVE_BYTES))
+            }
+        }
+    }
+
+    fn crash(&self, brokers: &[&'a Broker<'a>], ending: Ending, us: u64) -> Result<Outcome> {
+        if ending == Ending::Wipe && self.has_lost_disk.swap(true, Ordering::SeqCst) {
+            return Ok(Outcome::Skipped(
+                "brokers promise to survive one lost disk at a time, so a plan loses only one".to_string(),
+            ));
+        }
+        let taken: Vec<_> = brokers.iter().filter_map(|broker| Some((*broker, broker.take()?))).collect();
+        let struck: Vec<_> =
+            taken.into_iter().map(|(broker, process)| (broker.strike(&process, ending), broker, process)).collect();
+        let count = struck.len() as u64;
+        std::thread::scope(|scope| {
+            let end = |(place, (down, broker, process)): (u64, (Down<'a>, &'a Broker<'a>, _))| {
+                scope.spawn(move || broker.end(process, ending).and_then(|()| self.start_after(down, us / count * place)))
+            };
+            let threads: Vec<_> = (1..).zip(struck).map(end).collect();
+            threads.into_iter().try_for_each(|thread| thread.join().expect("a crash returns its errors"))
+        })?;
+        Ok(if count == 0 { Outcome::Missed } else { Outcome::Bit })
+    }
+
+    fn start_after(&self, down: Down<'_>, us: u64) -> Result<()> {
+        self.wait(us);
+        down.start()
+    }
+
+    /// The fault bit if the broker stopped because of it. Otherwise the broker has not written, and a power cut ends the fault.
+    fn fail_disk(&self, id: End, us: u64) -> Result<Outcome> {
+        let broker = self.broker(id);
+        let halts = broker.halts();
+        if !broker.fail_disk()? {
+            return Ok(Outcome::Missed);
+        }
+        let has_ended = || if broker.has_failed_disk() && broker.is_running() { Err(String::new()) } else { Ok(()) };
+        if retry(self.rest().min(Duration::from_micros(us)), has_ended).is_err() {
+            self.crash(&[broker], Ending::PowerCut, RESTART_US)?;
+        }
+        Ok(Outcome::of(broker.halts() > halts))
+    }
+
+    /// The place of the leader of the partition that the dice choose.
+    fn leader(&self, dice: u64) -> usize {
+        let leaders = self.cluster.leaders();
+        self.place(dice.checked_rem(leaders.len() as u64).map(|partition| leaders[partition as usize]), dice)
+    }
+
+    fn controller(&self) -> usize {
+        self.place(self.cluster.controller(), 0)
+    }
+
+    /// If the cluster has named no broker in time, the dice choose any.
+    fn place(&self, named: Option<End>, dice: u64) -> usize {
+        self.cluster.brokers.iter().position(|broker| Some(broker.id) == named).unwrap_or_else(|| {
+            self.note("unaimed", "no broker names a leader, so the next fault hits any broker");
+            (dice % self.cluster.brokers.len() as u64) as usize
+        })
+    }
+
+    fn broker(&self, id: End) -> &'a Broker<'a> {
+        self.cluster.broker(id).expect("a checked plan names only its own brokers")
+    }
+
+    fn volume(&self, id: End) -> Result<&'a Volume> {
+        self.broker(id).volume.as_ref().ok_or_else(|| "the broker has no volume of its own".to_string())
+    }
+
+    /// The time until the healing.
+    fn rest(&self) -> Duration {
+        Duration::from_micros(self.plan.heal_at).saturating_sub(self.began.elapsed())
+    }
+
+    fn wait(&self, us: u64) {
+        std::thread::sleep(self.rest().min(Duration::from_micros(us)));
+    }
+
+    fn note(&self, name: &str, text: &str) {
+        let mut struck = locked(&self.struck);
+        struck.history.ops.push(Op::nemesis(self.began.elapsed().as_nanos() as u64, name, text));
+    }
+}

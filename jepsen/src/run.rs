@@ -1,0 +1,184 @@
+//! `jepsen run`: a series of rounds, until the time is over or a promise breaks.
+//!
+//! The command runs twice. The first process builds and downloads; the second one runs in the `sandbox`, which has no route to the world.
+
+use crate::cluster::Cluster;
+use crate::draw::{self, Family};
+use crate::figures::{Figures, Outcome};
+use crate::lab::Lab;
+use crate::round::Round;
+use crate::tool::Doing;
+use crate::{Drawing, Result, binary, full_disk, sandbox, workload};
+use clap::Args;
+use ottla_plan::{Plan, Setting};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Instant;
+
+/// The exit status of a lane that this machine can't run.
+const SKIPPED: u8 = 77;
+/// Each broker is a process with a volume, and each fault a thread.
+const BROKERS_MAX: usize = 9;
+const FAULTS_MAX: usize = 10_000;
+/// The first process passes its results to the second one in these variables.
+const BINARY: &str = "OTTLA_JEPSEN_BINARY";
+const FOLDER: &str = "OTTLA_JEPSEN_FOLDER";
+
+/// The command line of `jepsen run`.
+#[derive(Args)]
+pub struct Run {
+    /// Run this plan once, instead of drawing plans. It may come from the simulator.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "minutes", "faults", "workloads"])]
+    plan: Option<PathBuf>,
+    #[command(flatten)]
+    drawing: Drawing,
+    /// Run brokers with this deliberate bug, and succeed when a history shows it.
+    #[arg(long, value_name = "NUMBER")]
+    bug: Option<u32>,
+    /// Keep the plan, the history and the logs of every round, not only of a failed one.
+    #[arg(long)]
+    keep: bool,
+}
+
+impl Run {
+    pub fn run(&self) -> Result<ExitCode> {
+        let plan = self.plan.as_deref().map(read_plan).transpose()?;
+        if !sandbox::is_inside() {
+            return self.prepare();
+        }
+        let [binary, folder] = [BINARY, FOLDER].map(|name| PathBuf::from(std::env::var_os(name).unwrap_or_default()));
+        std::fs::create_dir(&folder).doing(format_args!("create {}", folder.display()))?;
+        let brokers = plan.as_ref().map_or(draw::BROKERS_MAX, |plan| plan.brokers() as u32);
+        let outcome = match Lab::new(binary, self.bug, &folder, brokers) {
+            Ok(lab) => self.rounds(&lab, plan),
+            Err(reason) => Ok(skip(&reason)),
+        };
+        if self.keep || outcome.as_ref().is_ok_and(|code| *code == ExitCode::FAILURE) || outcome.is_err() {
+            println!("plans, histories and logs are kept in {}", folder.display());
+        } else {
+            let _ = std::fs::remove_dir_all(&folder);
+        }
+        outcome
+    }
+
+    /// The first process.
+    fn prepare(&self) -> Result<ExitCode> {
+        let binary = self.bug.map_or_else(binary::real, binary::with_bug)?;
+        workload::prepare()?;
+        let folder = std::env::temp_dir().join(format!("ottla-jepsen-{}-{:x}", std::process::id(), crate::fresh_seed()));
+        let folder = std::path::absolute(folder).doing("find the folder for temporary files")?;
+        match sandbox::start_again(&[(BINARY, binary.as_os_str()), (FOLDER, folder.as_os_str())]) {
+            Ok(status) => {
+                status.code().map(|code| ExitCode::from(code as u8)).ok_or_else(|| format!("the run ended with {status}"))
+            }
+            Err(reason) => Ok(skip(&reason)),
+        }
+    }
+
+    fn rounds(&self, lab: &Lab, plan: Option<Plan>) -> Result<ExitCode> {
+        let (began, mut figures) = (Instant::now(), Figures::default());
+        let plans: Box<dyn Iterator<Item = Plan>> = match plan {
+            Some(plan) => {
+                tell_differences(&plan);
+                Box::new(std::iter::once(plan))
+            }
+            None => {
+                let seed = self.drawing.seed();
+                println!("seed {seed} (repeat the plans with --seed {seed})");
+                if self.bug.is_none() && lab.disks.is_ok() && self.drawing.faults().contains(&Family::Full) {
+                    if let Err(finding) = full_disk::check(lab) {
+                        println!("FAILED: one broker with a full disk: {finding}");
+                        return Ok(ExitCode::FAILURE);
+                    }
+                    println!("a broker with a full disk refuses records, serves consumers, and recovers when a topic is deleted");
+                    figures.add_fault("disk full of records".to_string(), Outcome::Bit);
+                }
+                Box::new(self.drawing.plans(seed))
+            }
+        };
+        let failed = self.first_failure(lab, plans, &mut figures)?;
+        println!("\n{figures}");
+        if !figures.untried().is_empty() {
+            println!("not everything was tried: these faults never bit: {}", figures.untried().join(", "));
+        }
+        let seconds = began.elapsed().as_secs();
+        let has_anomaly = |round: &Round| round.verdict.as_ref().is_some_and(|verdict| verdict.broken().next().is_some());
+        let (is_passed, last_line) = match (&failed, self.bug) {
+            (None, None) => (true, format!("PASSED in {seconds} s")),
+            (None, Some(bug)) => (false, format!("FAILED: bug {bug} has survived for {seconds} s")),
+            (Some((round, _)), Some(bug)) if has_anomaly(round) => {
+                (true, format!("PASSED: bug {bug} is caught after {seconds} s"))
+            }
+            (Some((_, folder)), _) => {
+                (false, format!("FAILED after {seconds} s; repeat with: cargo jepsen run --plan {}/round.plan", folder.display()))
+            }
+        };
+        println!("{last_line}");
+        Ok(if is_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+
+    /// Rounds share a cluster as long as their plans ask for the same one.
+    fn first_failure(
+        &self,
+        lab: &Lab,
+        plans: impl Iterator<Item = Plan>,
+        figures: &mut Figures,
+    ) -> Result<Option<(Round, PathBuf)>> {
+        let mut plans = (1..).zip(plans).peekable();
+        while let Some((_, first)) = plans.peek() {
+            let (brokers, configs) = (first.brokers(), first.configs.clone());
+            let cluster = Cluster::new(lab, brokers as u32, &configs)?;
+            while let Some((number, plan)) = plans.next_if(|(_, plan)| plan.brokers() == brokers && plan.configs == configs) {
+                let (began, folder) = (Instant::now(), lab.folder.join(format!("round-{number}")));
+                let round = Round::run(&cluster, &plan, &folder, figures)?;
+                let compared = round.verdict.as_ref().map(|verdict| verdict.compared).unwrap_or_default();
+                println!(
+                    "round {number}: {brokers} brokers, {} faults, {} records acknowledged, {} polled, {} s",
+                    plan.faults.len(),
+                    compared.acknowledged,
+                    compared.polled,
+                    began.elapsed().as_secs()
+                );
+                if !round.is_clean() {
+                    round.findings.iter().for_each(|finding| println!("FINDING: {finding}"));
+                    round.verdict.iter().for_each(|verdict| println!("{verdict}"));
+                    return Ok(Some((round, folder)));
+                }
+                if !self.keep {
+                    std::fs::remove_dir_all(&folder).doing("delete the folder of a round")?;
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn skip(reason: &str) -> ExitCode {
+    println!("SKIPPED: {reason}");
+    SKIPPED.into()
+}
+
+fn read_plan(path: &Path) -> Result<Plan> {
+    let text = std::fs::read_to_string(path).doing(format_args!("read {}", path.display()))?;
+    let plan = Plan::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+    if plan.brokers() > BROKERS_MAX || plan.faults.len() > FAULTS_MAX {
+        return Err(format!(
+            "{}: real brokers run plans with up to {BROKERS_MAX} brokers and {FAULTS_MAX} faults",
+            path.display()
+        ));
+    }
+    Ok(plan)
+}
+
+/// Names the lines of a plan that only the simulator obeys.
+fn tell_differences(plan: &Plan) {
+    for setting in plan.settings.keys().filter(|setting| setting.row().is_fault && plan.is(**setting)) {
+        println!("SKIPPED {}: only the simulator has this setting", setting.row().name);
+    }
+    if plan.get(Setting::FirstBrokerId) != 1 {
+        println!("broker {} of the plan is the real broker 1, and so on", plan.first_id());
+    }
+    if let Some(bug) = plan.bug {
+        println!("the plan is about the deliberate bug {bug}; real brokers have it only with --bug {bug}");
+    }
+}

@@ -1,0 +1,112 @@
+//! Checks the order of polls and sends: within one operation, between the operations of a process, and in real time.
+//!
+//! A consumer skips only if the log is known to have a record in the gap. After an operation that did not succeed, a consumer must
+//! go on where its last successful operation ended, as in Jepsen's checker.
+
+use super::facts::{Call, Facts};
+use crate::op::{Action, Offset, Type};
+use crate::verdict::{Anomaly, Verdict};
+use std::collections::BTreeMap;
+
+const SUBSCRIBED: &str = "a rebalance moves the position of a subscribed consumer";
+const INTERLEAVED: &str = "Kafka does not isolate writes";
+
+/// The last offset of a process in each log, with the index of the operation.
+type Positions = BTreeMap<usize, (Offset, usize)>;
+
+#[derive(Default)]
+struct Client {
+    is_subscribed: bool,
+    polled: Positions,
+    sent: Positions,
+}
+
+pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
+    let mut clients: BTreeMap<u64, Client> = BTreeMap::new();
+    for call in &facts.calls {
+        let client = clients.entry(call.process).or_default();
+        if let Action::Assign(keys) | Action::Subscribe(keys) = &call.op.action
+            && call.outcome != Type::Fail
+        {
+            client.is_subscribed = matches!(call.op.action, Action::Subscribe(_));
+            client.polled.retain(|log, _| !call.op.details().seeks_to_beginning && keys.contains(&facts.logs[*log].key));
+        }
+        check_polls(facts, call, client, verdict);
+        check_sends(facts, call, client, verdict);
+    }
+    check_real_time(facts, verdict);
+}
+
+fn check_polls(facts: &Facts<'_>, call: &Call<'_>, client: &mut Client, verdict: &mut Verdict) {
+    let before = (call.outcome != Type::Ok).then(|| client.polled.clone());
+    for read in facts.reads(call) {
+        let Some((last, index)) = client.polled.insert(read.log, (read.offset, call.index)) else { continue };
+        let (log, offset) = (&facts.logs[read.log], read.offset);
+        let (back, skip, allowed) = if index != call.index {
+            (Anomaly::NonmonotonicPoll, Anomaly::PollSkip, client.is_subscribed.then_some(SUBSCRIBED))
+        } else if call.op.details().rebalanced.contains(&log.key) {
+            continue;
+        } else {
+            (Anomaly::IntNonmonotonicPoll, Anomaly::IntPollSkip, None)
+        };
+        let step = || {
+            let (process, name, next) = (call.process, log.name(), call.index);
+            format!(
+                "Process {process} read offset {last} of {name} in operation {index}, and then offset {offset} in operation {next}."
+            )
+        };
+        if offset <= last {
+            verdict.add(back, allowed, &step);
+        } else if let Some((skipped, _)) = log.between(log.start.max(last + 1), offset).first() {
+            verdict.add(skip, allowed, &|| format!("{} Offset {skipped} has a record, too.", step()));
+        }
+    }
+    if let Some(before) = before {
+        client.polled = before;
+    }
+}
+
+fn check_sends(facts: &Facts<'_>, call: &Call<'_>, client: &mut Client, verdict: &mut Verdict) {
+    // Under a new epoch, a record without an acknowledgement may be known only by its first copy.
+    let is_ordered = call.outcome == Type::Ok || (call.outcome == Type::Info && !call.op.details().has_new_epoch);
+    for record in facts.sends(call).iter().filter(|_| is_ordered) {
+        let Some(offset) = facts.place(*record) else { continue };
+        let log = facts.records[*record].log;
+        let Some((last, index)) = client.sent.insert(log, (offset, call.index)) else { continue };
+        let step = || {
+            let (process, name, next) = (call.process, facts.logs[log].name(), call.index);
+            format!(
+                "Process {process} wrote offset {last} of {name} in operation {index}, and then offset {offset} in operation {next}."
+            )
+        };
+        if offset <= last {
+            verdict.add(if index == call.index { Anomaly::IntNonmonotonicSend } else { Anomaly::NonmonotonicSend }, None, &step);
+        } else if index == call.index && !facts.logs[log].between(last + 1, offset).is_empty() {
+            verdict.add(Anomaly::IntSendSkip, Some(INTERLEAVED), &step);
+        }
+    }
+}
+
+/// Jepsen sees this as a `G0-realtime`, which it allows. One partition of Kafka is linearizable, though.
+fn check_real_time(facts: &Facts<'_>, verdict: &mut Verdict) {
+    for log in &facts.logs {
+        // The successful writer of a higher offset that completed first.
+        let mut first: Option<(&Call<'_>, Offset)> = None;
+        for &(offset, record) in log.places.iter().rev() {
+            let Some(writer) = facts.writer(record) else { continue };
+            if let Some((earlier, higher)) = first.filter(|(earlier, _)| earlier.index < writer.invoked) {
+                let text = || {
+                    let (name, earlier, writer) = (log.name(), earlier.name(), writer.name());
+                    format!(
+                        "Offset {higher} of {name} was acknowledged to {earlier}. Then {writer} began, and wrote offset {offset}."
+                    )
+                };
+                verdict.add(Anomaly::RealtimeOrder, None, &text);
+            }
+            let is_acknowledged = writer.outcome == Type::Ok && facts.records[record].offset == Some(offset);
+            if is_acknowledged && first.is_none_or(|(earlier, _)| writer.index < earlier.index) {
+                first = Some((writer, offset));
+            }
+        }
+    }
+}

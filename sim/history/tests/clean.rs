@@ -1,0 +1,38 @@
+//! The checker raises no false alarm.
+
+use ottla_history::{Anomaly, History, check, generate};
+use std::collections::BTreeSet;
+
+#[test]
+fn ten_thousand_clean_histories_are_valid() {
+    let (mut allowed, mut totals) = (BTreeSet::new(), [0; 6]);
+    for seed in 0..10_000 {
+        let verdict = check(&generate(seed, 20 + seed % 100));
+        assert!(verdict.is_valid(), "seed {seed}: {verdict}");
+        allowed.extend(verdict.findings.iter().map(|finding| finding.anomaly));
+        let c = verdict.compared;
+        for (total, count) in
+            totals.iter_mut().zip([c.unknown, c.aborted, c.committed, c.rebalances, c.offsets_fetched, c.topics_deleted])
+        {
+            *total += count;
+        }
+    }
+    assert!(totals.iter().all(|total| *total > 1000), "the model is too calm: {totals:?}");
+    for anomaly in
+        [Anomaly::G0, Anomaly::G1c, Anomaly::IntSendSkip, Anomaly::PollSkip, Anomaly::NonmonotonicPoll, Anomaly::DeletedRead]
+    {
+        assert!(allowed.contains(&anomaly), "no history has an allowed {}", anomaly.name());
+    }
+}
+
+#[test]
+fn a_long_clean_history_is_valid() {
+    let verdict = check(&generate(1, 30_000));
+    assert!(verdict.is_valid(), "{verdict}");
+}
+
+#[test]
+fn an_empty_history_is_not_valid() {
+    let verdict = check(&History::default());
+    assert!(!verdict.is_valid() && verdict.to_string().starts_with("UNKNOWN"), "{verdict}");
+}

@@ -1,0 +1,212 @@
+//! The clients of a plan with their operations, and all that follows from them: which topics may change, and which settings the brokers
+//! need.
+//!
+//! Refuses clients that the simulator's checks could not judge. Removing an operation never causes a refusal.
+
+use crate::agenda::Agenda;
+use crate::workload::TopicPlan;
+use ottla_plan::time::{self, SECOND};
+use ottla_plan::{ClientKind, Error, Fate, Operation, OperationKind, Setting, Sharing};
+
+/// The number of the client that every run has. A plan's clients have smaller ones. Network delays depend on these numbers, so
+/// this one does not depend on the plan.
+pub(crate) const INSPECTOR: usize = 40;
+/// The longest timeout of a client. A healed cluster has to wait for several of them, and must still recover in time.
+const TIMEOUT_US_MAX: u64 = 6 * SECOND;
+
+/// The settings of brokers in a plan that does not state them. With Kafka's defaults, a run would be over before a group forms.
+const SETTINGS: [(&str, &str); 9] = [
+    ("group.consumer.assignment.interval.ms", "0"),
+    ("group.consumer.min.heartbeat.interval.ms", "100"),
+    ("group.consumer.min.session.timeout.ms", "100"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("group.min.session.timeout.ms", "100"),
+    // The checks of groups read the whole log of their offsets.
+    ("log.cleaner.min.compaction.lag.ms", "86400000"),
+    ("offsets.topic.num.partitions", "1"),
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "500"),
+    ("transaction.state.log.num.partitions", "1"),
+];
+const CONSUMER_SESSION: &str = "group.consumer.session.timeout.ms";
+
+/// One client and its operations, in their order.
+#[derive(Clone, Debug)]
+pub(crate) struct Role {
+    pub(crate) id: usize,
+    pub(crate) kind: ClientKind,
+    pub(crate) operations: Vec<Operation>,
+}
+
+/// All clients of a run, by number.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Cast {
+    pub(crate) roles: Vec<Role>,
+}
+
+impl Role {
+    pub(crate) fn agenda(&self, seed: u64) -> Agenda {
+        Agenda::new(seed, self.id, self.operations.clone())
+    }
+
+    /// Its group or its transactional id. A transactional producer commits offsets for a group of that name.
+    fn group(&self) -> Option<&str> {
+        let (ClientKind::Member { group: name, .. } | ClientKind::Transactional { id: name, .. }) = &self.kind else {
+            return None;
+        };
+        Some(name)
+    }
+}
+
+impl Cast {
+    /// The clients of a checked plan. Marks the topics that their operations change, and adds the settings that they need.
+    pub(crate) fn of(
+        plan: &ottla_plan::Plan,
+        topics: &mut [TopicPlan],
+        settings: &mut Vec<(String, String)>,
+    ) -> Result<Cast, Error> {
+        for operation in &plan.operations {
+            for topic in topics.iter_mut() {
+                let is_it = |name: &String| *name == topic.name;
+                topic.is_late |= matches!(&operation.kind, OperationKind::CreateTopic { topic: name } if is_it(name));
+                topic.is_mortal |= matches!(&operation.kind, OperationKind::RecreateTopic { topic: name } if is_it(name));
+                topic.is_shortened |= matches!(&operation.kind, OperationKind::DeleteRecords { topic: name, .. } if is_it(name));
+            }
+        }
+        let mut cast = Cast::default();
+        for client in &plan.clients {
+            let operations = plan.operations.iter().filter(|operation| operation.client == client.id).cloned().collect();
+            let role = Role { id: client.id, kind: client.kind.clone(), operations };
+            cast.check(plan, &role).map_err(|why| Error::of_plan(format!("`{}`: {why}", client.write(plan.first_id()))))?;
+            for operation in &role.operations {
+                check_topic(&role.kind, &operation.kind, topics)
+                    .map_err(|why| Error::of_plan(format!("`{}`: {why}", operation.write(plan.first_id()))))?;
+            }
+            // The final checks use each group, but other clients without operations do nothing.
+            if !role.operations.is_empty() || matches!(role.kind, ClientKind::Member { .. }) {
+                cast.roles.push(role);
+            }
+        }
+        cast.add_settings(settings);
+        Ok(cast)
+    }
+
+    fn check(&self, plan: &ottla_plan::Plan, role: &Role) -> Result<(), String> {
+        let longest_us = match &role.kind {
+            ClientKind::Plain { timeout_us: us, .. }
+            | ClientKind::Idempotent { timeout_us: us, .. }
+            | ClientKind::Transactional { timeout_us: us, .. }
+            | ClientKind::Member { rebalance_us: us, .. } => *us,
+            ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Tally {} => 0,
+        };
+        let is_member = |role: &Role| matches!(role.kind, ClientKind::Member { .. });
+        let clashes =
+            |other: &Role| role.group().is_some() && other.group() == role.group() && is_member(other) != is_member(role);
+        if role.id >= INSPECTOR {
+            Err(format!("The simulator has clients with the numbers 0 to {}.", INSPECTOR - 1))
+        } else if longest_us > TIMEOUT_US_MAX {
+            Err(format!("The simulator needs timeouts of at most {}.", time::write(TIMEOUT_US_MAX)))
+        } else if matches!(role.kind, ClientKind::Transactional { has_old_protocol: true, .. }) && has_late_requests(plan) {
+            Err("With the old protocol, a late request may hit the next transaction. Remove late frames, or all other faults."
+                .into())
+        } else if self.roles.iter().any(clashes) {
+            Err("A group and a transactional id need different names.".into())
+        } else {
+            Ok(())
+        }
+    }
+
+    fn add_settings(&mut self, settings: &mut Vec<(String, String)>) {
+        let stated = settings.iter().find(|(name, _)| name == CONSUMER_SESSION).and_then(|(_, ms)| ms.parse::<u64>().ok());
+        let mut session_ms = stated;
+        for role in &mut self.roles {
+            if let ClientKind::Member { sharing: Sharing::Assigned, session_us, .. } = &mut role.kind {
+                // The brokers have one session timeout for all members with the consumer protocol.
+                *session_us = session_ms.get_or_insert(*session_us / 1_000).saturating_mul(1_000).min(time::TIME_MAX);
+            }
+        }
+        let session_ms = session_ms.unwrap_or(2_000);
+        let session = [(CONSUMER_SESSION, session_ms), ("group.consumer.heartbeat.interval.ms", session_ms / 3)];
+        let all = SETTINGS.map(|(name, value)| (name, value.to_string())).into_iter();
+        for (name, value) in all.chain(session.map(|(name, ms)| (name, ms.to_string()))) {
+            if settings.iter().all(|(stated, _)| stated != name) {
+                settings.push((name.into(), value));
+            }
+        }
+    }
+
+    /// Whether a client acts for its group or its transactional id after the faults end. The one with the smallest number does.
+    /// A producer whose last transaction ends in a crash stays away, so the coordinator has to end that transaction.
+    pub(crate) fn is_last(&self, role: &Role) -> bool {
+        let stays_away = |role: &Role| {
+            role.operations.last().is_some_and(|last| matches!(last.kind, OperationKind::Transaction { fate: Fate::Crash, .. }))
+        };
+        self.roles
+            .iter()
+            .find(|other| other.group() == role.group() && !stays_away(other))
+            .is_some_and(|first| first.id == role.id)
+    }
+
+    /// Number of clients that may write records.
+    pub(crate) fn producers(&self) -> usize {
+        let writes = |role: &&Role| {
+            matches!(role.kind, ClientKind::Plain { .. } | ClientKind::Idempotent { .. } | ClientKind::Transactional { .. })
+        };
+        self.roles.iter().filter(writes).count()
+    }
+
+    /// Number of consumer groups.
+    pub(crate) fn groups(&self) -> usize {
+        self.roles.iter().filter(|role| matches!(role.kind, ClientKind::Member { .. }) && self.is_last(role)).count()
+    }
+
+    /// The topics that transactions write to.
+    pub(crate) fn topics_of_transactions(&self) -> Vec<String> {
+        let producers = self.roles.iter().filter(|role| matches!(role.kind, ClientKind::Transactional { .. }));
+        let mut topics: Vec<String> =
+            producers.flat_map(|role| &role.operations).filter_map(|it| Some(it.kind.place()?.0)).collect();
+        topics.sort();
+        topics.dedup();
+        topics
+    }
+
+    /// The operations of all operators.
+    pub(crate) fn operator(&self, seed: u64) -> Agenda {
+        let admins = self.roles.iter().filter(|role| role.kind == ClientKind::Admin {});
+        let mut operations: Vec<Operation> = admins.flat_map(|role| role.operations.clone()).collect();
+        operations.sort_by_key(|operation| operation.at);
+        Agenda::new(seed, INSPECTOR, operations)
+    }
+
+    /// The operations of each client of the tally.
+    pub(crate) fn tallies(&self, seed: u64) -> Vec<Agenda> {
+        self.roles.iter().filter(|role| role.kind == ClientKind::Tally {}).map(|role| role.agenda(seed)).collect()
+    }
+}
+
+/// Whether frames may arrive late or twice while other faults restart brokers or clients. The first version of the protocol of
+/// transactions does not bear that.
+pub(crate) fn has_late_requests(plan: &ottla_plan::Plan) -> bool {
+    let has = |settings: &[Setting]| settings.iter().any(|setting| plan.is(*setting));
+    let restarts = [Setting::CrashInRoundPpm, Setting::CrashAtPromisePpm, Setting::DiskSyncFailurePpm, Setting::Forgets];
+    has(&[Setting::NetReplayPpm, Setting::NetDuplicatePpm, Setting::NetLatePpm]) && (has(&restarts) || !plan.faults.is_empty())
+}
+
+/// Whether the checks can judge an operation of this client on its topic.
+fn check_topic(client: &ClientKind, operation: &OperationKind, topics: &[TopicPlan]) -> Result<(), String> {
+    let is_idempotent = matches!(client, ClientKind::Idempotent { .. });
+    let is_numbered = is_idempotent || matches!(client, ClientKind::Transactional { .. });
+    let is_by_name = is_numbered || matches!(operation, OperationKind::DeleteRecords { .. } | OperationKind::Consume { .. });
+    let Some((name, _)) = is_by_name.then(|| operation.place()).flatten() else { return Ok(()) };
+    match topics.iter().find(|topic| topic.name == name) {
+        Some(topic) if topic.is_mortal => {
+            Err(format!("This request names its topic, so it could hit either life of `{name}`. Recreate another topic."))
+        }
+        Some(topic) if is_numbered && topic.is_frail => Err(format!(
+            "The topic `{name}` may lose its only replica, and with it the producer's sequences. Give it two replicas."
+        )),
+        Some(topic) if is_idempotent && topic.is_compacted() => {
+            Err(format!("The records of an idempotent producer have no keys, so the compacted topic `{name}` refuses them."))
+        }
+        Some(_) | None => Ok(()),
+    }
+}

@@ -1,0 +1,62 @@
+//! Checks the records that a broker removes by itself, by retention or by compaction.
+//!
+//! - I8: both stop before the first record of a transaction that is still open.
+//! - I15: a log that is only compacted keeps its start, even if no old record is left.
+//!
+//! DeleteRecords may do both, so the checks know only the topics that get no such request.
+
+use super::breach::{Breach, breach};
+use super::watch::Watch;
+use crate::workload::TopicPlan;
+use ottla_core::ids::{Index, LogId, Offset};
+use std::collections::BTreeMap;
+
+/// The topics and logs whose records no client deletes, each with whether retention applies to it.
+#[derive(Debug, Default)]
+pub(crate) struct Fronts {
+    topics: BTreeMap<String, bool>,
+    logs: BTreeMap<LogId, bool>,
+}
+
+impl Fronts {
+    /// Takes the topics of a plan.
+    pub(crate) fn guard(&mut self, topics: &[TopicPlan]) {
+        self.topics =
+            topics.iter().filter(|topic| !topic.is_shortened).map(|topic| (topic.name.clone(), !topic.is_compacted())).collect();
+    }
+
+    /// A broker creates a log for the partition `label`.
+    pub(super) fn log_created(&mut self, log_id: LogId, label: &str) {
+        if let Some(has_retention) = label.rsplit_once('-').and_then(|(topic, _)| self.topics.get(topic)) {
+            self.logs.insert(log_id, *has_retention);
+        }
+    }
+}
+
+impl Watch {
+    /// A broker has deleted or compacted the entries before `start`.
+    pub(super) fn spares_open_transactions(&self, node: usize, log_id: LogId, start: Index) -> Result<(), Breach> {
+        let truth = self.truth.get(&log_id).filter(|_| self.fronts.logs.contains_key(&log_id));
+        match truth.and_then(|truth| truth.markers.first_open()).filter(|first| *first < start) {
+            None => Ok(()),
+            Some(first) => breach(
+                "I8",
+                format!(
+                    "Retention and compaction stop at the last stable offset, but broker {node} has cleaned log {log_id} up to \
+                     index {start}, and the transaction at index {first} is open."
+                ),
+            ),
+        }
+    }
+
+    /// A broker shows a new log start.
+    pub(super) fn may_move_start(&self, node: usize, log_id: LogId, start: Offset) -> Result<(), Breach> {
+        if self.fronts.logs.get(&log_id) != Some(&false) {
+            return Ok(());
+        }
+        breach(
+            "I15",
+            format!("A compaction does not move the log start, but broker {node} starts log {log_id} at offset {start}."),
+        )
+    }
+}

@@ -1,0 +1,69 @@
+//! `sim run`: runs many seeds, and reports every broken promise.
+
+use super::source::Source;
+use super::words::Words;
+use super::{Job, commit};
+use ottla_sim::Options;
+use ottla_sim::aim::Coverage;
+use ottla_sim::campaign::{self, Campaign};
+
+/// `sim run --help`.
+pub const HELP: &str = "\
+Run many seeds and report every broken promise. The last line counts what happened.
+
+Usage: cargo sim run [OPTIONS]
+
+  --seeds N              number of seeds (default 1000)
+  --base SEED            first seed (default 0)
+  --plan FILE            keep the faults of this plan and all else that it states; each seed draws the rest anew
+  --workers N            number of threads (default: one per processor)
+  --keep-going           do not stop after 10 failures
+  --check-determinism    run each seed twice and compare the runs
+  --aim                  print for each pair of neighbouring steps of a broker how often a fault fell between them
+  --print-hash           print a hash of all runs
+  --mutant NUMBER        build a deliberate bug into the brokers (`cargo sim mutants --list` lists them)
+  --madsim               run the real network shell over madsim
+
+Exit code: 0 all promises kept, 1 wrong options, 2 a broken safety promise, 3 no progress, 4 two runs of a seed differ.
+
+Example:
+  cargo sim run --seeds 10000";
+
+/// Takes the options of the command.
+pub fn parse(words: &mut Words) -> Result<Job, String> {
+    let source = Source::parse_options(words)?;
+    let campaign = Campaign {
+        seeds: words.number("--seeds", 1000)?,
+        base: words.number("--base", 0)?,
+        workers: words.workers()?,
+        is_checked_twice: words.flag("--check-determinism"),
+        options: Options::default(),
+        failures_max: if words.flag("--keep-going") { usize::MAX } else { 10 },
+        is_madsim: words.flag("--madsim"),
+    };
+    let prints_hash = words.flag("--print-hash");
+    let aim = if words.flag("--aim") { Coverage::tables } else { Coverage::summary };
+    Ok(Box::new(move || run(campaign, &source, prints_hash, aim)))
+}
+
+fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Coverage) -> String) -> Result<u8, String> {
+    let source_of = |seed| Source { seed: Some(seed), ..source.clone() };
+    campaign.options.mutant = source_of(campaign.base).load()?.1;
+    let summary = campaign::run_around(&campaign, source.read()?.as_ref(), |_| ());
+    for report in &summary.failures {
+        println!("{report}");
+        super::replay::print_commands(&source_of(report.seed), report, campaign.is_madsim);
+        println!("commit: {}\n", commit::commit());
+    }
+    if campaign.is_checked_twice {
+        println!("mismatches={}", summary.mismatches);
+    }
+    if prints_hash {
+        println!("hash={:016x}", summary.hash);
+    }
+    if summary.coverage.occurred() > 0 {
+        println!("{}", aim(&summary.coverage));
+    }
+    println!("{}", summary.line());
+    Ok(summary.exit_code())
+}

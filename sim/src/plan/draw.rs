@@ -1,0 +1,212 @@
+//! Expands a seed to a plan: a cluster, faults with their times, topics and clients.
+//!
+//! Every setting is random, because a fixed profile would test the same point a thousand times. A quarter of the seeds are duels:
+//! elections without pre-vote and check-quorum, timeouts as short as the delay of a frame, crashes at the moment of a promise,
+//! and restarts that are faster than the network. Only duels find bugs in promises that a broker makes too early.
+//!
+//! Most events of a run are ticks and heartbeats. So three seeds of four are brief: their faults end sooner, and their timeouts
+//! consist of fewer and longer ticks.
+//!
+//! Before all that, a third of the seeds become drills (`drills.rs`).
+//!
+//! The faults come first. All later draws keep the plan within what brokers survive (`survivable.rs`).
+
+use super::{SECOND, faults, operations, topics};
+use crate::dice::{Stream, draw};
+use ottla_plan::{FaultKind, Plan, Setting};
+
+/// The rare combinations of settings and faults that a seed aims at.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Theme {
+    /// Several candidates compete in each election.
+    pub(super) is_duel: bool,
+    /// Old answers reach a broker that leads again.
+    pub(super) is_stale: bool,
+    /// The run is short and has few ticks.
+    is_brief: bool,
+}
+
+impl Theme {
+    fn of(seed: u64) -> Theme {
+        let mut dice = draw(seed, Stream::Swarm, &[7]);
+        Theme { is_duel: dice.below(4) == 0, is_stale: dice.below(12) == 0, is_brief: dice.below(4) != 0 }
+    }
+}
+
+/// The plan of a seed.
+#[must_use]
+pub fn draw_plan(seed: u64) -> Plan {
+    if let Some(mut drill) = super::drills::of(seed) {
+        // Some clients can only be judged in a plan without faults.
+        if !drill.faults.is_empty() {
+            crate::aim::add_rare_aims(seed, drill.heal_at, &mut drill.faults);
+        }
+        return around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
+    }
+    let theme = Theme::of(seed);
+    let mut dice = draw(seed, Stream::Swarm, &[0]);
+    let brokers: &[u64] = match theme {
+        Theme { is_stale: true, .. } => &[5],
+        Theme { is_duel: true, .. } => &[3, 3, 3, 5],
+        Theme { .. } => &[1, 3, 3, 3, 3, 3, 3, 5],
+    };
+    let (shortest_ms, longest_ms) = match theme {
+        Theme { is_brief: false, .. } => (6_000, 14_000),
+        Theme { is_duel: true, .. } => (4_000, 7_000),
+        Theme { .. } => (6_000, 10_000),
+    };
+    let mut plan = Plan { seed, heal_at: dice.between(shortest_ms, longest_ms) * 1_000, ..Plan::default() };
+    plan.settings.insert(Setting::Brokers, *dice.pick(brokers));
+    // The plan then names brokers as the simulator's messages do.
+    plan.set(Setting::FirstBrokerId, 0);
+    faults::add(&mut plan, theme, operations::first_clients(seed));
+    let mut plan = complete(plan, &Plan::default(), theme);
+    if dice.below(4) != 0 {
+        warm_up(&mut plan);
+    }
+    plan
+}
+
+/// Delays the first faults until the cluster has probably formed and has its topics. Otherwise many seeds would have no records
+/// before the healing.
+fn warm_up(plan: &mut Plan) {
+    let election_us = 1_000 * plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
+    let warm_at = (SECOND / 2 + 2 * election_us).min(plan.heal_at / 3);
+    // Some pairs of steps occur only while a cluster forms, so aimed faults keep their time.
+    for fault in plan.faults.iter_mut().filter(|fault| fault.at < warm_at && !matches!(fault.kind, FaultKind::Aim { .. })) {
+        fault.at += warm_at;
+    }
+    plan.sort();
+}
+
+/// A plan with the faults and the number of brokers of `given`, and with all other lines that it states. The seed draws the rest,
+/// but adds no fault and no rate of faults.
+#[must_use]
+pub fn draw_around(given: &Plan, seed: u64) -> Plan {
+    around(given, seed, Theme { is_stale: false, ..Theme::of(seed) })
+}
+
+fn around(given: &Plan, seed: u64, theme: Theme) -> Plan {
+    let (settings, faults) = (given.settings.clone(), given.faults.clone());
+    let plan = Plan { seed, bug: given.bug, settings, faults, heal_at: given.heal_at, ..Plan::default() };
+    complete(plan, given, theme)
+}
+
+/// Draws all lines but the faults. The lines of `given` win.
+fn complete(mut plan: Plan, given: &Plan, theme: Theme) -> Plan {
+    raft(&mut plan, theme);
+    speeds(&mut plan, theme);
+    if draw(plan.seed, Stream::Swarm, &[10]).below(3) == 0 {
+        plan.configs.insert("min.insync.replicas".into(), "2".into());
+    }
+    let changes = if given.topics.is_empty() {
+        topics::add(&mut plan, theme.is_stale.then_some(5))
+    } else {
+        plan.topics.clone_from(&given.topics);
+        topics::Changes::default()
+    };
+    plan.configs.extend(given.configs.clone());
+    elastic(&mut plan);
+    let mut dice = draw(plan.seed, Stream::Swarm, &[6]);
+    plan.set(Setting::AsksFreshLeaders, u64::from(dice.below(4) == 0));
+    plan.set(Setting::AwaitsLeaders, u64::from(dice.below(8) == 0));
+    plan.set(Setting::FirstProducerEpoch, if dice.below(3) == 0 { 32_766 - dice.below(5) } else { 0 });
+    keep(&mut plan, given);
+    if given.operations.is_empty() {
+        operations::add(&mut plan, &changes);
+    } else {
+        (plan.clients, plan.operations) = (given.clients.clone(), given.operations.clone());
+    }
+    plan.sort();
+    plan
+}
+
+/// Restores the settings that `given` states. A drawn setting that would contradict one of them gets its default.
+fn keep(plan: &mut Plan, given: &Plan) {
+    if given.settings.is_empty() {
+        return;
+    }
+    let drawn = std::mem::take(&mut plan.settings);
+    let mut bare = Plan { settings: given.settings.clone(), ..Plan::default() };
+    for (setting, value) in drawn.into_iter().filter(|(setting, _)| !given.settings.contains_key(setting)) {
+        bare.settings.insert(setting, value);
+        if bare.check().is_err() || super::survivable::check_timeout(&bare).is_err() {
+            bare.settings.remove(&setting);
+        }
+    }
+    plan.settings = bare.settings;
+}
+
+fn raft(plan: &mut Plan, theme: Theme) {
+    let mut dice = draw(plan.seed, Stream::Swarm, &[1]);
+    if theme.is_duel {
+        plan.set(Setting::RaftTickMs, if theme.is_brief { dice.between(40, 80) } else { dice.between(20, 60) });
+        plan.set(Setting::RaftElectionTicks, dice.between(2, 4));
+        plan.set(Setting::RaftPreVote, 0);
+        plan.set(Setting::RaftCheckQuorum, 0);
+    } else {
+        let election_ticks = if theme.is_brief { *dice.pick(&[3, 3, 4, 6, 6]) } else { dice.between(3, 20) };
+        let (tick_ms, heartbeat_ticks) = if theme.is_brief {
+            (dice.between(80, 200), election_ticks / 3)
+        } else {
+            (dice.log_between(30, 200), dice.between(1, election_ticks / 3))
+        };
+        plan.set(Setting::RaftTickMs, tick_ms);
+        plan.set(Setting::RaftElectionTicks, election_ticks);
+        plan.set(Setting::RaftHeartbeatTicks, heartbeat_ticks);
+        plan.set(Setting::RaftPreVote, u64::from(dice.below(4) != 0));
+        plan.set(Setting::RaftCheckQuorum, u64::from(dice.below(4) != 0));
+    }
+    plan.set(Setting::RaftTickPhases, if theme.is_brief { 1 } else { *dice.pick(&[1, 1, 2, 5]) });
+    plan.set(Setting::RaftInflightMax, dice.log_between(1, 64));
+    plan.set(Setting::RaftMessageBytesMax, dice.log_between(64, 64 * 1024));
+    let needs_reads = |kind: &FaultKind| {
+        matches!(
+            kind,
+            FaultKind::RotLive { .. } | FaultKind::Unreadable { .. } | FaultKind::Misdirect { .. } | FaultKind::Misread { .. }
+        )
+    };
+    // Brokers read a damaged disk only if they keep little in memory.
+    let tail_bytes_max = if plan.faults.iter().any(|fault| needs_reads(&fault.kind)) { 256 } else { u64::MAX };
+    plan.set(Setting::RaftTailBytesMax, dice.log_between(128, 64 * 1024).min(tail_bytes_max));
+    plan.set(Setting::MetaBytesMax, dice.log_between(512, 64 * 1024));
+    // Small segments in three seeds of four, so that logs have several of them.
+    if dice.below(4) != 0 {
+        plan.set(Setting::SegmentBytesCap, dice.log_between(2 * 1024, 64 * 1024));
+    }
+    // Snapshots of the cluster metadata after a few commands, in half of the seeds.
+    if dice.below(2) == 0 {
+        plan.set(Setting::ControllerSegmentBytesMin, dice.log_between(100, 4 * 1024));
+    }
+}
+
+/// The usual delays of network, disks and brokers.
+fn speeds(plan: &mut Plan, theme: Theme) {
+    let mut dice = draw(plan.seed, Stream::Swarm, &[8]);
+    let timeout_us = (plan.get(Setting::RaftTickMs) * 1_000 * plan.get(Setting::RaftElectionTicks)).min(SECOND);
+    let (delay_us_max, sync_us_max) = if theme.is_duel {
+        (dice.between(timeout_us / 4, timeout_us), dice.log_between(2_000, 40_000))
+    } else {
+        (dice.log_between(200, 20_000), dice.log_between(500, 30_000))
+    };
+    plan.set(Setting::NetDelayMin, dice.between(20, 200));
+    plan.set(Setting::NetDelayMax, delay_us_max);
+    plan.set(Setting::NetExponential, u64::from(dice.below(8) == 0));
+    plan.set(Setting::DiskWriteMax, dice.log_between(20, 5_000));
+    plan.set(Setting::DiskSyncMax, sync_us_max);
+    // A slow broker handles ticks and several messages about one log in the same round.
+    plan.set(Setting::RoundMax, if dice.below(6) == 0 { dice.between(2_000, 50_000) } else { dice.log_between(5, 500) });
+}
+
+/// Lets brokers join later, or begin with the previous release. If a disk gets lost, it must not have the only copy of a record.
+fn elastic(plan: &mut Plan) {
+    let mut dice = draw(plan.seed, Stream::Swarm, &[100]);
+    let loses_disk = plan.faults.iter().any(|fault| fault.kind.is_loss());
+    plan.set(Setting::ShrinksIsr, u64::from(dice.below(8) != 0 && (super::survivable::keeps_two(plan) || !loses_disk)));
+    let founders = if loses_disk { 3 } else { *dice.pick(&[1, 1, 2, 3]) };
+    match dice.below(12) {
+        0 => plan.set(Setting::Outdated, 1),
+        1..=6 if founders < plan.get(Setting::Brokers) => plan.set(Setting::Founders, founders),
+        _ => {}
+    }
+}

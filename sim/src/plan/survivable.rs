@@ -1,0 +1,102 @@
+//! Refuses plans that the simulator can't run, and plans with faults that no broker promises to survive.
+//!
+//! A check that fails in an accepted plan is therefore a bug. The shrinker relies on that.
+
+use super::SECOND;
+use ottla_core::config::{BrokerSettings, broker_setting, check_overrides};
+use ottla_plan::{Fault, FaultKind, Plan, Setting, time};
+
+/// The simulator runs at most so many brokers.
+const BROKERS_MAX: usize = 9;
+/// And so many partitions.
+const PARTITIONS_MAX: u64 = 200;
+/// It keeps every record in memory, so the faults end after an hour at the latest.
+const HEAL_AT_MAX: u64 = 3_600 * SECOND;
+/// With a longer election timeout, a few split votes outlast the time for recovery. With a shorter one, no election ends.
+const TIMEOUTS_MS: std::ops::RangeInclusive<u64> = 40..=4_000;
+
+/// An operation of a slow disk may begin just before the healing, and must end soon after it.
+const SLOW_US_MAX: u64 = 5 * SECOND;
+
+/// Returns the first reason against a plan whose lines agree with each other.
+pub(super) fn check(plan: &Plan) -> Result<(), String> {
+    if plan.brokers() > BROKERS_MAX || plan.topics.iter().map(|topic| topic.partitions).sum::<u64>() > PARTITIONS_MAX {
+        return Err(format!("The simulator runs at most {BROKERS_MAX} brokers and {PARTITIONS_MAX} partitions."));
+    }
+    if plan.heal_at > HEAL_AT_MAX {
+        return Err(format!("The simulator heals after {} at the latest.", time::write(HEAL_AT_MAX)));
+    }
+    let is_too_slow = |fault: &&Fault| matches!(fault.kind, FaultKind::SlowDisk { extra_us, .. } if extra_us > SLOW_US_MAX);
+    if let Some(fault) = plan.faults.iter().find(is_too_slow) {
+        let (line, longest) = (fault.write(plan.first_id()), time::write(SLOW_US_MAX));
+        return Err(format!("`{line}`: A slow disk takes at most {longest} longer. Use `hang-disk` for more."));
+    }
+    check_timeout(plan)?;
+    check_configs(plan)?;
+    check_damage(plan)?;
+    check_loss(plan)
+}
+
+/// Whether elections can end in time.
+pub(super) fn check_timeout(plan: &Plan) -> Result<(), String> {
+    let timeout_ms = plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
+    if TIMEOUTS_MS.contains(&timeout_ms) {
+        return Ok(());
+    }
+    let (low, high) = TIMEOUTS_MS.into_inner();
+    Err(format!("raft.tick_ms times raft.election_ticks is {timeout_ms} ms. Choose an election timeout of {low} to {high} ms."))
+}
+
+fn check_configs(plan: &Plan) -> Result<(), String> {
+    for (name, value) in &plan.configs {
+        let setting = broker_setting(name).ok_or_else(|| format!("`config {name} {value}`: Brokers have no such setting."))?;
+        setting.check(value).map_err(|why| format!("`config {name} {value}`: {why}"))?;
+    }
+    BrokerSettings::parse(&plan.configs.clone().into_iter().collect::<Vec<_>>())?;
+    for topic in &plan.topics {
+        let asked: Vec<_> = topic.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        check_overrides(&asked).map_err(|why| format!("`{}`: {why}", topic.write()))?;
+    }
+    Ok(())
+}
+
+/// A majority of each log's replicas must still have the damaged entries.
+fn check_damage(plan: &Plan) -> Result<(), String> {
+    let Some(damage) = plan.faults.iter().find(|fault| fault.kind.is_damage()) else { return Ok(()) };
+    for other in &plan.faults {
+        if other.kind.is_loss() || (other.kind.is_damage() && other.kind.node() != damage.kind.node()) {
+            return Err(both(plan, damage, other, "Together they may destroy every copy of a record."));
+        }
+        if matches!(other.kind, FaultKind::FailFolder { .. }) && other.kind.node() == damage.kind.node() {
+            return Err(both(plan, damage, other, "A broker that starts must refuse damage, but does not read a failed folder."));
+        }
+    }
+    Ok(())
+}
+
+fn both(plan: &Plan, one: &Fault, other: &Fault, why: &str) -> String {
+    format!("`{}` and `{}`: {why} Remove one of both.", one.write(plan.first_id()), other.write(plan.first_id()))
+}
+
+/// A lost disk must not have the only copy of a record, unless its topic has one replica.
+fn check_loss(plan: &Plan) -> Result<(), String> {
+    let Some(loss) = plan.faults.iter().find(|fault| fault.kind.is_loss()) else { return Ok(()) };
+    let why = if plan.brokers().min(plan.count(Setting::Founders)) < 3 {
+        "Only a cluster that begins with three brokers survives that. Raise `brokers` and `founders`."
+    } else if plan.is(Setting::ShrinksIsr) && !keeps_two(plan) {
+        "This disk may have the only replica that is in sync. Add `config min.insync.replicas 2` or `set shrinks_isr no`."
+    } else if plan.is(Setting::NetReplayPpm) {
+        // The real shell rules out such frames.
+        "A vote from before the loss would count again if its frame arrives twice. Remove `set net.replay_ppm`."
+    } else {
+        return Ok(());
+    };
+    Err(format!("`{}`: {why}", loss.write(plan.first_id())))
+}
+
+/// Whether every log keeps two voters when the controller takes the vote from replicas that lag.
+pub(super) fn keeps_two(plan: &Plan) -> bool {
+    let own = plan.topics.iter().flat_map(|topic| &topic.configs).filter(|(name, _)| name == "min.insync.replicas");
+    let is_two = |value: &String| value.parse().is_ok_and(|replicas: u32| replicas >= 2);
+    plan.configs.get("min.insync.replicas").is_some_and(is_two) && own.map(|(_, value)| value).all(is_two)
+}
