@@ -16,7 +16,7 @@ pub(crate) fn all_workers() -> usize {
 fn brokers_keep_their_promises_in_every_seed() {
     let campaign = Campaign {
         base: from_environment("SIM_BASE", 0),
-        seeds: from_environment("SIM_SEEDS", 400),
+        seeds: from_environment("SIM_SEEDS", 3_000),
         workers: all_workers(),
         is_checked_twice: false,
         options: Options::default(),

@@ -10,7 +10,7 @@ use ottla_sim::{Options, run_madsim};
 fn the_real_shell_keeps_its_promises_in_every_seed() {
     let campaign = Campaign {
         base: from_environment("SIM_BASE", 0),
-        seeds: from_environment("SIM_MADSIM_SEEDS", 20),
+        seeds: from_environment("SIM_MADSIM_SEEDS", 100),
         workers: all_workers(),
         is_checked_twice: false,
         options: Options::default(),
