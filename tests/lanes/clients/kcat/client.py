@@ -74,7 +74,7 @@ class InOrder(Reading):
 
 class Member:
     def __init__(self, number, bootstrap, group, topics, reading):
-        self.number, self.reading, self.text = number, reading, b""
+        self.number, self.reading, self.text, self.is_paused = number, reading, b"", False
         argv = ["kcat", "-u", "-b", bootstrap, "-f", FORMAT, "-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=500", "-G", group]
         self.log = tempfile.TemporaryFile()
         self.process = subprocess.Popen(argv + topics, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log, preexec_fn=with_parent())
@@ -90,9 +90,11 @@ class Member:
 
     def read(self):
         """Waits a moment for output. Returns False at its end."""
+        if self.is_paused:
+            sleep(0.2)
         if not select.select([self.process.stdout], [], [], 0.1)[0]:
             return True
-        new = os.read(self.process.stdout.fileno(), 1 << 16)
+        new = os.read(self.process.stdout.fileno(), 4096 if self.is_paused else 1 << 16)
         self.text += new
         self.text = self.text[self.records():]
         return new != b""
@@ -116,7 +118,9 @@ class Member:
         return at
 
     def pause(self):
-        """There is no need: its pipe is full while nobody reads, and then it waits."""
+        """kcat can't pause, and it takes part in no rebalance while its pipe is full. So the lane takes only a page of its output now and
+        then. At full speed it would read all records before the next member has joined."""
+        self.is_paused = True
 
     def leave(self):
         # If the signal comes during a poll, kcat commits that record and does not print it. So it first fills its pipe and waits there.
@@ -124,10 +128,12 @@ class Member:
         # If librdkafka 2.0 is closed during a rebalance, it leaves the group first and commits afterwards, which every broker refuses.
         # So the second member completes the rebalance that the first one has caused by leaving.
         if self.number == 1 and not self.has_all_partitions():
+            self.pause()
             while not self.has_all_partitions() and self.read():
                 pass
             sleep(1)
         self.process.terminate()
+        self.is_paused = False
         while self.read():
             pass
         if self.process.wait() != 0:
