@@ -1,7 +1,7 @@
 //! Deliberate bugs that test the simulator. If the simulator misses one, its checks have a gap.
 //!
-//! Without the feature `mutants`, which the `ottla` package never enables, none of them is compiled in. Code with a deliberate
-//! bug reads `if mutant.is(Mutant::X)`, so `grep Mutant::` lists all places.
+//! Without the feature `mutants`, none of them is compiled in. Only the simulator and the test binary of `cargo jepsen run --bug`
+//! enable it. Code with a deliberate bug reads `if mutant.is(Mutant::X)`, so `grep Mutant::` lists all places.
 //!
 //! Bugs 1 to 42 are the mutation catalogue of the design, mostly bugs of other systems. Bugs from 150 on bring back real bugs of
 //! Ottla, as do 46, 60, 92 and 99. The others break one rule each; some of them once survived a review.

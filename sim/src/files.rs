@@ -1,5 +1,6 @@
 //! Finds the repository, and writes files for a person. No run reads or writes a file.
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 /// The repository that has the current folder. Outside of one, the current folder.
@@ -16,6 +17,11 @@ pub fn root() -> PathBuf {
 pub fn write(path: &Path, text: &str) -> Result<(), String> {
     let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(path, text));
     written.map_err(|error| format!("{} can't be written: {error}", shown(path)))
+}
+
+/// Prints a line. A reader such as `head` may close the pipe early, which is no failure.
+pub fn say(line: impl std::fmt::Display) {
+    let _closed = writeln!(std::io::stdout(), "{line}");
 }
 
 /// A path as one word of a shell in the current folder.

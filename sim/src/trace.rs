@@ -3,6 +3,7 @@
 //! Two runs of one seed must end with the same hash. The hash covers each event's number, time, broker, input and outputs, with
 //! all their bytes. It is not cryptographic, and may change with this file.
 
+use crate::files::say;
 use crate::look::Recorder;
 use crate::timeline::Timeline;
 use ottla_net::Event;
@@ -61,7 +62,7 @@ impl Trace {
     /// Prints a line with simulated time.
     pub(crate) fn line(&self, at: u64, who: &str, what: &str) {
         if self.is_printing {
-            println!("{} {who:<4} {what}", clock(at));
+            say(format_args!("{} {who:<4} {what}", clock(at)));
         }
     }
 

@@ -13,7 +13,7 @@ fn brokers_keep_their_promises_in_every_plan_of_the_corpus() {
     if let Some((entry, report)) = entries.iter().zip(&reports).find(|(_, report)| report.failure.is_some()) {
         let name = entry.path.file_stem().unwrap().to_string_lossy();
         let campaign = Campaign { workers: workers::processors(), ..hunting(Mutant::None) };
-        panic!("{}: {}", entry.path.display(), shrink::explain(&name, &entry.plan, report, &campaign));
+        panic!("{}: {}", entry.path.display(), shrink::explain(crate::SIM, &name, &entry.plan, report, &campaign));
     }
 }
 

@@ -25,7 +25,7 @@ fn brokers_keep_their_promises_in_every_seed() {
     };
     let summary = campaign::run(&campaign, |_| ());
     println!("{}", summary.line());
-    ottla_sim::shrink::expect_no_failure(&campaign, &summary);
+    ottla_sim::shrink::expect_no_failure(crate::SIM, &campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
     // A campaign without faults proves nothing. The rarest events need thousands of seeds.
     let faults = summary.counters.list().into_iter().filter(|(name, _)| ["crashes", "pauses", "cuts"].contains(name));

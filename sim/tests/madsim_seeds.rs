@@ -19,7 +19,7 @@ fn the_real_shell_keeps_its_promises_in_every_seed() {
     };
     let summary = campaign::run(&campaign, |_| ());
     println!("{}", summary.line());
-    ottla_sim::shrink::expect_no_failure(&campaign, &summary);
+    ottla_sim::shrink::expect_no_failure(crate::SIM, &campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
     let counters = summary.counters;
     assert!(counters.acked > 0 && counters.reads > 0 && counters.crashes > 0, "{}", summary.line());

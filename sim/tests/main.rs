@@ -11,3 +11,6 @@ mod operations;
 mod plans;
 mod shrink;
 mod timeline;
+
+/// The program `sim` of this build.
+const SIM: &str = env!("CARGO_BIN_EXE_sim");

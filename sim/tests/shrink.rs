@@ -29,12 +29,12 @@ fn the_smallest_plan_breaks_the_same_promise_and_only_with_the_bug() {
 #[test]
 fn a_red_test_shows_the_smallest_plan_its_page_and_the_command_that_continues() {
     let plan = Plan::parse("ottla-plan 1\ntopic t partitions=1 replicas=3\nat 0.1s pause broker=1 for=1ms\nheal 1s").unwrap();
-    let message = explain("example", &plan, &hunting(BUG).judge(&plan), &hunting(BUG));
-    for part in
-        ["Check I7 failed.", "\nottla-plan 1\nbug 3\nbreaks I7\n", "example.small.html\n", "\ncontinue: cargo sim shrink "]
-    {
+    let message = explain(crate::SIM, "example", &plan, &hunting(BUG).judge(&plan), &hunting(BUG));
+    for part in ["Check I7 failed.", "\nottla-plan 1\nbug 3\nbreaks I7\n", "example.small.html\n", "/sim shrink "] {
         assert!(message.contains(part), "{message}");
     }
+    let replay = message.lines().find_map(|line| line.strip_prefix("replay:")).unwrap();
+    assert_eq!(std::process::Command::new("sh").args(["-c", replay]).output().unwrap().status.code(), Some(2), "{replay}");
     let saved = Entry::read(save_path("example")).unwrap();
     assert!(saved.kill(BUG, 0).is_some() && saved.path.with_extension("html").is_file());
 }

@@ -4,6 +4,7 @@ use super::source::Source;
 use super::words::Words;
 use super::{Job, commit, print};
 use ottla_plan::Plan;
+use ottla_sim::files::say;
 use ottla_sim::{FailureKind, Options, Report, Stop, run_plan, run_plan_on_madsim, run_with_timeline};
 
 /// `sim replay --help`.
@@ -74,13 +75,13 @@ impl Replay {
             (Some(file), _) => {
                 let (report, text) = ottla_sim::page(&plan, &options).map_err(|error| error.to_string())?;
                 std::fs::write(file, text).map_err(|error| format!("the page can't be written to {file}: {error}"))?;
-                println!("page: open {file} in a browser");
+                say(format_args!("page: open {file} in a browser"));
                 report
             }
             (None, Some(file)) => {
                 let (report, text) = run_with_timeline(&plan, &options).map_err(|error| error.to_string())?;
                 std::fs::write(file, text).map_err(|error| format!("the timeline can't be written to {file}: {error}"))?;
-                println!("timeline: choose \"Open a file\" on the console's screen Timeline, and pick {file}");
+                say(format_args!("timeline: choose \"Open a file\" on the console's screen Timeline, and pick {file}"));
                 report
             }
             (None, None) if let Some(file) = &self.edn => {
@@ -88,21 +89,21 @@ impl Replay {
                 std::fs::write(file, history.to_string())
                     .map_err(|error| format!("the history can't be written to {file}: {error}"))?;
                 if report.failure.is_some() {
-                    println!("A failed run may end before its final reads. Its last records are then `unseen`.");
+                    say("A failed run may end before its final reads. Its last records are then `unseen`.");
                 }
-                println!("{}", ottla_history::check(&history));
+                say(ottla_history::check(&history));
                 report
             }
             (None, None) if self.is_madsim => run_plan_on_madsim(&plan, &options).map_err(|error| error.to_string())?,
             (None, None) => run_plan(&plan, &options).map_err(|error| error.to_string())?,
         };
-        println!("{report}");
+        say(&report);
         if report.failure.is_some() {
             print_commands(&self.source, &report, self.is_madsim);
-            println!("commit: {}", commit::commit());
+            say(format_args!("commit: {}", commit::commit()));
         }
         let counters: Vec<String> = report.counters.list().iter().map(|(name, n)| format!("{name}={n}")).collect();
-        println!("simulated_us={} {}", report.simulated_us, counters.join(" "));
+        say(format_args!("simulated_us={} {}", report.simulated_us, counters.join(" ")));
         Ok(report.failure.map_or(0, |failure| failure.kind.exit_code()))
     }
 
@@ -134,11 +135,11 @@ pub fn numbering(plan: &Plan) -> String {
 /// Prints the commands with which a person goes on after a failed run.
 pub fn print_commands(source: &Source, report: &Report, is_madsim: bool) {
     let host = if is_madsim { " --madsim" } else { "" };
-    println!("replay: cargo sim replay {source}{host} --trace");
+    say(format_args!("replay: cargo sim replay {source}{host} --trace"));
     if !is_madsim {
-        println!("look:   cargo sim replay {source} --html run.html");
+        say(format_args!("look:   cargo sim replay {source} --html run.html"));
     }
     if report.failure.as_ref().is_some_and(|failure| failure.kind != FailureKind::Harness) {
-        println!("shrink: cargo sim shrink {source}{host}");
+        say(format_args!("shrink: cargo sim shrink {source}{host}"));
     }
 }

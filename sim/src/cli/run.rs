@@ -6,6 +6,7 @@ use super::{Job, commit};
 use ottla_sim::Options;
 use ottla_sim::aim::Coverage;
 use ottla_sim::campaign::{self, Campaign};
+use ottla_sim::files::say;
 
 /// `sim run --help`.
 pub const HELP: &str = "\
@@ -51,19 +52,19 @@ fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Cove
     campaign.options.mutant = source_of(campaign.base).load()?.1;
     let summary = campaign::run_around(&campaign, source.read()?.as_ref(), |_| ());
     for report in &summary.failures {
-        println!("{report}");
+        say(report);
         super::replay::print_commands(&source_of(report.seed), report, campaign.is_madsim);
-        println!("commit: {}\n", commit::commit());
+        say(format_args!("commit: {}\n", commit::commit()));
     }
     if campaign.is_checked_twice {
-        println!("mismatches={}", summary.mismatches);
+        say(format_args!("mismatches={}", summary.mismatches));
     }
     if prints_hash {
-        println!("hash={:016x}", summary.hash);
+        say(format_args!("hash={:016x}", summary.hash));
     }
     if summary.coverage.occurred() > 0 {
-        println!("{}", aim(&summary.coverage));
+        say(aim(&summary.coverage));
     }
-    println!("{}", summary.line());
+    say(summary.line());
     Ok(summary.exit_code())
 }

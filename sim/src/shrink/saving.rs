@@ -20,22 +20,25 @@ pub fn save_path(name: &str) -> PathBuf {
     files::root().join("target/sim").join(format!("{}.small.plan", name.trim_end_matches(".small")))
 }
 
-/// Ends a test of many seeds.
+/// Ends a test of many seeds. `program` is as for [`explain`].
 ///
 /// # Panics
 /// A seed failed. The message has all failures, and the smallest plan of the first one.
 #[track_caller]
-pub fn expect_no_failure(campaign: &Campaign, summary: &Summary) {
+pub fn expect_no_failure(program: &str, campaign: &Campaign, summary: &Summary) {
     let Some((first, others)) = summary.failures.split_first() else { return };
     let others: Vec<String> = others.iter().map(|report| format!("{report}\n\n")).collect();
-    panic!("{}{}", others.concat(), explain(&first.seed.to_string(), &draw_plan(first.seed), first, campaign));
+    panic!("{}{}", others.concat(), explain(program, &first.seed.to_string(), &draw_plan(first.seed), first, campaign));
 }
 
 /// The message of a red test: the failure of `plan`, its smallest plan after up to 30 s, and the command that continues.
+///
+/// The commands name `program`, the simulator that was built for the test. `cargo sim` would first build for minutes.
 #[must_use]
-pub fn explain(name: &str, plan: &Plan, report: &Report, campaign: &Campaign) -> String {
+pub fn explain(program: &str, name: &str, plan: &Plan, report: &Report, campaign: &Campaign) -> String {
     let saved = shrink(plan, campaign, RED_TEST_LIMIT).and_then(|shrunk| shrunk.save(&save_path(name), campaign));
-    format!("{report}\n\n{}", saved.unwrap_or_else(|why| format!("The shrinker has no result: {why}.")))
+    let saved = saved.unwrap_or_else(|why| format!("The shrinker has no result: {why}."));
+    format!("{report}\n\n{saved}").replace("cargo sim ", &format!("{} ", shown(Path::new(program))))
 }
 
 impl Shrunk {
