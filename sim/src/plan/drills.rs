@@ -13,15 +13,16 @@ use ottla_plan::{Plan, Setting};
 use std::fmt::{Arguments, Write};
 
 /// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs.
-const DRILLS: [fn(&mut Drill); 20] = [
+const DRILLS: [fn(&mut Drill); 21] = [
     logs::compactions,
     logs::compactions,
     logs::misreads,
+    logs::searches,
     logs::snapshots,
     logs::truncations,
     logs::truncations,
     members::slow_brokers,
-    members::slow_brokers,
+    members::paused_candidates,
     members::slow_elections,
     members::slow_elections,
     members::moves,

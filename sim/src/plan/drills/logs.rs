@@ -1,4 +1,4 @@
-//! Drills for the files of a log: compaction, reads, snapshots and truncations.
+//! Drills for the files of a log: compaction, reads, searches, snapshots and truncations.
 
 use super::{Drill, READY_MS};
 use ottla_plan::Setting;
@@ -60,6 +60,20 @@ pub(super) fn misreads(drill: &mut Drill) {
             drill.operation(at, 2, format_args!("move topic=t0 partition={partition} to=0,1,2"));
         }
     }
+}
+
+/// A client searches by time right after each of its writes, so the log ends with records that consumers can't read yet.
+pub(super) fn searches(drill: &mut Drill) {
+    drill.quick_elections();
+    drill.set(Setting::DiskSyncMax, 20_000, 60_000);
+    drill.line(format_args!("topic t0 partitions=6 replicas=3\nclient 0 plain"));
+    for at in drill.times(READY_MS, 80) {
+        let (partition, which) = (drill.dice.below(6), *drill.dice.pick(&["max-timestamp", "by-time", "latest"]));
+        drill.operation(at, 0, format_args!("produce topic=t0 partition={partition} acks=1"));
+        drill.operation(at + 1, 0, format_args!("list-offsets topic=t0 partition={partition} which={which}"));
+    }
+    let at = drill.dice.between(2_000, 2_500);
+    drill.fault(at, format_args!("crash-all how=kill for=10ms"));
 }
 
 /// Retention deletes the records that a follower lacks, again and again. Old frames arrive a second time, also while it pauses.

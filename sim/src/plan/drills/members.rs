@@ -18,6 +18,27 @@ pub(super) fn slow_brokers(drill: &mut Drill) {
     }
 }
 
+/// A candidate with uncommitted records pauses until another one has won. In its next round, it wins its election and is deposed.
+pub(super) fn paused_candidates(drill: &mut Drill) {
+    drill.quick_elections();
+    drill.set(Setting::NetDelayMax, 300, 5_000);
+    drill.set(Setting::ShrinksIsr, 0, 0);
+    drill.line(format_args!("topic t0 partitions=4 replicas=3\nclient 0 plain"));
+    for at in (1_500..drill.heal_ms).step_by(1_200) {
+        for partition in 0..4 {
+            for at in [at - 200, at + 1] {
+                drill.operation(at, 0, format_args!("produce topic=t0 partition={partition} acks=1"));
+            }
+        }
+        for broker in 0..2 {
+            drill.fault(at, format_args!("isolate broker={broker} for=100ms"));
+        }
+        let lasts = drill.dice.between(400, 700);
+        drill.fault(at + 90, format_args!("crash-all how=kill for=1ms"));
+        drill.fault(at + 91, format_args!("aim after=campaign do=pause for={lasts}ms"));
+    }
+}
+
 /// Partitions with two replicas must elect a leader with long timeouts and without pre-vote. Only one of the two can win.
 pub(super) fn slow_elections(drill: &mut Drill) {
     drill.set(Setting::RaftPreVote, 0, 0);
