@@ -127,6 +127,18 @@ impl Shared {
         &self.topics[self.lives.get(key.life).topic]
     }
 
+    /// The text of a failure, with each [`Key`] as `TOPIC-PARTITION`. A topic that was created a second time is `TOPIC(2)`.
+    pub(crate) fn with_names(&self, mut what: String) -> String {
+        let lives = self.lives.all();
+        for (number, life) in lives.iter().enumerate() {
+            let name = &self.topics[life.topic].name;
+            let earlier = lives[..number].iter().filter(|other| other.topic == life.topic).count();
+            let name = if earlier == 0 { name.clone() } else { format!("{name}({})", earlier + 1) };
+            what = what.replace(&format!("<life {number}>"), &name);
+        }
+        what
+    }
+
     /// The place of a topic in the plan's list.
     pub(crate) fn topic(&self, name: &str) -> Option<usize> {
         self.topics.iter().position(|plan| plan.name == name)

@@ -55,6 +55,11 @@ impl Lives {
         Ok(self.lives.len() - 1)
     }
 
+    /// All lives, by their numbers.
+    pub(crate) fn all(&self) -> &[Life] {
+        &self.lives
+    }
+
     /// A life by its number.
     pub(crate) fn get(&self, life: usize) -> &Life {
         &self.lives[life]

@@ -287,7 +287,7 @@ impl Run {
         let action = match actor.next(&mut self.shared, outcome) {
             Ok(action) => action,
             Err(Breach { check, what }) => {
-                self.cluster.fail(FailureKind::Safety, check, what);
+                self.cluster.fail(FailureKind::Safety, check, self.shared.with_names(what));
                 return;
             }
         };
@@ -340,7 +340,7 @@ impl Run {
         match tallies.look(&mut self.cluster) {
             Ok(at) if !tallies.is_done => self.cluster.wake_at(at, TALLY_TOKEN),
             Ok(_) => {}
-            Err(Breach { check, what }) => self.cluster.fail(FailureKind::Safety, check, what),
+            Err(Breach { check, what }) => self.cluster.fail(FailureKind::Safety, check, self.shared.with_names(what)),
         }
     }
 

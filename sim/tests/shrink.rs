@@ -40,6 +40,13 @@ fn a_red_test_shows_the_smallest_plan_its_page_and_the_command_that_continues() 
 }
 
 #[test]
+fn a_failure_names_its_partition() {
+    let bug = Mutant::StableOffsetInclusive;
+    let report = hunting(bug).judge(&Entry::read(ottla_sim::corpus::path_of(bug)).unwrap().plan).to_string();
+    assert!(report.contains("-0. No producer") && !report.contains("<life"), "{report}");
+}
+
+#[test]
 fn without_time_the_shrinker_returns_the_plan_and_says_so() {
     let plan = failing_plan();
     let shrunk = shrink(&plan, &hunting(BUG), Duration::ZERO).unwrap();

@@ -24,12 +24,19 @@ use crate::lives::Lives;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A partition of one life of a topic (see `lives`).
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key {
     /// Number of the life.
     pub(crate) life: usize,
     /// Partition number.
     pub(crate) partition: i32,
+}
+
+/// Checks don't know the names of topics. `Shared::with_names` puts them into the text of a failure.
+impl std::fmt::Debug for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "<life {}>-{}", self.life, self.partition)
+    }
 }
 
 #[derive(Debug)]

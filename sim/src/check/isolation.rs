@@ -27,8 +27,8 @@ impl Transactions {
                 return breach(
                     "isolation",
                     format!(
-                        "Consumers of committed records get none of aborted or open transactions, but value {value} of {key:?} is of transaction \
-                         {transaction}, which no producer asked to commit."
+                        "A read_committed consumer gets no record of an open or aborted transaction, but one got value {value} of \
+                         {key:?}. No producer has asked to commit its transaction {transaction}."
                     ),
                 );
             }

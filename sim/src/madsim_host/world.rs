@@ -99,7 +99,7 @@ impl SharedWorld {
         let at = self.now_us();
         let mut inner = self.lock();
         if inner.failure.is_none() {
-            let faults = inner.trace.recent_faults();
+            let (faults, what) = (inner.trace.recent_faults(), inner.shared.with_names(what));
             inner.trace.line(at, "X", &format!("{check}: {what}"));
             inner.failure = Some(Failure { kind, check: check.into(), what, at, faults });
         }

@@ -40,7 +40,7 @@ impl Run {
         let verdict = self.shared.groups.finish(logs, &self.shared.lives);
         let verdict = self.shared.history.finish(&self.shared.lives).and(verdict);
         if let Err(Breach { check, what }) = verdict.and_then(|()| Witness::check(&self.shared)) {
-            self.cluster.fail(FailureKind::Safety, check, what);
+            self.cluster.fail(FailureKind::Safety, check, self.shared.with_names(what));
         }
     }
 
@@ -51,7 +51,7 @@ impl Run {
         // One program that is stuck makes others wait, so the report names them all.
         let troubles: Vec<String> = busy.filter_map(|host| Some(host.actor.as_ref()?.trouble(&self.shared))).collect();
         if !troubles.is_empty() {
-            let trouble = troubles.join("; and ");
+            let trouble = self.shared.with_names(troubles.join("; and "));
             self.cluster.fail(
                 FailureKind::Liveness,
                 "progress",
@@ -70,7 +70,7 @@ impl Run {
         }
         // The trace also names a broken safety promise, if there is one.
         if let Err(Breach { check, what }) = self.shared.history.finish(&self.shared.lives) {
-            self.cluster.trace.line(self.cluster.now, "X", &format!("also {check}: {what}"));
+            self.cluster.trace.line(self.cluster.now, "X", &format!("also {check}: {}", self.shared.with_names(what)));
         }
     }
 
