@@ -79,8 +79,8 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         let lines: Vec<String> = hunt.bugs.iter().map(|bug| format!("{:>3}  {}\n", bug.number(), bug.description())).collect();
         return Ok(Box::new(move || super::print(&lines.concat())));
     }
-    if hunt.writes && hunt.limit.is_zero() {
-        return Err("--write needs time to shrink".into());
+    if hunt.writes && hunt.limit != Duration::from_secs(table::SHRINK_SECONDS) {
+        return Err("the book's table has the default time to shrink, so --write takes no --shrink-seconds".into());
     }
     Ok(Box::new(move || hunt.run()))
 }
@@ -105,7 +105,7 @@ impl Hunt {
         }
         strays.sort();
         strays.dedup();
-        super::print(&format!("{}{}", table::text(&rows), strays.concat()))?;
+        super::print(&format!("{}{}", table::text(&rows, self.limit.as_secs()), strays.concat()))?;
         Ok(u8::from(!strays.is_empty() || rows.iter().any(Row::has_survived)))
     }
 

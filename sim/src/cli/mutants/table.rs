@@ -89,8 +89,8 @@ impl Row {
     }
 }
 
-/// The table, and below it one sentence for each goal.
-pub fn text(rows: &[Row]) -> String {
+/// The table, and below it one sentence for each goal. The shrinker had `seconds` for each bug.
+pub fn text(rows: &[Row], seconds: u64) -> String {
     let verdict = |is_met: bool| if is_met { "met" } else { "**NOT MET**" };
     let (count, dead) = (rows.len(), rows.iter().filter(|row| !row.has_survived()).count());
     let middle = median(rows.iter().map(Row::median_seeds).collect());
@@ -112,7 +112,8 @@ pub fn text(rows: &[Row]) -> String {
         let small = small.count();
         text += &format!(
             "- {small} of {count} bugs shrank to at most {FAULTS_GOAL} faults and {OPERATIONS_GOAL} client operations within \
-             {SHRINK_SECONDS} s.\n  The goal ({SMALL_PERCENT} %) is {}.\n",
+             {} s.\n  The goal ({SMALL_PERCENT} % within {SHRINK_SECONDS} s) is {}.\n",
+            seconds.min(SHRINK_SECONDS),
             verdict(100 * small >= SMALL_PERCENT * count),
         );
     }
@@ -131,7 +132,7 @@ fn renewed(page: &str, row: &Row) -> Option<String> {
     let (table, after) = rest.split_once(MARKERS.1)?;
     let rows: BTreeMap<u32, Row> =
         table.lines().filter_map(Row::read).chain([row.clone()]).map(|row| (row.bug.number(), row)).collect();
-    Some([before, MARKERS.0, &text(&rows.into_values().collect::<Vec<_>>()), MARKERS.1, after].concat())
+    Some([before, MARKERS.0, &text(&rows.into_values().collect::<Vec<_>>(), SHRINK_SECONDS), MARKERS.1, after].concat())
 }
 
 #[cfg(test)]
