@@ -9,7 +9,7 @@ use crate::client::{self, Client, Shared};
 use crate::committed::Committed;
 use crate::idempotent::Idempotent;
 use crate::member::{self, Member};
-use crate::plan::Plan;
+use crate::plan::Prepared;
 use crate::transactional::{self, Transactional};
 use ottla_plan::ClientKind;
 
@@ -27,7 +27,7 @@ pub(crate) enum Actor {
 
 impl Actor {
     /// The programs of a run that use the network, each with the number of its client. The inspector is the last one.
-    pub(crate) fn all(seed: u64, plan: &Plan) -> Vec<(usize, Actor)> {
+    pub(crate) fn all(seed: u64, plan: &Prepared) -> Vec<(usize, Actor)> {
         let (brokers, cast) = (plan.shape.brokers, &plan.cast);
         let mut all: Vec<_> = cast.roles.iter().filter_map(|role| Some((role.id, Actor::of(seed, plan, role)?))).collect();
         let agenda = || Agenda::new(seed, INSPECTOR, Vec::new());
@@ -38,7 +38,7 @@ impl Actor {
         all
     }
 
-    fn of(seed: u64, plan: &Plan, role: &Role) -> Option<Actor> {
+    fn of(seed: u64, plan: &Prepared, role: &Role) -> Option<Actor> {
         let (id, brokers, agenda, is_last) = (role.id, plan.shape.brokers, role.agenda(seed), plan.cast.is_last(role));
         Some(match role.kind.clone() {
             ClientKind::Plain { timeout_us, has_sessions, has_epochs_by_name } => {

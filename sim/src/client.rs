@@ -20,7 +20,7 @@ use crate::check::promises::{Asked, Note};
 use crate::check::transactions::Transactions;
 use crate::leaders::Leaders;
 use crate::lives::Lives;
-use crate::plan::Plan;
+use crate::plan::Prepared;
 use crate::report::Counters;
 use crate::wire::{self, FetchAnswer, FetchPart, ProducePart, SessionAsk};
 use crate::workload::TopicPlan;
@@ -65,7 +65,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// The state at the start of a run.
-    pub(crate) fn new(plan: &Plan) -> Shared {
+    pub(crate) fn new(plan: &Prepared) -> Shared {
         let mut history = History::default();
         if plan.topics.iter().any(|topic| topic.configs.iter().any(|(name, _)| name == "delete.retention.ms")) {
             history.tombstones_may_go();
@@ -365,7 +365,7 @@ impl Client {
             (self.deleting, self.creating) = (Some(life), Some(topic));
             Some(self.delete(shared, life))
         } else {
-            None
+            unreachable!("a plain client performs each of its operations, but not {operation:?}")
         }
     }
 

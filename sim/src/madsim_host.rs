@@ -17,7 +17,7 @@ mod disk;
 mod io;
 mod world;
 
-use crate::plan::{Plan, draw_plan};
+use crate::plan::{Prepared, draw_plan};
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::run::Options;
 use madsim::runtime::Runtime;
@@ -40,7 +40,7 @@ pub fn run_madsim(seed: u64, options: &Options) -> Report {
 /// # Errors
 /// The simulator can't run the plan, or brokers don't promise to survive it.
 pub fn run_plan_on_madsim(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, ottla_plan::Error> {
-    let plan = Plan::new(plan, options.mutant)?;
+    let plan = Prepared::new(plan, options.mutant)?;
     let seed = plan.seed;
     let options = *options;
     let worker = std::thread::Builder::new().name(format!("madsim seed {seed}")).spawn(move || {

@@ -312,7 +312,8 @@ impl Member {
                 self.leave(shared).or_else(|| self.leave_by_heartbeat(shared))
             }
             // `start_or_stop` performs the others.
-            Some(_) => None,
+            Some(OperationKind::Join {} | OperationKind::Pause { .. } | OperationKind::Crash {}) => None,
+            Some(other) => unreachable!("a member performs each of its operations, but not {other:?}"),
         };
         action.unwrap_or(Action::Sleep { us: 1 })
     }

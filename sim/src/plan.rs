@@ -25,7 +25,7 @@ use ottla_plan::{Error, Setting, Statement};
 
 /// A plan in the form in which the hosts run it.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
+pub(crate) struct Prepared {
     pub(crate) seed: u64,
     pub(crate) shape: Shape,
     pub(crate) topics: Vec<TopicPlan>,
@@ -44,19 +44,19 @@ pub(crate) struct Plan {
 /// # Errors
 /// The first reason against the plan.
 pub fn check_plan(plan: &ottla_plan::Plan) -> Result<(), Error> {
-    Plan::new(plan, Mutant::None).map(drop)
+    Prepared::new(plan, Mutant::None).map(drop)
 }
 
-impl Plan {
+impl Prepared {
     /// Checks and prepares a plan. The brokers have the deliberate bug `mutant`, whatever the plan's `bug` line says.
-    pub(crate) fn new(plan: &ottla_plan::Plan, mutant: Mutant) -> Result<Plan, Error> {
+    pub(crate) fn new(plan: &ottla_plan::Plan, mutant: Mutant) -> Result<Prepared, Error> {
         plan.check()?;
         survivable::check(plan).map_err(Error::of_plan)?;
         let mut shape = Shape { clients: INSPECTOR + 1, mutant, ..Shape::of(plan) };
         let mut topics = topic_plans(plan);
         let cast = Cast::of(plan, &mut topics, &mut shape.settings)?;
         let forgetting = (plan.count(Setting::ForgetPlace) % shape.brokers, plan.get(Setting::ForgetDown));
-        Ok(Plan {
+        Ok(Prepared {
             seed: plan.seed,
             topics,
             cast,

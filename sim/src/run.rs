@@ -30,7 +30,7 @@ use crate::cluster::{Cluster, Happening};
 use crate::dice::{Stream, draw};
 use crate::hearing::{Hearing, Place};
 use crate::network::HEALED_DELAY_US_MAX;
-use crate::plan::{Fault, Plan, draw_plan};
+use crate::plan::{Fault, Prepared, draw_plan};
 use crate::report::{FailureKind, Report};
 use crate::tally::Tallies;
 use crate::timeline::Timeline;
@@ -162,7 +162,7 @@ pub fn run_with_history(plan: &ottla_plan::Plan, options: &Options) -> Result<(R
 
 impl Run {
     fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
-        let plan = Plan::new(plan, mutant)?;
+        let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: BTreeMap::new(), broken: BTreeMap::new() };
         let mut hosts: Vec<Host> = (0..plan.shape.clients).map(vacant).collect();

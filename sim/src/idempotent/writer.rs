@@ -115,7 +115,9 @@ impl Writer {
             self.next = next;
             shared.history.once.fence(&batch.values);
             self.once.push((Why::Gap, batch));
-        } else if let (OperationKind::NewEpoch { .. }, Some(epoch)) = (operation, self.epoch.checked_add(1)) {
+        } else {
+            assert!(matches!(operation, OperationKind::NewEpoch { .. }), "an idempotent client does not perform {operation:?}");
+            let Some(epoch) = self.epoch.checked_add(1) else { return };
             let late = self.batch(shared, agenda);
             shared.history.once.fence(&late.values);
             self.done.clear();

@@ -10,7 +10,7 @@ use crate::client::Shared;
 use crate::clock::Clock;
 use crate::dice::{Stream, draw};
 use crate::disk::{DiskChange, DiskEvent, SimDisk};
-use crate::plan::Plan;
+use crate::plan::Prepared;
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::run::RECOVERY_US;
 use crate::shape::Shape;
@@ -213,9 +213,9 @@ fn ip(last: usize) -> IpAddr {
 }
 
 /// Runs a seed.
-pub(crate) async fn go(seed: u64, plan: Plan, is_traced: bool) -> Report {
+pub(crate) async fn go(seed: u64, plan: Prepared, is_traced: bool) -> Report {
     let (shared, actors) = (Shared::new(&plan), Actor::all(seed, &plan));
-    let Plan { shape, faults, heal_at, .. } = plan;
+    let Prepared { shape, faults, heal_at, .. } = plan;
     let (brokers, clients) = (shape.brokers, shape.clients);
     let machines = (0..brokers)
         .map(|n| {

@@ -120,7 +120,8 @@ impl Run {
                 steps
             }
             Some(OperationKind::Finalize {}) => vec![Some(finalize())],
-            Some(_) | None => Vec::new(),
+            Some(OperationKind::ReplaceBroker { .. } | OperationKind::Upgrade { .. }) => Vec::new(),
+            other => unreachable!("an admin performs each of its operations, but not {other:?}"),
         };
         let is_repeated = requests.iter().any(Option::is_some)
             && matches!(kind, OperationKind::Drain { .. } | OperationKind::ReplaceBroker { .. });
