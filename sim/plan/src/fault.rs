@@ -1,4 +1,7 @@
-//! The faults of a plan: kind, time, target and duration. One more kind of fault is one more row of the table.
+//! The faults of a plan: kind, time, target and duration.
+//!
+//! A new kind of fault needs a row in the table below. The compiler then names each program that must inject it.
+//! `sim/src/plan/` and `jepsen/src/draw.rs` choose the faults of random test runs, so add it there, too.
 //!
 //! Does not know which code draws or injects them. A broker is its place in the cluster, from 0.
 

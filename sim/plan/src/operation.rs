@@ -4,7 +4,8 @@
 //! coordinators, sends heartbeats and joins again by itself. A client performs its operations in order, each when its time has come
 //! and the client is free. No operation needs another one: a `commit` without a `join` does nothing.
 //!
-//! One more kind of operation is one more row of the table, and its place in [`OperationKind::clients`].
+//! One more kind of operation is one more row of the table, and its place in [`OperationKind::clients`]. A client in `sim/src`
+//! and `jepsen/src/workload/client.rs` must perform it, and the book's page `plan-clients.md` lists it.
 
 use crate::arguments::Arguments;
 use crate::field::Field;

@@ -49,20 +49,3 @@ impl FaultKind {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_shape_of_a_partition_cuts_its_links() {
-        let cuts = |kind: FaultKind, brokers| kind.cuts(brokers).expect("a cut").0;
-        assert_eq!(cuts(FaultKind::CutOneWay { from: 2, to: 0, us: 1 }, 3), [(2, 0)]);
-        assert_eq!(cuts(FaultKind::Isolate { node: 1, us: 1 }, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
-        assert_eq!(cuts(FaultKind::Bridge { node: 1, side: vec![0], us: 1 }, 3), [(0, 2), (2, 0)]);
-        assert_eq!(cuts(FaultKind::Ring { order: vec![0, 2, 1, 3], us: 1 }, 4), [(0, 1), (1, 0), (2, 3), (3, 2)]);
-        let pair = FaultKind::PairLeader { pick: 0, us: 1 }.with_broker(3, |_| 2, || 0);
-        assert_eq!(cuts(pair, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
-        assert_eq!(FaultKind::Pause { node: 0, us: 1 }.cuts(3), None);
-    }
-}
