@@ -128,8 +128,8 @@ fn a_plan_cuts_clients_off_and_keeps_a_lost_disk() {
             ),
         );
         dev.says("broker 1 starts again");
-        assert!(dev.folder.join("ottla-data/broker-1.lost").is_dir());
-        let log = dev.folder.join("ottla-data/broker-1.log");
+        assert!(dev.folder.join("ottla-plan-data/broker-1.lost").is_dir());
+        let log = dev.folder.join("ottla-plan-data/broker-1.log");
         let is_ready = || std::fs::read_to_string(&log).is_ok_and(|log| log.matches("ready: the broker accepts").count() == 2);
         assert!((0..3_000).any(|_| is_ready() || {
             std::thread::sleep(std::time::Duration::from_millis(10));
@@ -151,7 +151,7 @@ fn a_wrong_plan_starts_no_broker() {
         let output = ottla().args(["dev", "--plan", "my.plan"]).current_dir(&folder).output().expect("it was built");
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.code() == Some(1) && said.contains(error), "{said}");
-        assert!(!folder.join("ottla-data").exists());
+        assert!(!folder.join("ottla-plan-data").exists());
     }
     let _ = std::fs::remove_dir_all(&folder);
 }

@@ -108,6 +108,9 @@ impl<'a> Player<'a> {
     /// Runs the plan, once or until Ctrl-C. Returns false after Ctrl-C.
     pub(super) fn play(&mut self, repeats: bool, stops: &Receiver<Signal>) -> Result<bool, String> {
         say(&format!("\nThe plan begins. Your applications are its clients. It has {} faults.", self.plan.faults.len()));
+        for (name, value) in &self.plan.configs {
+            say(&format!("The plan sets {name}={value} on all brokers."));
+        }
         if self.plan.first_id() != 1 {
             say(&format!("The plan's broker {} is broker 1 here, and so on.", self.plan.first_id()));
         }
