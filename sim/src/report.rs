@@ -207,6 +207,8 @@ counters! {
     resets,
     /// Disks that were lost.
     wipes,
+    /// Losses of a disk or a folder that the simulator left out, because they could have destroyed the last copy of a record.
+    spared,
     /// Further data folders that failed.
     folders_failed,
     /// Further data folders that the operator gave up.

@@ -110,11 +110,28 @@ fn a_plan_that_brokers_need_not_survive_is_refused() {
         ("at 1s slow-disk broker=1 for=1s by=6s", "Use `hang-disk`"),
         ("set brokers 10", "at most 9 brokers"),
         ("heal 4000s", "at the latest"),
+        ("config log.cleanup.policy compact", "don't allow for log.cleanup.policy"),
+        ("topic t partitions=1 replicas=1 message.timestamp.type=LogAppendTime", "don't allow for message.timestamp.type"),
+        ("topic t partitions=1 replicas=1 compression.type=gzip", "only `producer` and `uncompressed`"),
+        ("topic a.b partitions=1 replicas=1\ntopic a_b partitions=1 replicas=1", "beside `a.b`"),
+        ("topic __consumer_offsets partitions=1 replicas=1", "internal topics"),
+        ("topic t partitions=1 replicas=1\nclient 0 plain\nat 1s client=0 produce topic=t batches=999 bytes=400000", "in memory"),
         ("config min.insync.replica 2", "no such setting"),
         ("config min.insync.replicas two", "`config min.insync.replicas two`"),
         ("topic t partitions=1 replicas=1 cleanup.policy=keep", "cleanup.policy=keep`"),
     ] {
         let error = run_plan(&parsed(lines), &Options::default()).unwrap_err();
         assert!(error.message.contains(why), "{lines}: {error}");
+    }
+}
+
+#[test]
+fn the_simulator_says_that_it_left_out_the_loss_of_a_last_copy() {
+    let losses: String = (1..=3).map(|broker| format!("at 2.{broker}s lose-disk broker={broker} for=3s\n")).collect();
+    let path = ottla_sim::shrink::save_path("losses");
+    ottla_sim::files::write(&path, &format!("ottla-plan 1\nconfig min.insync.replicas 2\n{losses}")).unwrap();
+    for arguments in [&["replay"][..], &["run", "--seeds", "1", "--plan"]] {
+        let said = std::process::Command::new(crate::SIM).args(arguments).arg(&path).output().unwrap().stdout;
+        assert!(String::from_utf8_lossy(&said).contains("WARNING: The simulator left out 2 of the losses"), "{arguments:?}");
     }
 }

@@ -60,6 +60,16 @@ fn a_plan_that_passes_has_nothing_to_shrink() {
 }
 
 #[test]
+fn the_shrinker_does_not_blame_a_deliberate_bug_for_another_failure() {
+    // No replica can move at this rate.
+    let moves = "at 2s client=1 throttle rate=1\nat 3s client=1 move topic=t to=1,2,3";
+    let writes = "at 1s client=0 produce topic=t batches=20";
+    let text = format!("ottla-plan 1\ntopic t partitions=1 replicas=1\nclient 0 plain\nclient 1 admin\n{writes}\n{moves}");
+    let refusal = shrink(&Plan::parse(&text).unwrap(), &hunting(Mutant::StableOffsetInclusive), Duration::ZERO).unwrap_err();
+    assert!(refusal.contains("--mutant 0"), "{refusal}");
+}
+
+#[test]
 fn workers_return_the_results_up_to_the_first_last_one() {
     for threads in [1, 4] {
         assert_eq!(workers::until(100, threads, &|n| n, &|n| n % 4 == 3), [0, 1, 2, 3]);

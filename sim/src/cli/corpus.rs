@@ -18,7 +18,8 @@ Usage: cargo sim corpus [OPTIONS]
   --write        note in the plans' files the dice and the checks that kill their bugs now
 
 A change of the broker shifts the timing of every run. So a plan may kill its bug with other dice than those of its `seed` line.
-If it kills with none of 2,000 dice, `cargo sim mutants --only NUMBER --write` finds a new plan.
+That fails until `--write` has renewed the file. If a plan kills with none of 2,000 dice,
+`cargo sim mutants --only NUMBER --write` finds a new plan.
 
 Exit code: 0 if all is well, else 1.
 
@@ -60,8 +61,12 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         if !missing.is_empty() {
             println!("FAILED. Deliberate bugs have no plan. Run `cargo sim mutants --only {} --write`.", missing.join(","));
         }
+        let stale = if writes { 0 } else { shifted };
+        if stale > 0 {
+            println!("FAILED. In `cargo test`, these plans no longer meet their bugs. Run `cargo sim corpus --write`.");
+        }
         println!("plans={} shifted={shifted} failed={bad} bugs_without_plan={}", entries.len(), missing.len());
-        Ok(u8::from(bad + missing.len() > 0))
+        Ok(u8::from(bad + stale + missing.len() > 0))
     }))
 }
 

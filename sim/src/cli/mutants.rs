@@ -68,7 +68,7 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
             Some(list) => list.split(',').map(bug).collect::<Result<_, _>>()?,
             None => Mutant::ALL.map(|(_, mutant)| mutant).into(),
         },
-        bases: words.number("--bases", 5)?.max(1),
+        bases: words.number("--bases", table::BASES)?.max(1),
         base: words.number("--base", 0)?,
         seeds_max: words.number("--max-seeds", table::SEEDS_WORST)?,
         limit: Duration::from_secs(words.number("--shrink-seconds", table::SHRINK_SECONDS)?),

@@ -98,6 +98,7 @@ impl Replay {
             (None, None) => run_plan(&plan, &options).map_err(|error| error.to_string())?,
         };
         say(&report);
+        warn_of_spared(report.counters.spared);
         if report.failure.is_some() {
             print_commands(&self.source, &report, self.is_madsim);
             say(format_args!("commit: {}", commit::commit()));
@@ -129,6 +130,16 @@ pub fn numbering(plan: &Plan) -> String {
     match plan.first_id() {
         0 => String::new(),
         id => format!("The simulator counts brokers from 0: its broker 0 is broker {id} of the plan.\n"),
+    }
+}
+
+/// Says that a run which passed proves less than its plan states.
+pub fn warn_of_spared(spared: u64) {
+    if spared > 0 {
+        say(format_args!(
+            "WARNING: The simulator left out {spared} of the losses of disks or folders, because another broker had not recovered \
+             yet. A real cluster may lose records with these faults."
+        ));
     }
 }
 

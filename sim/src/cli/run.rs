@@ -50,7 +50,8 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
 fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Coverage) -> String) -> Result<u8, String> {
     let source_of = |seed| Source { seed: Some(seed), ..source.clone() };
     campaign.options.mutant = source_of(campaign.base).load()?.1;
-    let summary = campaign::run_around(&campaign, source.read()?.as_ref(), |_| ());
+    let given = source.read()?;
+    let summary = campaign::run_around(&campaign, given.as_ref(), |_| ());
     for report in &summary.failures {
         say(report);
         super::replay::print_commands(&source_of(report.seed), report, campaign.is_madsim);
@@ -64,6 +65,9 @@ fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Cove
     }
     if summary.coverage.occurred() > 0 {
         say(aim(&summary.coverage));
+    }
+    if given.is_some() {
+        super::replay::warn_of_spared(summary.counters.spared);
     }
     say(summary.line());
     Ok(summary.exit_code())

@@ -1,10 +1,10 @@
 //! Refuses plans that the simulator can't run, and plans with faults that no broker promises to survive.
 //!
-//! A check that fails in an accepted plan is therefore a bug. The shrinker relies on that.
+//! A check of safety that fails in an accepted plan is therefore a bug. The shrinker relies on that.
 
 use super::SECOND;
 use ottla_core::config::{BrokerSettings, broker_setting, check_overrides};
-use ottla_plan::{Fault, FaultKind, Plan, Setting, time};
+use ottla_plan::{Fault, FaultKind, OperationKind, Plan, Setting, Topic, time};
 
 /// The simulator runs at most so many brokers.
 const BROKERS_MAX: usize = 9;
@@ -14,6 +14,41 @@ const PARTITIONS_MAX: u64 = 200;
 const HEAL_AT_MAX: u64 = 3_600 * SECOND;
 /// With a longer election timeout, a few split votes outlast the time for recovery. With a shorter one, no election ends.
 const TIMEOUTS_MS: std::ops::RangeInclusive<u64> = 40..=4_000;
+
+/// The clients write at most so many bytes.
+const BYTES_MAX: u64 = 100_000_000;
+
+/// The settings of brokers that the simulator's clients and checks allow for.
+const BROKER_CONFIGS: [&str; 16] = [
+    "group.consumer.assignment.interval.ms",
+    "group.consumer.session.timeout.ms",
+    "group.initial.rebalance.delay.ms",
+    "log.cleaner.backoff.ms",
+    "log.cleaner.dedupe.buffer.size",
+    "log.cleaner.enable",
+    "log.cleaner.min.compaction.lag.ms",
+    "log.retention.check.interval.ms",
+    "log.retention.ms",
+    "min.insync.replicas",
+    "num.partitions",
+    "offsets.retention.check.interval.ms",
+    "offsets.retention.minutes",
+    "offsets.topic.num.partitions",
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+    "transaction.state.log.num.partitions",
+];
+/// The same for topics.
+const TOPIC_CONFIGS: [&str; 9] = [
+    "cleanup.policy",
+    "compression.type",
+    "delete.retention.ms",
+    "min.cleanable.dirty.ratio",
+    "min.compaction.lag.ms",
+    "min.insync.replicas",
+    "retention.bytes",
+    "segment.bytes",
+    "segment.ms",
+];
 
 /// An operation of a slow disk may begin just before the healing, and must end soon after it.
 const SLOW_US_MAX: u64 = 5 * SECOND;
@@ -31,10 +66,29 @@ pub(super) fn check(plan: &Plan) -> Result<(), String> {
         let (line, longest) = (fault.write(plan.first_id()), time::write(SLOW_US_MAX));
         return Err(format!("`{line}`: A slow disk takes at most {longest} longer. Use `hang-disk` for more."));
     }
+    check_bytes(plan)?;
     check_timeout(plan)?;
     check_configs(plan)?;
+    check_topics(plan)?;
     check_damage(plan)?;
     check_loss(plan)
+}
+
+fn check_bytes(plan: &Plan) -> Result<(), String> {
+    let mut all = 0;
+    for operation in &plan.operations {
+        if let OperationKind::Produce { batches, records, bytes, .. }
+        | OperationKind::Transaction { batches, records, bytes, .. } = operation.kind
+        {
+            all += batches * records * bytes;
+        }
+    }
+    if all > BYTES_MAX {
+        return Err(format!(
+            "The clients write {all} bytes. The simulator keeps them in memory, so it takes at most {BYTES_MAX}."
+        ));
+    }
+    Ok(())
 }
 
 /// Whether elections can end in time.
@@ -51,13 +105,40 @@ fn check_configs(plan: &Plan) -> Result<(), String> {
     for (name, value) in &plan.configs {
         let setting = broker_setting(name).ok_or_else(|| format!("`config {name} {value}`: Brokers have no such setting."))?;
         setting.check(value).map_err(|why| format!("`config {name} {value}`: {why}"))?;
+        check_known(name, &BROKER_CONFIGS).map_err(|why| format!("`config {name} {value}`: {why}"))?;
     }
     BrokerSettings::parse(&plan.configs.clone().into_iter().collect::<Vec<_>>())?;
-    for topic in &plan.topics {
+    Ok(())
+}
+
+fn check_topics(plan: &Plan) -> Result<(), String> {
+    for (place, topic) in plan.topics.iter().enumerate() {
+        let refusal = |why: &dyn std::fmt::Display| format!("`{}`: {why}", topic.write());
+        let collides = |other: &&Topic| other.name.replace('.', "_") == topic.name.replace('.', "_");
+        if let Some(other) = plan.topics[..place].iter().find(collides) {
+            return Err(refusal(&format!("Brokers refuse this name beside `{}`, as Kafka does.", other.name)));
+        }
+        if topic.name.starts_with("__") {
+            return Err(refusal(&"Names that begin with `__` belong to internal topics."));
+        }
         let asked: Vec<_> = topic.configs.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
-        check_overrides(&asked).map_err(|why| format!("`{}`: {why}", topic.write()))?;
+        check_overrides(&asked).map_err(|why| refusal(&why))?;
+        for (name, value) in &topic.configs {
+            check_known(name, &TOPIC_CONFIGS).map_err(|why| refusal(&why))?;
+            // The checks compare the stored bytes of a batch with those that the client built.
+            if name == "compression.type" && !["producer", "uncompressed"].contains(&value.as_str()) {
+                return Err(refusal(&"The simulator's checks allow only `producer` and `uncompressed` as compression.type."));
+            }
+        }
     }
     Ok(())
+}
+
+fn check_known(name: &str, known: &[&str]) -> Result<(), String> {
+    if known.contains(&name) {
+        return Ok(());
+    }
+    Err(format!("The simulator's checks don't allow for {name}. They allow for {}.", known.join(", ")))
 }
 
 /// A majority of each log's replicas must still have the damaged entries.

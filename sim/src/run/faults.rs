@@ -114,6 +114,7 @@ impl Run {
 
     /// Says that a loss did not happen. It could have destroyed the last copy of a record.
     fn spare(&mut self, node: usize) {
+        self.shared.counters.spared += 1;
         let what = format!("broker {node} loses nothing, because a broker has not yet recovered what it lacks");
         self.cluster.trace.fault(self.cluster.now, Some(node), what);
     }

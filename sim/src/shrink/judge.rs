@@ -28,7 +28,7 @@ pub(super) enum Verdict {
 /// Runs candidates.
 pub(super) struct Judge {
     campaign: Campaign,
-    /// The same without the deliberate bug, if there is one and the first plan passes without it.
+    /// The same without the deliberate bug, if there is one.
     control: Option<Campaign>,
     failure: Failure,
 }
@@ -47,7 +47,10 @@ impl Judge {
         }
         let failure = report.failure.clone().ok_or("the run keeps every promise, so there is nothing to shrink")?;
         let control = Campaign { options: Options { mutant: Mutant::None, ..campaign.options }, ..campaign };
-        let has_control = campaign.options.mutant != Mutant::None && control.judge(plan).failure.is_none();
+        let has_control = campaign.options.mutant != Mutant::None;
+        if has_control && control.judge(plan).failure.is_some() {
+            return Err("the plan also fails without the deliberate bug, so shrink it with `--mutant 0`".into());
+        }
         Ok((Judge { campaign, control: has_control.then_some(control), failure }, report))
     }
 

@@ -6,6 +6,8 @@ use ottla_sim::files;
 use ottla_sim::shrink::{FAULTS_GOAL, OPERATIONS_GOAL, is_small};
 use std::collections::BTreeMap;
 
+/// Number of searches for each bug.
+pub const BASES: u64 = 5;
 /// The goal: the median bug dies within so many seeds,
 const SEEDS_MEDIAN: u64 = 100;
 /// and every bug within so many.
@@ -91,7 +93,12 @@ impl Row {
 
 /// The table, and below it one sentence for each goal. The shrinker had `seconds` for each bug.
 pub fn text(rows: &[Row], seconds: u64) -> String {
-    let verdict = |is_met: bool| if is_met { "met" } else { "**NOT MET**" };
+    let is_whole = rows.len() == Mutant::ALL.len() && rows.iter().all(|row| row.seeds.len() as u64 >= BASES);
+    let verdict = |is_met: bool| match (is_met, is_whole) {
+        (true, true) => "met",
+        (true, false) => "met so far, but it needs all bugs and five searches",
+        (false, _) => "**NOT MET**",
+    };
     let (count, dead) = (rows.len(), rows.iter().filter(|row| !row.has_survived()).count());
     let middle = median(rows.iter().map(Row::median_seeds).collect());
     let worst = rows.iter().flat_map(|row| row.seeds.iter().copied()).max().unwrap_or(0);
@@ -150,6 +157,7 @@ mod tests {
         };
         let page = renewed(&format!("a\n{}{}\nb", MARKERS.0, MARKERS.1), &dead).expect("it has markers");
         assert!(page.contains("| 4 | 9, 1, 4 | 0.12 | I7 | 1 | 2 | 1.50 |") && !page.contains("NOT MET"), "{page}");
+        assert_eq!(page.matches("met so far").count(), 2, "{page}");
         let alive = Row { survived: Some(5_000), ..Row::new(Mutant::AckBeforeFsync) };
         let page = renewed(&page, &alive).expect("it has markers");
         assert_eq!(page.lines().filter_map(Row::read).collect::<Vec<_>>(), [alive, dead]);
