@@ -1,7 +1,8 @@
-//! Chooses the deliberate bug of a binary that is built for tests only, with the feature `deliberate-bugs`.
+//! Switches on one deliberate bug in a broker, to prove that tests can find it. Only a test build with the Cargo feature
+//! `deliberate-bugs` has such bugs.
 //!
-//! `cargo jepsen run --bug N` shows with such a binary that real faults and real clients find the bug. A normal build lacks this
-//! file, and ignores the variable.
+//! `cargo jepsen run --bug N` starts brokers with the deliberate bug N, and shows that real faults and real clients find it. A
+//! normal build lacks this file, and ignores the environment variable `OTTLA_DELIBERATE_BUG`.
 
 use ottla_core::mutant::Mutant;
 

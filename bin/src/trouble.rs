@@ -1,4 +1,5 @@
-//! [`Trouble`]: a fault that `ottla dev --plan` injects into one of its brokers, without root and without changing the machine.
+//! [`Trouble`]: a fault that `ottla dev --plan` injects into a broker of its local cluster, without root and without changing the
+//! machine.
 //!
 //! `ottla dev` writes each fault as a line to the broker's standard input. The broker then holds back its own frames, delays its own
 //! fsyncs or shifts its own clock. A broker that was started in any other way never calls [`allow`], so it has no faults.

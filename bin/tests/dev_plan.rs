@@ -1,4 +1,5 @@
-//! `ottla dev --plan` breaks its brokers, and the console makes a plan of what happened to them.
+//! Tests that `ottla dev --plan` injects the faults of a plan (a text file that lists faults and their times) into its brokers.
+//! The web console must then turn the cluster's events back into a plan.
 
 use crate::broker::http::Http;
 use crate::broker::{Process, folder, ottla};

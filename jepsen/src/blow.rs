@@ -1,6 +1,8 @@
-//! Translates each fault of a plan into a blow against real brokers. One more kind of fault is one more arm here.
+//! Translates each fault of a plan (the text that lists a test's faults and client operations) into a *blow*. A blow is an action
+//! against real brokers, such as SIGKILL. A new kind of fault needs one more match arm here.
 //!
-//! A plan names a broker by its place. The real broker at place 0 has the id 1, whatever `first_broker_id` says.
+//! A parsed fault names a broker by its position in the cluster, counted from 0. The real broker at position 0 always has the id
+//! 1, even if the test's setting `first_broker_id` says otherwise.
 
 use crate::broker::Ending;
 use crate::cluster::RESERVE_BYTES;

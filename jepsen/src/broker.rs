@@ -1,7 +1,9 @@
-//! One broker: its process, its volume and its clock. Does not know plans or other brokers.
+//! Controls one real broker under test: its process, its disk volume and its clock. Does not know the schedule of faults, or
+//! other brokers.
 //!
-//! A fault that ends the process takes it first, and starts the broker again later. So a broker that is down has exactly one owner, and
-//! further faults miss it. A process that ends by itself is a finding, unless its disk explains that.
+//! A fault that kills or stops a broker first takes ownership of the broker's process, and restarts the broker later. So exactly
+//! one fault owns a broker that is down, and further faults skip that broker. If a broker exits by itself, the test fails, unless
+//! an injected disk fault explains the exit.
 
 use crate::Result;
 use crate::clock::Clock;

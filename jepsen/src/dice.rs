@@ -1,4 +1,5 @@
-//! Random numbers from a seed (SplitMix64), so that a seed always draws the same plan.
+//! Derives random numbers from a seed (with SplitMix64), so that the same seed always generates the same faults and client
+//! operations.
 
 /// A stream of random numbers.
 #[derive(Clone, Debug)]

@@ -1,7 +1,9 @@
-//! Draws the plans of a run from a seed, one for each round. The simulator can run each of them, too.
+//! Generates random plans from a seed. A plan is the text that lists the faults and client operations of one test round against
+//! real brokers. Ottla's simulator can run the same plans.
 //!
-//! The faults are cards of a shuffled deck, which lasts over the rounds: every kind comes once before any comes twice. The plans hold only
-//! what brokers promise to survive. So a round loses one disk at most, and no clock moves far enough for records to expire or be refused.
+//! The generator takes faults from a shuffled list that lasts over all test rounds, so every kind occurs once before any occurs
+//! twice. It generates only faults that brokers promise to survive. So a round loses one disk at most, and no clock jumps so far
+//! that records expire or are rejected.
 
 use crate::dice::Dice;
 use crate::workload;

@@ -1,4 +1,4 @@
-//! Counts the faults and the evidence of all rounds, for the table at the end of a run.
+//! Counts the injected faults and the checked results of all test rounds, for the table that `jepsen run` prints at its end.
 
 use ottla_history::Verdict;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,8 @@
-//! A story that no plan can tell: one broker's disk fills up with its own records, and an operator makes room.
+//! A hand-written test with real brokers: one broker's disk fills up with its own records, and an operator frees space.
 //!
-//! Below its reserve, the broker refuses records with KAFKA_STORAGE_ERROR and still serves consumers. With no byte left it waits. After a
-//! topic is deleted it accepts records again, and every acknowledged record is still there.
+//! When its free disk space falls below `ottla.disk.reserve.bytes`, a broker rejects records with KAFKA_STORAGE_ERROR and still
+//! serves consumers. With no byte left, the broker waits. After an operator deletes a topic, it accepts records again, and every
+//! acknowledged record is still there.
 
 use crate::Result;
 use crate::broker::Ending;

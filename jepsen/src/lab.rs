@@ -1,4 +1,4 @@
-//! The surroundings of a run: the broker's binary, the network, and the tools that this machine turned out to have.
+//! The environment of a test with real brokers: the broker's binary, the test network, and the fault tools that this machine has.
 
 use crate::Result;
 use crate::clock::Clock;

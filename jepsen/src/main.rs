@@ -1,9 +1,11 @@
-//! `jepsen`: breaks real brokers by a plan, and judges what real clients saw. This file parses the command line.
+//! The program `jepsen` injects faults into real brokers, and checks the results that real Kafka clients got. This file parses
+//! the command line.
 //!
-//! Read in this order: `run` (a series of rounds), `round` (one plan and its checks), `draw` (plans from a seed), `blow` and `nemesis`
-//! (faults), `workload` (clients). Below them are `cluster`, `broker`, `network`, `disk` and `clock`, all inside the `sandbox`.
+//! Read the modules in this order: `run` (a series of test rounds), `round` (one round and its checks), `draw` (random faults
+//! from a seed). Then read `blow` and `nemesis` (they inject the faults) and `workload` (the clients). These modules use
+//! `cluster`, `broker`, `network`, `disk` and `clock`. All run inside the Linux namespaces of `sandbox`.
 //!
-//! Knows Ottla only from outside: by its command line, its ports and its exit status.
+//! The program `jepsen` knows an Ottla broker only from outside: by its command line, its ports and its exit status.
 
 mod binary;
 mod blow;

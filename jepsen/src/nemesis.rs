@@ -1,6 +1,8 @@
-//! Strikes the faults of a plan at their times, and finds out whether each one really bit.
+//! The nemesis (Jepsen's word for the fault injector) injects each fault of a test at its time. It also finds out whether the
+//! fault had a visible effect, such as dropped packets.
 //!
-//! Each fault has a thread, which begins it, waits and ends it. No fault lasts beyond the plan's `heal`. Does not know the clients.
+//! Each fault has a thread, which begins the fault, waits, and ends it. No fault lasts beyond the test's `heal` time, at which
+//! the cluster must begin to recover. This module does not know the clients.
 
 use crate::Result;
 use crate::blow::{Blow, name_of};

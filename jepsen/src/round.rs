@@ -1,6 +1,8 @@
-//! Runs one plan on a cluster: clients and faults, the healing, the last reads, and all checks.
+//! Runs one test round on a cluster of real brokers. Clients work while faults occur; then all faults end, consumers read every
+//! partition, and the checks run.
 //!
-//! The round's folder gets the plan, the history, the verdict and the logs; after a finding also the data folders.
+//! Each test round has a folder. The folder gets the plan (the list of faults and client operations), the history (the clients'
+//! results), the checker's verdict and the log files. If the round fails, it also gets the brokers' data folders.
 
 use crate::Result;
 use crate::broker::Broker;

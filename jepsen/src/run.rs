@@ -1,6 +1,7 @@
-//! `jepsen run`: a series of rounds, until the time is over or a promise breaks.
+//! `jepsen run`: runs test rounds with faults against real brokers, until the time is over or a broker violates a guarantee.
 //!
-//! The command runs twice. The first process builds and downloads; the second one runs in the `sandbox`, which has no route to the world.
+//! `jepsen run` uses two processes. The first one builds and downloads the programs that the test needs. The second one runs the
+//! test in Linux namespaces of its own (`sandbox`), without a route to the outside network.
 
 use crate::cluster::Cluster;
 use crate::draw::{self, Family};

@@ -1,4 +1,4 @@
-//! Moves a run into namespaces of its own for processes, mounts and the network.
+//! Moves a test with real brokers into Linux namespaces of its own for processes, mounts and the network.
 //!
 //! `jepsen` starts itself again as the first process of a new PID namespace. When that process ends, even by SIGKILL, the kernel kills
 //! all others. The mounts, loop devices and network devices go with their last process. So no code has to clean up after a crash.

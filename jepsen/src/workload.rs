@@ -1,10 +1,12 @@
-//! The clients of a round: draws their operations, performs them with real Kafka clients, and records the history.
+//! The client side of a test round: generates random operations, performs them with real Kafka clients, and records each call and
+//! its result (the *history*).
 //!
-//! Each client of the plan has a thread here (`client`), which tells a worker process what to do (`library`). All decisions and all
-//! records of the history are made on this side; the workers in `jepsen/clients/` only call their library. A client with an even
+//! Each client of the test has a thread here (`client`), which sends commands to a worker process (`library`). The threads make
+//! all decisions and record all results; the workers in `jepsen/clients/` only call their Kafka library. A client with an even
 //! number uses Kafka's Java client, one with an odd number librdkafka.
 //!
-//! Read in this order: `draw`, `client` with `producing`, `consuming` and `operating`, then `ending`.
+//! Read the submodules in this order: `draw` (random operations), `client` with `producing`, `consuming` and `operating`, then
+//! `ending` (the final reads).
 
 mod client;
 mod consuming;

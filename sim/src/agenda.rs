@@ -1,8 +1,9 @@
-//! The operations that one program still has to perform, and all its random numbers.
+//! The operations that one simulated client still has to perform, and the source of all its random numbers.
 //!
-//! A program performs its operations in order, each when its time has come and the program is free. The draws and the values of an
-//! operation come from the `dice` of its line. A draw of the client library depends on the seed, the client, a [`Purpose`] and the
-//! number of earlier draws for that purpose. So no draw depends on the time, or on the place of a line in the plan.
+//! A simulated client performs its operations in order, each when its time has come and the previous one has ended. An operation
+//! takes its random choices and record values from its own seed, called `dice`. A random choice of the client library depends on
+//! the run's seed, the client, a [`Purpose`] and the number of earlier choices for that purpose. So no random number depends on
+//! the time, or on the position of an operation in the test's description.
 
 use crate::action::Action;
 use crate::check::history::Key;

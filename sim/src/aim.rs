@@ -1,8 +1,9 @@
-//! Counts the moments at which aimed faults have hit brokers. A moment lies between two neighbouring steps of a broker, such as
-//! an fsync and a vote, and its *pair* is the kinds of these two steps ([`Step`]).
+//! Measures the coverage of *aimed* faults, which hit a simulated broker exactly between two of its steps, such as an fsync and a
+//! vote. The kinds of these two steps ([`Step`]) form a *pair*, and this module counts the hits for each pair.
 //!
-//! The goal is that a crash, a cut and a pause each hit every pair that occurs. `cluster/aim.rs` injects these faults, and
-//! `aim/draw.rs` chooses them for a seed. Pairs count only until the plan heals the cluster, because no fault can hit them later.
+//! The simulator tries to put a crash, a network cut and a pause between every two kinds of broker actions that follow each
+//! other. `cluster/aim.rs` injects these faults, and `aim/draw.rs` chooses them for a seed. This module counts such pairs of
+//! actions only until a run's faults end, because no fault can hit them later.
 
 mod draw;
 

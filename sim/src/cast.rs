@@ -1,7 +1,8 @@
-//! The clients of a plan with their operations, and all that follows from them: which topics may change, and which settings the brokers
-//! need.
+//! Collects the simulated clients and their operations from a plan (the description of a test run). Derives from them which
+//! topics may change, and which settings the brokers need.
 //!
-//! Refuses clients that the simulator's checks could not judge. Removing an operation never causes a refusal.
+//! This module rejects a test with clients whose results the simulator's checks could not judge. Removing a client operation from
+//! a test never causes a rejection.
 
 use crate::agenda::Agenda;
 use crate::workload::TopicPlan;

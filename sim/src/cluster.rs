@@ -6,8 +6,9 @@
 //! work with any order. Only appends to the same file keep theirs. A crash may end a round between two outputs. The checks of
 //! `check` follow every round.
 //!
-//! The simulated cluster knows neither plans nor workloads. The code that runs them calls [`Cluster::step`] and the methods that
-//! inject faults. There is one thread, and no other clock or order, so the same calls give the same run.
+//! The simulated cluster knows neither the schedule of faults nor the workloads. The code that runs a test calls
+//! [`Cluster::step`] and the methods that inject faults. There is one thread, and no other clock or order, so the same calls give
+//! the same run.
 
 mod aim;
 mod damage;

@@ -1,8 +1,8 @@
 //! A consumer that reads only committed records.
 //!
-//! Each run ends with one such consumer that has no operations in the plan. After the other final checks, it reads every topic of
+//! Each simulation ends with one additional `read_committed` consumer. After the other final checks, it reads every topic with
 //! transactions from its start to its end. No transaction may be open then, because the coordinator aborts those that no producer
-//! ends. It does no I/O, like [`crate::client::Client`].
+//! ends. The consumer does no I/O, like [`crate::client::Client`].
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, LOOK_US, Purpose};

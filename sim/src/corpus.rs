@@ -1,6 +1,8 @@
-//! The corpus `sim/plans/*.plan`: the smallest plan of every bug, tied to the deliberate bug that it kills.
+//! Reads the simulator's regression tests, the *corpus* `sim/plans/*.plan`. Each file is the smallest plan (list of faults and
+//! client operations) that exposes one bug. Its `bug` line names the deliberate bug that must make it fail.
 //!
-//! `cargo sim mutants --write` makes the files `bug-NNN.plan`. All others are written by hand, and no command replaces them.
+//! `cargo sim mutants --write` generates the regression tests `sim/plans/bug-NNN.plan`, each for one deliberate bug. People write
+//! the other files in that folder by hand, and no command replaces them.
 
 use crate::campaign::{Campaign, needs_two_runs};
 use crate::files::{self, shown};

@@ -1,9 +1,9 @@
 //! Derives all random numbers of a run from one seed. A number comes from a numbered stream, or is computed from a key.
 //!
-//! The delay or loss of the n-th message of a link, or of the n-th operation of a disk, depends only on the seed, the link or
-//! disk, and n. It never depends on a time, or on the position of a line in the plan. So a plan with one fault less leaves the
-//! rest of the run nearly unchanged. Append new streams at the end and never renumber them: that would change the run of every
-//! plan in `sim/plans`.
+//! The simulated delay or loss of a link's n-th message, or of a disk's n-th operation, depends only on the seed, the link or
+//! disk, and n. It never depends on a time, or on the position of a line in the plan (the description of the test). So removing
+//! one fault leaves the rest of the run nearly unchanged. Append new streams of random numbers at the end, and never renumber
+//! them: that would change every saved test in `sim/plans`.
 
 use ottla_core::random::keyed;
 

@@ -1,4 +1,5 @@
-//! Finds the repository, and writes files for a person. No run reads or writes a file.
+//! Finds the repository's folder, and writes the files that the simulator's commands produce for a person. A simulation itself
+//! reads and writes no real file.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};

@@ -1,10 +1,10 @@
 //! An idempotent producer. It numbers its batches, has up to five requests in flight, and repeats unacknowledged batches in order
 //! and byte for byte.
 //!
-//! The idempotent producer writes with acks=all, and has a producer id for each partition. Some producers start near the greatest
-//! sequence number, so that the numbers wrap. After the plan's operation `new-epoch`, it sends a batch of the old epoch, like a
-//! zombie producer; brokers must refuse it. `resend` repeats acknowledged batches, and `skip-sequence` leaves a gap, which
-//! brokers must refuse, too. It does no I/O, like [`crate::client::Client`].
+//! The simulated idempotent producer writes with acks=all, and has a producer id for each partition. Some producers start near
+//! the greatest sequence number, so that the numbers wrap. After the test operation `new-epoch`, the producer sends a batch of
+//! the old epoch, like a zombie; brokers must refuse it. `resend` repeats acknowledged batches, and `skip-sequence` leaves a gap,
+//! which brokers must refuse, too. The producer does no I/O, like [`crate::client::Client`].
 //!
 //! Source: KIP-98 and KIP-360 for the rules; the Java client's `TransactionManager` for the behaviour.
 

@@ -1,10 +1,15 @@
 //! Simulates a whole cluster from one seed: the unchanged brokers, with simulated disks, clocks, network and clients, and faults
 //! in all of them.
 //!
-//! Read in this order: `shape` and `plan` (the cluster and the faults of a seed), `cluster` (the event heap), `disk`, `network`
-//! and `clock` (the world of a broker), `cast`, `agenda` and `actor` (the clients), `check` (the checks), `run` (one
-//! seed from start to verdict), `story` (the same world without random faults, for stories in `tests/scenarios`), `look` (a
-//! run as numbered events with their causes, for people).
+//! Read the simulator's modules in this order:
+//! - `shape` and `plan`: the cluster and the faults that a random seed generates.
+//! - `cluster`: the queue of all events.
+//! - `disk`, `network` and `clock`: the surroundings of a broker.
+//! - `cast`, `agenda` and `actor`: the clients.
+//! - `check`: the checks.
+//! - `run`: one simulation from its start to its verdict.
+//! - `story`: the same cluster without random faults, for the scripted tests in `tests/scenarios`.
+//! - `look`: a run as numbered events with their causes, for people.
 //!
 //! Source of the design: the simulators of FoundationDB and TigerBeetle, and Jepsen's checkers.
 

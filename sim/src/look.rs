@@ -1,7 +1,8 @@
-//! Looks at one run: as a page for a browser, as the path of one record, or as the state after one event.
+//! Shows one simulation to a person: as an HTML page, as the events of one record, or as the cluster's state after one event.
 //!
-//! All three, and `--trace`, read the same `journal`, so an event has the same number in each. `recorder` fills the journal, with
-//! the sentences of `frames`, `requests`, `files` and `replicas`. A run that nobody looks at has no recorder.
+//! All views of a simulation, also `--trace`, read the same list of events (`journal`), so an event has the same number in each
+//! view. `recorder` fills that list, with sentences from `frames`, `requests`, `files` and `replicas`. A run that no person
+//! inspects has no recorder.
 
 mod batches;
 mod files;

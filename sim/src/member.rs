@@ -1,8 +1,8 @@
 //! A simulated consumer in a group. It joins, reads its partitions, and commits the offsets of what it has read.
 //!
-//! A plan's operations also make the consumer do what consumers do by accident: it crashes, pauses for longer than its session,
-//! and then commits as if nothing had happened. After the faults end, the first member of each group starts as a new consumer,
-//! reads from the committed offsets to the end of each partition, and commits.
+//! A test can make the simulated consumer do what real consumers do by accident. It crashes, or pauses for longer than its
+//! session and then commits as if nothing had happened. After the faults end, the first member of each group starts as a new
+//! consumer. It reads from the committed offsets to the end of each partition, and commits.
 //!
 //! The simulated consumer does no I/O, like [`crate::client::Client`]. Source: Kafka's `ConsumerCoordinator` and
 //! `AbstractCoordinator`.

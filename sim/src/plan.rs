@@ -1,7 +1,8 @@
-//! Prepares a plan for a run. The crate `ottla-plan` has its text; `draw` makes one from a seed, and `survivable` refuses those
-//! that ask too much.
+//! Prepares a plan (the list of a test's settings, faults and client operations) for a simulation. The crate `ottla-plan` reads
+//! and writes plans; `draw` generates one from a seed, and `survivable` rejects those that brokers need not survive.
 //!
-//! A run depends on its plan alone. The plan's seed only keys the dice of network, disks, clocks and scheduling.
+//! A simulation depends only on its plan (the list of its settings, faults and client operations). The seed in a plan adds no
+//! lines to it. It only decides the random choices during the run, such as those of network, disks, clocks and scheduling.
 
 mod draw;
 mod drills;

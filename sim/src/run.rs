@@ -1,9 +1,10 @@
-//! Runs one plan on the event heap, up to the verdict.
+//! Runs one simulation from its plan (the list of its settings, faults and client operations) up to the verdict.
 //!
-//! 1. Faults and clients run until the plan heals the cluster.
+//! A simulation has four phases:
+//! 1. Faults and clients run until the test's `heal` time, at which all faults end.
 //! 2. All replicas must become equal while no client writes (`run/quiet.rs`).
-//! 3. Within [`RECOVERY_US`] of simulated time, every partition must accept a record with acks=all, consumers must read every
-//!    partition to its end, all replicas must be byte-equal, and every acknowledged record must be there (`run/verdict.rs`).
+//! 3. Within [`RECOVERY_US`] of simulated time, every partition must accept a record with acks=all, and consumers must read every
+//!    partition to its end. All replicas must be byte-equal, and every acknowledged record must be there (`run/verdict.rs`).
 //! 4. A waiting consumer must get one more record in time ([`Hearing`]).
 
 mod archives;

@@ -1,12 +1,15 @@
-//! Shrinks a plan that fails: fewer faults, operations, brokers and partitions, and simpler numbers, while the same check fails.
+//! Minimizes a plan (the description of a simulation) that fails. The result has fewer faults, operations, brokers and
+//! partitions, and simpler numbers, and still fails the same check.
 //!
-//! The search takes the first edit of a list after which the plan still fails, and goes on from there (`shrink/edits.rs`,
-//! `shrink/values.rs`). Most bugs depend on timing, and any edit shifts the timing. A failure can therefore vanish although the
-//! removed line had nothing to do with it. When no edit helps any more, the search gambles: it removes random lines, and often
-//! takes other dice (`shrink/gamble.rs`). Plans that fail with many dice win these gambles, so the failure gets more robust.
+//! To minimize a failing test, the search tries a list of edits (`shrink/edits.rs`, `shrink/values.rs`). It keeps the first edit
+//! after which the test still fails, and goes on from there. Most bugs depend on timing, and any edit shifts the timing. A
+//! failure can therefore vanish although the removed line had nothing to do with it. When no listed edit helps, the search
+//! removes random lines, often with another random seed (`shrink/gamble.rs`). That favours tests that fail with many seeds, so
+//! the failure gets more robust.
 //!
-//! Every edit makes the plan simpler, so the search ends. Without a time limit, its result does not depend on the number of
-//! workers. It never tries a plan that brokers need not survive. With a deliberate bug, it takes only plans that pass without it.
+//! The search for a smaller failing test ends, because every edit makes the test simpler. Without a time limit, the result does
+//! not depend on the number of threads. The search never tries faults that brokers need not survive. If the brokers have a
+//! deliberate bug, it keeps only tests that pass without that bug.
 //!
 //! Source: delta debugging (Zeller and Hildebrandt), and DEMi (Scott et al.), which also searches schedules for each smaller input.
 

@@ -1,8 +1,9 @@
 //! A transactional producer. It writes to several partitions of a topic, then commits or aborts.
 //!
-//! A plan's operations also make the producer do what producers do by accident: it crashes in a transaction, or pauses until the
-//! coordinator has aborted it. Two producers may share a transactional id; then each fences the other when it starts, and goes on
-//! like a zombie until it notices. After the faults end, it commits one more transaction over all partitions of its first topic.
+//! A test can make the simulated transactional producer do what real producers do by accident. It crashes in a transaction, or
+//! pauses until the coordinator has aborted the transaction. Two producers may share a transactional id; then each fences the
+//! other when it starts, and goes on like a zombie until it notices. After the faults end, the producer commits one more
+//! transaction over all partitions of its first topic.
 //!
 //! With version 2 of the transaction protocol, the producer also commits an offset of its own consumer group in some
 //! transactions: the number of the transaction. It reads the offset when it starts, as programs that copy records do.

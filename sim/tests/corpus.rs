@@ -1,4 +1,5 @@
-//! Replays the smallest plan of every bug that the simulator ever found. The lane `mutants` checks that each still kills its bug.
+//! Replays the regression tests in `sim/plans`: the smallest failing run of every bug that the simulator ever found. The CI job
+//! `mutants` checks that each of them still exposes its bug.
 
 use ottla_core::mutant::Mutant;
 use ottla_sim::campaign::Campaign;

@@ -1,4 +1,5 @@
-//! The page, `why`, `--until` and `--trace` show the same run with the same numbers, and do not change it.
+//! Tests the views of a simulation: the HTML page, `sim why`, `--until` and `--trace`. All show the same events with the same
+//! numbers, and none changes the run.
 
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;

@@ -1,6 +1,5 @@
-//! Runs the broker's real network layer on the sockets and the clock of madsim, a deterministic async runtime. Plans, workload
-//! and checks are those of the usual simulation.
-//! `SIM_MADSIM_SEEDS` and `SIM_BASE` choose other seeds.
+//! Runs the broker's real network layer on the sockets and the clock of madsim, a deterministic async runtime. The faults,
+//! workload and checks are those of the usual simulation. `SIM_MADSIM_SEEDS` and `SIM_BASE` choose other seeds.
 
 use crate::heap_seeds::{all_workers, from_environment};
 use ottla_sim::campaign::{self, Campaign};

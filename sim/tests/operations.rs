@@ -1,4 +1,5 @@
-//! Clients do what the operations of a plan say, and no line of a plan needs another one.
+//! Tests that simulated clients perform the operations of a plan (the description of a test run), and that no operation needs
+//! another one.
 
 use ottla_core::random::keyed_below;
 use ottla_plan::{OperationKind, Plan, Statement};

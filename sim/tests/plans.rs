@@ -1,4 +1,5 @@
-//! A run depends on its plan alone, the text of a plan says everything, and one line less changes nothing before its time.
+//! Tests that a simulation depends only on the text of its plan (the list of its settings, faults and client operations).
+//! Removing one line of the plan changes nothing before that line's time.
 
 use ottla_plan::{End, Fault, FaultKind, Field, Plan, Statement};
 use ottla_sim::{Options, check_plan, draw_around, draw_plan, run_heap, run_plan, run_plan_until};

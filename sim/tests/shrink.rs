@@ -1,4 +1,4 @@
-//! The shrinker finds a small plan that breaks the same promise, whatever the number of workers.
+//! Tests that `sim shrink` reduces a failing simulation to a small one that fails the same check, whatever the number of threads.
 
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;

@@ -1,7 +1,9 @@
-//! `GET /api/plan`: makes a plan for the simulator from a stretch of the cluster's timeline.
+//! `GET /api/plan`: turns the cluster's events of a time range into a plan (a text file of faults that Ottla's simulator can
+//! run).
 //!
-//! The plan has as many brokers as the cluster, and the faults that explain its events (`plan_faults`). It has no topic, no client
-//! and no record. Long times without a change are shortened, because the simulator must run each second of them.
+//! The generated plan (an input file for the simulator) has as many brokers as the real cluster. It lists the faults that explain
+//! the cluster's events (`plan_faults`), but no topic, client or record. The console shortens long times without a change,
+//! because the simulator must run each second of them.
 
 use super::events;
 use super::plan_faults::{self, KINDS, Seen};

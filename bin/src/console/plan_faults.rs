@@ -1,7 +1,7 @@
-//! Finds the faults that explain the events of a real cluster, for a plan of the simulator.
+//! Infers faults, such as crashes and network cuts, from the events of a real cluster, so that the simulator can replay them.
 //!
-//! Events show only symptoms. So a crash counts as a power cut, which is the worse case. A lost connection counts as a cut link,
-//! unless one of the two brokers was down or paused meanwhile.
+//! A cluster's events show only the symptoms of a fault. So this module treats each broker crash as a power cut, which is the
+//! worse case. It treats a lost connection between two brokers as a network cut, unless one of them was down or paused meanwhile.
 
 use ottla_plan::{CrashKind, FaultKind};
 use serde_json::Value;

@@ -1,6 +1,8 @@
-//! Turns a fault of a plan into its [`Effect`] on each broker process of `ottla dev`.
+//! Turns one fault of a plan (a text file that lists faults and their times) into its [`Effect`] on each broker process.
+//! `ottla dev` runs these processes as a local cluster.
 //!
-//! Does not know the time, or which broker leads. A fault of one client hits all clients, because `ottla dev` can't tell them apart.
+//! This module does not know the time, or which broker is a leader. A fault that names one client hits all clients, because the
+//! local cluster of `ottla dev` can't tell clients apart.
 
 use crate::trouble::{Link, Trouble};
 use ottla_plan::{End, FaultKind};

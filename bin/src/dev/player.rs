@@ -1,6 +1,8 @@
-//! [`Player`]: injects the faults of a plan into the brokers of `ottla dev`, each at its time, and prints them.
+//! [`Player`] reads a plan (a text file that lists faults and their times) for the local cluster of `ottla dev`. It injects each
+//! fault into the brokers at its time, and prints it.
 //!
-//! The user's own applications are the clients, so it ignores the plan's clients and operations. It judges nothing.
+//! In `ottla dev`, the user's own applications are the clients. So the player injects only the faults of a plan file, and ignores
+//! the clients and operations there. It does not check the results.
 
 use super::effects::{self, Effect};
 use super::{Running, describe, say};

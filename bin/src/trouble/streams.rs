@@ -1,6 +1,8 @@
-//! [`TroubledReader`] and [`TroubledWriter`]: the halves of a connection that hold bytes back while a fault of its link lasts.
+//! [`TroubledReader`] and [`TroubledWriter`]: the two halves of a broker's TCP connection. They hold bytes back while `ottla dev`
+//! injects a network fault.
 //!
-//! TCP loses no bytes, so a cut only delays them. The other end gives the connection up if the cut lasts long enough.
+//! TCP loses no bytes, so an injected network cut only delays them. The other end closes the connection if the cut lasts long
+//! enough.
 
 use super::{LOOK_EVERY, Link, Trouble, delay, is_in_force, troubles};
 use crate::sockets::{SocketReader, SocketWriter};

@@ -1,7 +1,8 @@
 //! A disk that can be slow, hang and fail: a process that serves one file through FUSE. A loop device turns that file into a block device.
 //!
-//! The kernel needs no device-mapper for this. The server is a process of its own, outside the mounts of the run. Otherwise its exit could
-//! wait for ext4 to unmount, while ext4 waits for the server. The messages are those of `<linux/fuse.h>`, version 7.31.
+//! The test disk uses FUSE, so the kernel needs no device-mapper. The FUSE server is a process of its own, outside the test's
+//! mount namespace. Otherwise its exit could wait for ext4 to unmount, while ext4 waits for the server. The server's messages are
+//! those of `<linux/fuse.h>`, version 7.31.
 
 use crate::Result;
 use crate::dice::Dice;

@@ -1,6 +1,6 @@
 //! A broker's volume: a real ext4 on a [`device`] that can be slow, hang, fail, fill up and lose power.
 //!
-//! Does not know the broker. The caller ends the broker's process before the volume is mounted again.
+//! A volume does not know the broker that uses it. The caller must end the broker's process before it mounts the volume again.
 
 pub mod device;
 

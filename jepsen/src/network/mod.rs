@@ -1,7 +1,8 @@
 //! The network between brokers and clients. Every IP packet passes through this process, which can drop or delay it.
 //!
-//! Each broker has a network namespace with one TUN device, and all clients share another one. The kernels' own TCP runs on top, with
-//! its retransmissions and timeouts. This needs neither netem nor a firewall, and each rule counts the packets that it hits.
+//! Each broker has a network namespace with one TUN device, and all clients share another namespace. The kernel's own TCP runs on
+//! top, with its retransmissions and timeouts. The test network needs neither netem nor a firewall, and counts the packets that
+//! each fault drops or delays.
 
 mod reset;
 mod rules;

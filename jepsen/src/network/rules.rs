@@ -1,4 +1,4 @@
-//! Decides the fate of each packet by the faults that apply to its link. Does not know how packets travel.
+//! Decides whether the injected network faults drop, delay or pass a packet. Does not know how packets travel.
 
 use crate::dice::Dice;
 use std::collections::BTreeMap;

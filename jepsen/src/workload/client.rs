@@ -1,7 +1,8 @@
-//! One client of a plan. It performs its operations in order, each when its time has come and the client is free.
+//! One test client. It performs its scheduled operations in order, each when its time has come and the previous one has ended.
 //!
-//! The client opens a session when it needs one. After any error it drops the session, as a crash would, and its next operation
-//! starts another process of the history. So no process goes on after an unknown outcome.
+//! A test client opens a *session* (its instances of Kafka's producer, consumer and admin client) when it needs one. After any
+//! error it drops the session, as a crash would. The history (the record of all calls and results) lists the next session as
+//! another process. So no process continues after an unknown outcome, as Jepsen requires.
 
 use super::library::{Library, Session};
 use super::scene::Scene;

@@ -1,7 +1,8 @@
 //! Assignments, polls and committed offsets of a client.
 //!
-//! A deposed coordinator may answer OffsetFetch with older offsets, in Ottla as in Kafka. So a client fetches offsets only directly
-//! after a commit of its own, which shows that its coordinator has a quorum.
+//! A group coordinator that has been replaced may still answer OffsetFetch with older offsets, in Ottla as in Kafka. So a test
+//! client fetches offsets only directly after a commit of its own. That commit shows that the coordinator still reaches a
+//! majority of its replicas.
 
 use super::client::{Client, Outcome};
 use super::scene::RETRY_TIME_MIN;

@@ -1,7 +1,8 @@
-//! Draws the topics, clients and operations of the four workloads. Together they are about 150 operations a second.
+//! Generates random topics, clients and operations for the four workloads: appends, consumer groups, transactions, and recreated
+//! topics. Together the workloads have about 150 operations a second.
 //!
-//! Clients are added in pairs, so each role has both libraries. Names contain the seed, because the rounds of a cluster share its
-//! groups and transactional ids.
+//! The generator adds clients in pairs, so that both Kafka's Java client and librdkafka play each role. Generated names contain
+//! the random seed, because successive test rounds on one cluster would otherwise share groups and transactional ids.
 
 use super::Kind;
 use crate::dice::Dice;

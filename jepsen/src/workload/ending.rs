@@ -1,7 +1,9 @@
-//! The work on a healthy cluster that frames a plan: topics before it, and the final writes and reads after it.
+//! The client work before and after the faults of a test round: creates the topics first, and does the final writes and reads
+//! last.
 //!
-//! The end closes all transactions, writes one more record to each partition, and reads each partition up to that record with both
-//! libraries. A record that is still missing then is the checker's finding.
+//! After the faults end, this module closes all transactions and writes one more record to each partition. It then reads each
+//! partition up to that record, with both the Java client and librdkafka. The checker reports each acknowledged record that is
+//! still missing.
 
 use super::client::{Client, Outcome, Setback};
 use super::consuming::SCRATCH_TOPIC;

@@ -1,7 +1,8 @@
-//! Starts the workers of both client libraries, and talks to them. `jepsen/clients/worker.py` describes the protocol.
+//! Starts the worker processes that call Kafka's Java client and librdkafka, and sends them commands. `jepsen/clients/worker.py`
+//! describes the protocol.
 //!
-//! A session of librdkafka is a process of its own, so SIGKILL and SIGSTOP hit exactly one client. All sessions of Java share one
-//! JVM, which serves all rounds, because it needs many seconds to load and compile its classes.
+//! Each test client that uses librdkafka runs in a process of its own, so SIGKILL and SIGSTOP hit exactly one client. All Java
+//! clients of all test rounds share one JVM, because a JVM needs many seconds to load and compile its classes.
 
 use crate::Result;
 use crate::binary::{root, target};

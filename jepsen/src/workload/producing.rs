@@ -1,7 +1,8 @@
 //! Sends and transactions of a client, and their outcomes.
 //!
-//! A send without an acknowledgement is `:info`, whatever its error: an earlier attempt may have reached the log. A transaction is
-//! `:fail` only if the client never asked to commit it.
+//! A test client records a send without an acknowledgement as `:info` (Jepsen's "outcome unknown"), whatever the error was. An
+//! earlier attempt may have reached the log. The client records a transaction as `:fail` (surely not committed) only if it never
+//! asked to commit it.
 
 use super::client::{Client, Outcome, Setback};
 use super::scene::RETRY_TIME_MIN;

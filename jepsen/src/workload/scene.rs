@@ -1,4 +1,5 @@
-//! The state that all clients of a round share: the plan, the libraries, the topics, the clock and the history.
+//! The state that all clients of a test round share: the scheduled operations, the client libraries, the topics, the clock and
+//! the recorded results.
 
 use super::library::{Libraries, Library, Session};
 use super::topics::{Lives, Place};

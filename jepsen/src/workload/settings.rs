@@ -1,7 +1,8 @@
-//! The settings of the real clients, as commands for a worker.
+//! The settings of the real Kafka clients, as commands for the worker process that calls the client library.
 //!
-//! No library gives up a record by itself, because it would then take a new epoch and write duplicates. The worker stops waiting
-//! instead, and the client starts again as another process of the history.
+//! The test configures producers so that they never give up a record by themselves. A producer that does so would bump its epoch
+//! and write duplicates. Instead, the test stops waiting and restarts the client, which the checker then treats as another
+//! client.
 
 use super::library::Library;
 use ottla_plan::{Client, ClientKind, Sharing};

@@ -1,8 +1,10 @@
-//! Maps topics and partitions to the keys of the history. Each life of a topic has other keys.
+//! Maps each partition to a *key*, the number that stands for the partition in the recorded client results. A topic that is
+//! deleted and created again gets other keys.
 //!
-//! Real clients know a topic by its name, so they can't tell which life answered them. A topic therefore has no keys from just before
-//! its deletion until every broker knows its successor. A client compares the keys after an operation with those from the start of
-//! its session, and trusts offsets and records only if both are the same.
+//! Real clients know a topic only by name, so they can't tell whether a deleted topic or its successor answered them. A topic's
+//! partitions therefore have no keys (their numbers in the recorded results) from just before the deletion until every broker
+//! knows the successor. A test client trusts the offsets and records of an operation only if the keys have not changed since the
+//! client last started.
 
 use super::metadata::TopicId;
 use ottla_history::{Key, Offset};

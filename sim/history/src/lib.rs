@@ -1,11 +1,14 @@
-//! Records what Kafka clients saw, and judges it. The simulator and `jepsen/` both use this crate.
+//! Records the calls and results of Kafka clients, and checks them for anomalies such as lost records. Ottla's simulator and its
+//! tests with real brokers (`jepsen/`) both use this crate.
 //!
-//! A [`History`] is a list of [`Op`]s. Its text is the EDN of Jepsen's Kafka workload, one operation on each line. [`check`] turns
-//! a history into a [`Verdict`]; [`Anomaly`] lists what it looks for. The crate knows no broker, no client and no clock.
+//! A [`History`] lists the calls and results of Kafka clients as [`Op`]s. Its text has the format (EDN) of Jepsen's Kafka
+//! workload, one operation on each line. [`check`] turns a history into a [`Verdict`]; [`Anomaly`] lists the errors that it looks
+//! for. The crate knows no broker, no client and no clock.
 //!
-//! [`generate`] makes clean histories of any size from a model.
+//! [`generate`] makes histories (recorded client operations) of any size and without anomalies, from an in-memory model of Kafka.
 //!
-//! Source: the documentation of `jepsen.tests.kafka` for the form, the anomalies, and when they are allowed.
+//! Source: the documentation of `jepsen.tests.kafka` defines the format of recorded operations, the anomalies, and when these are
+//! allowed.
 
 #![forbid(unsafe_code)]
 

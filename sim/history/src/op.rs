@@ -1,9 +1,11 @@
-//! The operations of a history.
+//! The types of a history: the recorded calls of Kafka clients, such as sends and polls, and their results.
 //!
-//! A process performs one operation at a time. The history has an entry for the invocation and one for the completion, and the
-//! order of all entries is the order in real time. An invocation without a completion counts as [`Type::Info`].
+//! A *process* (Jepsen's word for one client) performs one operation at a time. The recorded history has one entry for the call
+//! and one for its result, all in the order of real time. A call without a result counts as [`Type::Info`]: its outcome is
+//! unknown.
 //!
-//! Source: `jepsen.tests.kafka`. The actions and details marked "ours" have names that Jepsen's checker ignores.
+//! Source: `jepsen.tests.kafka`. The items of this file that are marked "ours" are Ottla's additions, with names that Jepsen's
+//! checker ignores.
 
 /// A partition. A topic that is deleted and created again gets other keys.
 pub type Key = u64;

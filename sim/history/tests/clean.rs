@@ -1,4 +1,4 @@
-//! The checker raises no false alarm.
+//! Tests that the checker reports no anomaly in correct histories (recorded calls and results of clients).
 
 use ottla_history::{Anomaly, History, check, generate};
 use std::collections::BTreeSet;

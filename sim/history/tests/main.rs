@@ -1,4 +1,5 @@
-//! Tests of the checker: it finds planted anomalies, it accepts clean histories, and it reads EDN.
+//! Tests the checker of recorded client operations: it finds inserted anomalies, accepts correct results, and reads Jepsen's text
+//! format EDN.
 
 mod clean;
 mod planted;

@@ -1,4 +1,5 @@
-//! The checker finds each anomaly: alone, hidden in a clean history, and as damage to a clean history.
+//! Tests that the checker finds each anomaly in a history (recorded calls and results of clients). The anomaly stands alone,
+//! hides in a correct history, or comes from damage to a correct history.
 
 use ottla_history::{Action, Anomaly, History, Op, Process, Step, Type, Verdict, check, generate};
 

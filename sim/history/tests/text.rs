@@ -1,4 +1,4 @@
-//! Histories as EDN.
+//! Tests reading and writing recorded client operations as EDN, the text format of Jepsen.
 
 use ottla_history::{History, check, generate};
 

@@ -1,4 +1,4 @@
-//! Reads the `key=value` words of one line. Does not know the kinds of lines.
+//! Reads the `key=value` words of one line of a plan (the text file that describes a test run). Does not know the kinds of lines.
 
 use crate::statement::Argument;
 

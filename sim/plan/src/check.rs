@@ -1,6 +1,8 @@
-//! Finds lines that contradict each other, such as a fault of a broker that the plan does not have.
+//! Finds contradictions in a plan (the text file that describes a test run), such as a fault of a broker that the cluster does
+//! not have.
 //!
-//! Does not know what a world can run, or which faults brokers survive. The code that runs a plan checks that.
+//! This module does not know which faults the simulator or a real cluster can inject, or which faults brokers survive. The
+//! program that runs the test checks that.
 
 use crate::check_clients::{check_client, check_operation};
 use crate::statement::{Argument, Statement};

@@ -1,6 +1,8 @@
-//! Finds clients and operations that no client library could be or perform.
+//! Checks the clients and operations of a plan (the text file that describes a test run). Rejects those that are impossible with
+//! a Kafka client library.
 //!
-//! Removing a client's operations, or a client without operations, never makes a plan wrong.
+//! A valid plan (the description of a test run) stays valid if a client's operations, or a client without operations, are
+//! removed.
 
 use crate::time::{self, SECOND};
 use crate::{Client, ClientKind, Operation, OperationKind, Statement};

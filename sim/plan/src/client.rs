@@ -1,6 +1,8 @@
-//! A client of a plan: `client 2 member group=readers topics=orders`.
+//! The line that declares a client in a plan (the text file that describes a test run):
+//! `client 2 member group=readers topics=orders`.
 //!
-//! The kind of a client decides which operations it performs. The options say how its client library behaves.
+//! The kind of a test client, such as `member` of a consumer group, decides which operations it can perform. The options on its
+//! line say how its client library behaves.
 
 use crate::arguments::Arguments;
 use crate::statement::{self, Statement};

@@ -1,4 +1,4 @@
-//! The reason why a plan can't be read or run.
+//! The reason why a plan (the text file that describes a test run) can't be read or run.
 
 use std::fmt;
 

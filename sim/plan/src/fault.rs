@@ -1,9 +1,10 @@
-//! The faults of a plan: kind, time, target and duration.
+//! The faults of a plan (the text file that describes a test run): kind, time, target and duration.
 //!
-//! A new kind of fault needs a row in the table below. The compiler then names each program that must inject it.
+//! A new kind of fault needs a row in this file's table. The compiler then names each program that must inject the fault.
 //! `sim/src/plan/` and `jepsen/src/draw.rs` choose the faults of random test runs, so add it there, too.
 //!
-//! Does not know which code draws or injects them. A broker is its place in the cluster, from 0.
+//! This module does not know which code generates or injects faults. A fault names a broker by its position in the cluster,
+//! counted from 0.
 
 use crate::field::Field;
 use crate::statement::Statement;

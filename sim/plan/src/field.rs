@@ -1,7 +1,9 @@
-//! One value of a line, with its meaning. The reader, the writer, the checks and the shrinker reach all values this way, so none
-//! of them knows a kind of fault or operation.
+//! One typed value, such as a broker or a duration, in a line of a plan (the text file that describes a test run). The code that
+//! reads, writes, checks or minimizes plans reaches all values through this type. So that code knows no kind of fault or
+//! operation.
 //!
-//! In memory a broker is its place in the cluster, from 0. In text it is its id: the place plus the id of the first broker.
+//! In memory, a value names a broker by its position in the cluster, counted from 0. In text, it names the broker's id: the
+//! position plus the id of the first broker.
 
 use crate::fault::End;
 use crate::step::Steps;

@@ -1,4 +1,5 @@
-//! Reads and writes plans. A plan is the text of one run: settings, topics, clients, faults and client operations.
+//! Reads and writes plans. A plan is the text that describes one test run: settings, topics, clients, faults and client
+//! operations. Its `heal` line gives the time at which all faults end.
 //!
 //! ```text
 //! ottla-plan 1
@@ -8,13 +9,14 @@
 //! heal 12s
 //! ```
 //!
-//! Does not know who runs a plan: the simulator, `jepsen` and `ottla dev` all read it with this crate. It has no dependencies.
+//! Three programs read plans (descriptions of test runs) with this crate: the simulator, `jepsen` (tests with real brokers) and
+//! `ottla dev` (a local cluster). The crate knows none of them, and has no dependencies.
 //!
-//! Read in this order: `plan` (the whole), `fault`, `setting`, `topic`, `client` and `operation` (its lines), `field` and
-//! `statement` (how one table gives a line its text), `reader` and `writer`.
+//! Read the modules in this order: `plan` (a whole test description), then `fault`, `setting`, `topic`, `client` and `operation`
+//! (its kinds of lines). Then read `field` and `statement` (how one table defines the text of a line), `reader` and `writer`.
 //!
-//! A later version of the language may add lines and arguments. It never changes the meaning or the default of an earlier one:
-//! `tests/version-1.plan` stays as it is.
+//! A later version of the plan language (the file format for test runs) may add lines and arguments. It never changes the meaning
+//! or the default of an existing one: `tests/version-1.plan` stays as it is.
 
 #![forbid(unsafe_code)]
 

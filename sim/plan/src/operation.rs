@@ -1,11 +1,12 @@
-//! An operation of a client: `at 1.3s client=0 produce topic=t0 partition=1 records=3 dice=7f3a`.
+//! One client operation in a plan (the text file that describes a test run):
+//! `at 1.3s client=0 produce topic=t0 partition=1 records=3 dice=7f3a`. `dice` seeds the operation's random choices.
 //!
-//! An operation is a step of an application or an operator. The steps of a client library are none: it asks for metadata, finds
-//! coordinators, sends heartbeats and joins again by itself. A client performs its operations in order, each when its time has come
-//! and the client is free. No operation needs another one: a `commit` without a `join` does nothing.
+//! A client operation in a test is an action of an application or an operator. Metadata requests, coordinator lookups, heartbeats
+//! and rejoins are not operations: the client library does them by itself. A client performs its operations in order, each when
+//! its time has come and the previous one has ended. No operation needs another one: a `commit` without a `join` does nothing.
 //!
-//! One more kind of operation is one more row of the table, and its place in [`OperationKind::clients`]. A client in `sim/src`
-//! and `jepsen/src/workload/client.rs` must perform it, and the book's page `plan-clients.md` lists it.
+//! A new kind of client operation needs one more row in this file's table, and an entry in [`OperationKind::clients`]. The test
+//! clients in `sim/src` and `jepsen/src/workload/client.rs` must perform it, and the book's page `plan-clients.md` must list it.
 
 use crate::arguments::Arguments;
 use crate::field::Field;

@@ -1,4 +1,5 @@
-//! A whole plan as data. `reader` makes it from text, `writer` makes the text, and `check` finds lines that contradict each other.
+//! A whole plan as data: the settings, topics, clients, faults and client operations of one test run. `reader` parses a plan's
+//! text, `writer` writes it, and `check` finds lines that contradict each other.
 
 use crate::{Client, Fault, Operation, Setting, Topic};
 use std::collections::BTreeMap;

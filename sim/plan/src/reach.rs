@@ -1,4 +1,5 @@
-//! Says which broker a fault hits and which links it cuts, so that a fault means the same wherever a plan runs.
+//! Says which broker a fault hits and which network links it cuts. So a fault means the same in the simulator and with real
+//! brokers.
 
 use crate::FaultKind;
 

@@ -1,6 +1,6 @@
-//! Reads the text of a plan: one statement on each line, `#` begins a comment.
+//! Parses a plan (the text file that describes a test run). Each line has one statement, and `#` begins a comment.
 //!
-//! The order of lines does not matter, except for the first line and among operations of equal time.
+//! The order of the lines in a plan file does not matter, except for the first line and among client operations of equal time.
 
 use crate::arguments::Arguments;
 use crate::check::Part;

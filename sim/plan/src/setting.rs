@@ -1,7 +1,9 @@
-//! The settings of a run's world: the `set` lines. One more setting is one more row of the table.
+//! The `set` lines of a plan (the text file that describes a test run), such as the number of brokers. A new setting needs one
+//! more row in this file's table.
 //!
-//! Every default is calm: a plan without `set` lines has no random faults. A default never changes, because older plans rely on
-//! it. Does not know who obeys a setting; real brokers obey only the first two.
+//! No default of a test setting causes faults: a plan (the description of a test run) without `set` lines has no random faults. A
+//! default never changes, because older plans rely on it. This module does not know which program obeys a setting; a test with
+//! real brokers uses only `brokers` and `first_broker_id`.
 
 use crate::field::{number, word};
 use crate::time::{self, SECOND};

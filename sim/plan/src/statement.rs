@@ -1,6 +1,7 @@
-//! Turns one table into an enum of kinds of lines, with their text, their sentence for people, and the way to their values.
+//! A macro that defines the kinds of lines in a plan (the text file that describes a test run). From one table it generates an
+//! enum, with each kind's text, its sentence for people, and access to its values.
 //!
-//! One more kind is one more row of its table:
+//! A new kind of fault or client operation needs one more row in the macro's table, for example:
 //!
 //! ```text
 //! Pause "pause" "pause of broker {broker} for {for}" {
@@ -9,8 +10,9 @@
 //! }
 //! ```
 //!
-//! A row has the variant, its word in a plan, and its sentence. A value has its name and type in Rust, its kind of
-//! [`Field`], its key in a plan, and maybe a default. A line leaves out the values that have their default.
+//! Each row of the macro's table has an enum variant, its keyword in a plan file, and a sentence for people. Each value in the
+//! row has a Rust name and type, a kind of [`Field`], a key in the file, and maybe a default. A written line leaves out the
+//! values that have their default.
 
 use crate::arguments::Arguments;
 use crate::field::Field;

@@ -1,7 +1,9 @@
-//! Names the moments between two steps of a broker, so that a fault can be aimed at one of them.
+//! Names the kinds of *steps* of a broker, such as a disk write or a vote. A test can then inject a fault exactly between two
+//! steps.
 //!
-//! A step is an output of the broker, such as a write or a vote. Two more steps can only come before a moment: the start of the
-//! process, and the end of an fsync. Only the simulator can stop a broker at such a moment. A real process does not show it.
+//! A *step* is an output of a broker, such as a disk write or a vote. The start of the process and the end of an fsync are steps,
+//! too, but a fault can only follow them. Only the simulator can stop a broker between two steps; a real process does not show
+//! that moment.
 
 use std::fmt;
 

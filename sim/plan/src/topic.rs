@@ -1,4 +1,5 @@
-//! A topic of a plan: `topic orders partitions=3 replicas=3 retention.bytes=512`.
+//! The line that declares a topic in a plan (the text file that describes a test run):
+//! `topic orders partitions=3 replicas=3 retention.bytes=512`.
 
 use crate::arguments::Arguments;
 use crate::field::Field;

@@ -1,4 +1,4 @@
-//! Writes the text of a plan. Reading this text gives the same plan, if the plan is sorted.
+//! Writes a plan (the description of a test run) as text. Reading this text gives the same plan, if the plan is sorted.
 
 use crate::statement::Statement;
 use crate::{Fault, Plan, VERSION, time};

@@ -1,4 +1,5 @@
-//! The book's page about the language has the tables of this crate. `cargo fix-all` rewrites them.
+//! Tests that the manual's page about plans (the text files that describe test runs) has the tables of this crate.
+//! `cargo fix-all` rewrites the page's tables.
 
 use ottla_plan::{Argument, FaultKind, Field, Setting, Statement};
 

@@ -1,4 +1,5 @@
-//! Plans as text: old versions stay readable, writing and reading change nothing, and a mistake names its line.
+//! Tests the text of plans (the files that describe test runs). Old versions stay readable, writing and reading change nothing,
+//! and an error names its line.
 
 use ottla_plan::{Argument, ClientKind, CrashKind, Fault, FaultKind, OperationKind, Plan, Setting, Statement, time};
 

@@ -1,10 +1,13 @@
-//! Chooses the aimed faults of a seed, so that 1,000 seeds hit every pair of steps with a pause, a cut and a crash.
+//! Chooses a seed's *aimed* faults, which hit a broker exactly between two of its steps, such as an fsync and a vote. Together,
+//! 1,000 seeds should hit every pair of steps with a pause, a network cut and a crash.
 //!
-//! A seed aims at all rare pairs, although few of them will occur in its run. The seeds take turns for the frequent pairs:
-//! the more often a pair occurs, the fewer seeds aim at it. The number of a seed decides its turn, so it needs no other seed.
+//! A fault can wait for a *pair*: two consecutive actions of a broker, such as an fsync and a vote. Each seed has faults for all
+//! rare pairs, although few of them will occur in its run. The seeds take turns for the frequent pairs: the more often a pair
+//! occurs, the fewer seeds wait for it. A seed's number alone decides its turn.
 //!
-//! `pairs.txt` says how often each pair occurs. It only guides this choice, and a written plan does not depend on it. When the
-//! brokers or the clients change a lot, replace it with the first table of `cargo sim run --seeds 3000 --aim`.
+//! `pairs.txt` says how often each kind of broker action, such as a vote, directly follows each other kind. The table only guides
+//! where seeds put their faults; a saved test does not depend on it. When the brokers or the clients change a lot, replace it
+//! with the first table of `cargo sim run --seeds 3000 --aim`.
 
 use super::{BLOWS, STEPS};
 use crate::dice::{Stream, draw};

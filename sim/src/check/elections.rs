@@ -1,9 +1,12 @@
-//! Checks the steps of an election, long before a wrong one gives a term two leaders.
+//! Checks each step of a Raft leader election. So the simulator finds a wrong step long before it gives a partition two leaders
+//! in one term.
 //!
-//! - I6: a replica with followers leads only when its term is on its disk.
-//! - I22: clients see only leader epochs that had a leader. They would ignore the old leader if the candidate crashes.
-//!   A recreated topic begins above the epochs of the deleted one, because some clients know a topic only by its name.
-//! - I23: a candidate that gets new members begins again, so votes from before the change do not count.
+//! The simulator reports a wrong election under the number of the violated invariant:
+//! - I6: a replica with followers becomes the leader only when its Raft term is on its disk.
+//! - I22: clients see only leader epochs that had a leader. If they saw the epoch of a candidate that then crashes, they would
+//!   ignore the old leader. A recreated topic begins above the epochs of the deleted one, because some clients know a topic only
+//!   by its name.
+//! - I23: a candidate whose replica set changes restarts its election, so votes from before the change do not count.
 
 use super::breach::{Breach, breach};
 use super::watch::Watch;

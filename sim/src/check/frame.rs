@@ -1,6 +1,8 @@
-//! Reads the messages of a frame between brokers, for the checks and for the journal. `core/src/raft/frame.rs` draws the format.
+//! Parses the messages in a frame between brokers, for the simulator's checks and its list of events. `core/src/raft/frame.rs`
+//! shows the format.
 //!
-//! This code is separate from the broker's on purpose. It checks nothing, and stops where the bytes end.
+//! The simulator's parser of frames between brokers shares no code with the broker's, on purpose. It validates nothing, and stops
+//! where the bytes end.
 
 use ottla_core::ids::{Index, LogId, Term};
 

@@ -1,9 +1,11 @@
 //! Checks the records that a broker removes by itself, by retention or by compaction.
 //!
-//! - I8: both stop before the first record of a transaction that is still open.
-//! - I15: a log that is only compacted keeps its start, even if no old record is left.
+//! The simulator reports a wrong removal of records under the number of the violated invariant:
+//! - I8: retention and compaction stop before the first record of a transaction that is still open.
+//! - I15: a log that is only compacted keeps its log start offset, even if no old record is left.
 //!
-//! DeleteRecords may do both, so the checks know only the topics that get no such request.
+//! A DeleteRecords request may remove records of an open transaction, and may move the start of a compacted log. So these checks
+//! of retention and compaction cover only topics that get no such request.
 
 use super::breach::{Breach, breach};
 use super::watch::Watch;

@@ -10,8 +10,8 @@
 //! (`start-went-back`). A recreated topic is another topic. If the only replica of a partition is on a disk that may be lost (the
 //! partition is *frail*), none of its offsets is fixed.
 //!
-//! These rules run with every answer, so a run stops at the event that breaks one. At the end, `witness` gives the same events to the
-//! checker that also judges real clients.
+//! The simulator checks each answer to a client at once, so a run stops at the first wrong answer. At the end of a run, the
+//! module `witness` gives the same events to the checker that also judges real clients.
 //!
 //! Source: jepsen.tests.kafka for the anomalies and when they are allowed.
 

@@ -1,7 +1,10 @@
-//! Compares a broker's meta log with its log. The next start believes the meta log, so each record must be true on its own.
+//! Compares a broker's partition logs with its *meta log*, the local file that records their Raft terms, commit indexes and
+//! truncations. A restarting broker trusts the meta log, so each record there must be true on its own.
 //!
-//! - I4: a recorded commit index covers only committed entries.
-//! - I6: the next start repeats a truncation that is not recorded as closed. So no entry behind it counts as durable.
+//! The simulator checks two numbered invariants of the Raft state that a broker saves on disk:
+//! - I4: a saved commit index covers only committed entries.
+//! - I6: a restarting broker repeats each truncation that it has not saved as complete. So until then, the broker must not count
+//!   entries after the truncation point as durable.
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, same, slot};

@@ -1,7 +1,8 @@
-//! Checks I13 for transactions: an offset does not expire while an open transaction has a newer one.
+//! Checks that a group's committed offset does not expire while an open transaction has a newer offset for the same partition.
+//! Failures carry the invariant's number, I13.
 //!
-//! The tombstone would come later in the log, so it would also remove the offset that the transaction commits.
-//! Source: redpanda#31483.
+//! A group coordinator must not expire an offset while an open transaction has a newer one. The tombstone would come later in
+//! `__consumer_offsets`, so it would also remove the offset that the transaction commits. Source: redpanda#31483.
 
 use super::breach::{Breach, breach};
 use ottla_core::coordinator::group::Record;

@@ -1,11 +1,15 @@
-//! Records the sends, polls and transactions of the simulated clients as a history of Jepsen's Kafka workload. The checker of
-//! `ottla-history` judges it at the end of a run, as it judges the histories of real clients.
+//! Records the sends, polls and transactions of the simulated clients as a *history*, in the format of Jepsen's Kafka workload.
+//! At the end of a run, the crate `ottla-history` checks this history for anomalies, as it does for real clients.
 //!
-//! A batch or a transaction is one operation, from its first request to its acknowledgement. A batch with acks=0 or acks=1 has an
-//! unknown outcome. A consumer is another process in each partition, and after each seek.
+//! The simulator records a produced batch or a transaction as one Jepsen operation, from its first request to its
+//! acknowledgement. A batch with acks=0 or acks=1 has an unknown outcome. A consumer counts as a separate client (a Jepsen
+//! *process*) in each partition, and after each seek.
 //!
-//! The history leaves out what Jepsen's model can't express: compacted and frail partitions, records that a producer without
-//! idempotence wrote twice, and `read_uncommitted` polls of partitions with transactions. The other checks cover these.
+//! The client results that the simulator records for its Jepsen-style checker leave out the cases that Jepsen's model can't
+//! express. The simulator's other checks cover them:
+//! - compacted partitions, and partitions whose only replica is on a disk that may be lost;
+//! - records that a producer without idempotence wrote twice;
+//! - `read_uncommitted` polls of partitions with transactions.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

@@ -1,4 +1,5 @@
-//! `sim corpus`: checks that each plan of the corpus still kills its deliberate bug, and that each deliberate bug has a plan.
+//! `sim corpus`: replays the saved plans (descriptions of test runs) in `sim/plans`. Checks that each plan still exposes its
+//! deliberate bug, and that each deliberate bug has a plan.
 
 use super::Job;
 use super::words::Words;

@@ -1,5 +1,6 @@
-//! `sim mutants`: measures the simulator with the deliberate bugs. It runs seeds until a check kills each bug, and shrinks the
-//! first failure. It can renew the corpus and the book's page.
+//! `sim mutants`: measures how well the simulator finds deliberate bugs (*mutants*). For each bug, it runs random seeds until a
+//! check fails, and minimizes that failure. It can also rewrite the regression tests in `sim/plans` and the manual's page about
+//! these bugs.
 
 mod table;
 

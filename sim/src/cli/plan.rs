@@ -1,4 +1,5 @@
-//! `sim plan`: prints the plan of a seed.
+//! `sim plan`: prints the plan that a random seed generates: the settings, topics, clients, faults and client operations of its
+//! run.
 
 use super::Job;
 use super::source::Source;

@@ -1,4 +1,5 @@
-//! `sim replay`: runs one seed or plan again.
+//! `sim replay`: repeats one simulation, from its random seed or from a plan (a text file that lists its faults and client
+//! operations).
 
 use super::source::Source;
 use super::words::Words;

@@ -1,4 +1,4 @@
-//! `sim run`: runs many seeds, and reports every broken promise.
+//! `sim run`: runs one simulation for each of many random seeds, and reports every guarantee that the brokers violate.
 
 use super::source::Source;
 use super::words::Words;

@@ -1,4 +1,5 @@
-//! `sim shrink`: from a seed or plan that fails to the smallest plan, its page and the command that replays it.
+//! `sim shrink`: reduces a failing simulation to the smallest plan (list of faults and client operations) that still fails.
+//! Writes that plan and an HTML page of its run, and prints the command that replays it.
 
 use super::Job;
 use super::source::Source;

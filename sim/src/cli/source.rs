@@ -1,6 +1,8 @@
-//! The run that a command is about: `SEED` or `PLAN`, with `--plan FILE` and `--mutant NUMBER`.
+//! Parses the arguments that select one simulation: `SEED` or `PLAN` (a file that lists faults and client operations), with
+//! `--plan FILE` and `--mutant NUMBER`.
 //!
-//! The brokers have the deliberate bug of `--mutant`, or else that of the plan's `bug` line. `--mutant 0` means none.
+//! `--mutant NUMBER` gives the simulated brokers a deliberate bug, and `--mutant 0` gives them none. Without this option, the
+//! `bug` line of the test's plan file decides.
 
 use super::words::{Words, number};
 use ottla_core::mutant::Mutant;

@@ -1,4 +1,5 @@
-//! `sim why`: prints the path of one record.
+//! `sim why`: prints all that happened to one record in a simulation, from its produce request over the replicas to the
+//! consumers.
 
 use super::source::Source;
 use super::words::Words;

@@ -1,5 +1,5 @@
-//! The inspector is the plain client that every run has, whatever its plan says. It creates the topics at the start. After the
-//! faults end, it writes once to each partition and reads every partition from its start.
+//! The inspector is a simulated client that every run has, in addition to the clients that the test lists. It creates the topics
+//! at the start. After the faults end, it writes once to each partition and reads every partition from its start.
 
 use super::{Client, Options, Produce, Shared};
 use crate::action::Action;

@@ -1,9 +1,10 @@
-//! Injects aimed faults. Such a fault waits until a broker is between two steps of given kinds, and then hits that broker once.
+//! Injects *aimed* faults. Such a fault waits until a broker is between two given kinds of steps, such as an fsync and a vote. It
+//! then hits that broker once.
 //!
-//! The fault falls right before the later step:
+//! The simulator can inject a fault right before a chosen output of a broker, such as a disk write or a message:
 //! - After a crash, the broker never performs this output or a later one.
 //! - A pause holds these outputs back until it ends. The disk and the network go on with the earlier ones.
-//! - A cut takes all links of the broker. Its earlier messages still arrive, and its later ones are lost.
+//! - A network cut breaks all links of the broker. Its earlier messages still arrive, and its later ones are lost.
 
 use super::Cluster;
 use super::steps::step_of;

@@ -1,4 +1,4 @@
-//! Starts, crashes, pauses, stops and heals broker processes.
+//! Starts, crashes, pauses and stops simulated broker processes, and ends their faults when the cluster must recover.
 
 use super::event::Event;
 use super::{Cluster, STOP_US_MAX, broker_id, n64};

@@ -1,4 +1,5 @@
-//! Connects a cluster to the [`Recorder`] of a run that a person looks at. Any other run pays one test of a pointer for each call.
+//! Passes the events of a simulated cluster to the [`Recorder`], which lists them for a person who inspects the run. In a run
+//! without a recorder, each call costs only one test of a pointer.
 
 use super::event::Event;
 use super::{Cluster, Happening};

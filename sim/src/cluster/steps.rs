@@ -1,4 +1,5 @@
-//! Sorts the outputs of a broker into the kinds of steps at which a plan can aim a fault.
+//! Classifies the outputs of a simulated broker into kinds of *steps*, such as a disk write or a vote. A test can then inject a
+//! fault exactly between two kinds of steps.
 
 use crate::check::frame::{
     APPEND, APPEND_RESPONSE, FRAME_HEADER, OTHER_HEADER, PRE_VOTE, PRE_VOTE_RESPONSE, RAFT_HEADER, SNAPSHOT, TAG_RAFT,

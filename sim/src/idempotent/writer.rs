@@ -1,6 +1,8 @@
-//! The batches of an idempotent producer for one partition: their sequences, which are due, and which to send next.
+//! Tracks the batches of a simulated idempotent producer for one partition: their sequence numbers, which are unacknowledged, and
+//! which to send next.
 //!
-//! Knows neither brokers nor requests. Invariant: the batches without a known outcome are among the last five.
+//! The simulated producer's state for one partition knows neither brokers nor requests. Invariant: all batches without a known
+//! outcome are among the producer's last five.
 
 use crate::agenda::Agenda;
 use crate::batch;

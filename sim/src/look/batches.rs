@@ -1,6 +1,7 @@
 //! Reads the record batches in requests, frames and files, to describe them and to recognise a record again.
 //!
-//! Accepts any bytes, because faults damage them: it stops at the first batch that it can't read.
+//! The simulator's reader of record batches accepts any bytes, because injected faults damage them. It stops at the first batch
+//! that it can't parse.
 
 use super::names::{offsets, plural};
 use crate::batch::crc32c;

@@ -1,6 +1,8 @@
-//! Writes a run as one page of HTML that needs no other file: the data as JSON, the script of `sim/page`, and the console's files.
+//! Writes one simulation as an HTML page that needs no other file. The page embeds the events as JSON, the script of `sim/page`,
+//! and the files of Ottla's web console.
 //!
-//! The page's policy forbids every request. Texts of the run are only ever inside the JSON, where no `<` stays as it is.
+//! The Content Security Policy of the generated HTML page forbids every network request. Texts from the simulation appear only
+//! inside the page's JSON, where each `<` is escaped.
 
 use super::journal::{Kind, Lane};
 use super::names::{self, broker, node_of, number_of};

@@ -1,7 +1,8 @@
-//! [`Path`]: follows every record that ever has one offset of a partition, for `cargo sim why`.
+//! [`Path`] follows every record that ever has a given offset of a partition during a simulation, for `cargo sim why`.
 //!
-//! A log and a term name one record at an offset, because a term has one leader. A produce request has no offset yet, so the
-//! fingerprint of its batch ties it to the record. The steps on disks come from the disks themselves, never from a broker's word.
+//! A partition's log, an offset and a Raft term identify one record, because a term has one leader. A produce request has no
+//! offset yet, so a fingerprint of its batch ties the request to the record. This module reads the record's state on disk from
+//! the simulated disks, never from a broker's report.
 
 use super::batches::batches;
 use super::journal::Kind;

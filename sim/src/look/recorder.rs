@@ -1,13 +1,18 @@
-//! [`Recorder`]: turns all that happens in a cluster into events of the [`Journal`], each with the events that caused it.
+//! [`Recorder`] turns all that happens in a simulated cluster into numbered events of the [`Journal`], each with the events that
+//! caused it.
 //!
-//! The causes are facts of the simulator, not guesses from times:
-//! - An event of the heap carries the number of the event that scheduled it. So an arrival names its sending, and the completion
-//!   of a disk operation names its start.
-//! - The outputs of a round name all inputs of that round. The first cause is the one about the same partition or request.
-//! - A lost message names the fault of its link.
+//! The recorder takes the causes of an event from the simulator, and does not guess them from times:
+//! - Each event in the simulator's queue carries the number of the event that scheduled it. So an arrival names its sending, and
+//!   the completion of a disk operation names its start.
+//! - The outputs of one pass of a broker's main loop name all inputs of that pass. The first cause is the one about the same
+//!   partition or request.
+//! - A lost message names the fault of its network link.
 //!
-//! A broker's timer has no cause unless it continues the last round. It appears only if its round does something. The recorder only reads: a run has the same trace
-//! hash with it. `recorder/clients.rs` has the clients' side, and `recorder/rounds.rs` the brokers' side.
+//! The recorder lists a broker's timer as an event only if the broker then does something. The timer has no cause, unless it
+//! continues the previous pass of the broker's main loop.
+//!
+//! The recorder of events only reads: a simulation runs the same, and has the same trace hash, with and without it.
+//! `recorder/clients.rs` records the clients' side, and `recorder/rounds.rs` the brokers' side.
 
 mod clients;
 mod rounds;

@@ -1,4 +1,5 @@
-//! [`Replica`]: the state of one replica after a round, and the sentences for its changes.
+//! [`Replica`]: the state of one replica after a pass of its broker's main loop, and sentences that describe the changes to a
+//! person.
 
 use super::journal::Kind;
 use super::names::{broker, brokers, node_of, offsets};

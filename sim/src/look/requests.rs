@@ -1,6 +1,7 @@
-//! Describes the requests of clients and their responses, from their bytes. So it knows no simulated program.
+//! Describes the Kafka requests and responses of a simulation in sentences. The module reads only their bytes, so it knows no
+//! simulated client.
 //!
-//! An API without an arm here still has its name in the sentence.
+//! If this file has no match arm for a Kafka API, the description of a request still names the API.
 
 use super::batches::{self, batches};
 use super::names::{Names, offsets, plural};

@@ -1,5 +1,5 @@
-//! Describes the cluster after the last event of a journal, for `cargo sim replay --until`: each broker, its replicas, and the
-//! faults in force.
+//! Describes a simulated cluster after the last recorded event, for `cargo sim replay --until`: each broker, its replicas, and
+//! the active faults.
 
 use super::journal::{Band, Lane, line};
 use super::names::{self, broker, brokers, node_of, number_of};

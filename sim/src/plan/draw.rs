@@ -1,15 +1,20 @@
-//! Expands a seed to a plan: a cluster, faults with their times, topics and clients.
+//! Generates a plan (the description of one simulation) from a random seed: a cluster, faults with their times, topics and
+//! clients.
 //!
-//! Every setting is random, because a fixed profile would test the same point a thousand times. A quarter of the seeds are duels:
-//! elections without pre-vote and check-quorum, timeouts as short as the delay of a frame, crashes at the moment of a promise,
-//! and restarts that are faster than the network. Only duels find bugs in promises that a broker makes too early.
+//! The simulator chooses every setting of a run at random, because a fixed profile would test the same point a thousand times. A
+//! quarter of the ordinary runs are *duels*, in which several candidates compete in each Raft election. A duel turns off pre-vote
+//! and check-quorum, and has timeouts as short as a network delay. Its brokers may crash between saving Raft state and sending
+//! the message that depends on it. They restart faster than messages travel. Only duels find brokers that vote or acknowledge too
+//! early.
 //!
-//! Most events of a run are ticks and heartbeats. So three seeds of four are brief: their faults end sooner, and their timeouts
-//! consist of fewer and longer ticks.
+//! Most events of a simulation are timer ticks and heartbeats. To save time, three of four seeds generate a brief run: its faults
+//! end sooner, and its timeouts consist of fewer and longer ticks.
 //!
-//! Before all that, a third of the seeds become drills (`drills.rs`).
+//! The generator first decides whether a seed becomes a *drill*: a small test that stresses one mechanism of the brokers
+//! (`drills.rs`). A third of the seeds do.
 //!
-//! The faults come first. All later draws keep the plan within what brokers survive (`survivable.rs`).
+//! The generator chooses the faults of a simulation first. It then chooses topics, clients and settings with which brokers must
+//! survive those faults (`survivable.rs`).
 
 use super::{SECOND, faults, operations, topics};
 use crate::dice::{Stream, draw};

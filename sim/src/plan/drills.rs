@@ -1,8 +1,9 @@
-//! Draws drills: small plans that put one mechanism of the brokers under pressure. A third of the seeds are drills.
+//! Generates *drills*: small simulations that each stress one mechanism of the brokers, such as compaction. A third of the random
+//! seeds become drills.
 //!
-//! The other seeds mix all faults and clients, so they seldom repeat one situation often enough to reach its rare states. A drill
-//! has few kinds of faults and operations, and many of each. Its numbers and times are random, and so is every setting that it
-//! does not state. It knows nothing of deliberate bugs.
+//! Ordinary simulations mix all faults and clients, so they seldom repeat one situation often enough to reach its rare states. A
+//! *drill* is a simulation with few kinds of faults and operations, and many of each. Its numbers and times are random, and so is
+//! every setting that it does not state. A drill knows nothing of the deliberate bugs that test the simulator.
 
 mod logs;
 mod members;

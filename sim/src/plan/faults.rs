@@ -1,7 +1,7 @@
-//! Draws the faults of a seed, and the rates of its random faults.
+//! Generates the faults of a simulation from its seed: the scheduled faults, and the rates of random ones such as lost messages.
 //!
-//! Each class of faults is off in half of the seeds, and every rate is random, because a fixed profile would test the same point
-//! a thousand times.
+//! The simulator turns each class of faults off in half of its runs, and chooses every fault rate at random. A fixed profile
+//! would test the same point a thousand times.
 
 use super::draw::Theme;
 use super::{SECOND, folders, index, links};

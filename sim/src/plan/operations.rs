@@ -1,7 +1,8 @@
-//! Draws the clients of a seed and their operations. It knows the topics and the cluster, but not the times of the faults.
+//! Generates the clients of a simulation and their operations from its seed. The module knows the topics and the cluster, but not
+//! the times of the faults.
 //!
-//! Each seed has its own habits: the pace, the mix of requests and the sizes. Timeouts are short, so that a group has several
-//! generations in a run. Times are whole milliseconds, so that a person can read them.
+//! Each random seed gives the simulated clients another pace, another mix of requests and other sizes. Timeouts are short, so
+//! that a consumer group has several generations in a run. Times are whole milliseconds, so that a person can read them.
 
 mod groups;
 mod operator;

@@ -1,6 +1,7 @@
-//! Refuses plans that the simulator can't run, and plans with faults that no broker promises to survive.
+//! Rejects a plan (the description of a test run) if the simulator can't run it, or if no broker promises to survive its faults.
 //!
-//! A check of safety that fails in an accepted plan is therefore a bug. The shrinker relies on that.
+//! The simulator accepts only tests whose faults brokers must survive, so a lost or changed record always means a bug.
+//! `sim shrink` relies on that when it minimizes a failing test.
 
 use super::SECOND;
 use ottla_core::config::{BrokerSettings, broker_setting, check_overrides};

@@ -1,4 +1,4 @@
-//! Draws the topics of a seed, and the settings of brokers that these topics need.
+//! Generates the topics of a simulation from its seed, and the broker settings that these topics need.
 
 use crate::dice::{Draw, Stream, draw};
 use ottla_plan::{Plan, Setting, Topic};

@@ -1,4 +1,4 @@
-//! Injects the faults of the plan when their time comes, and ends all of them at the end.
+//! Injects each scheduled fault of a simulation at its time, and ends all faults before the final checks.
 
 use super::Run;
 use crate::cluster::Aim;

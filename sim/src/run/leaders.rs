@@ -1,7 +1,8 @@
-//! In a healed cluster, every broker comes to know the leader of every partition, also if it has no replica of it.
+//! Checks that after all faults end, every broker learns the leader of every partition, even of those of which it has no replica.
 //!
-//! Clients hide a broker that does not: they ask another one. But brokers send markers and verifications to the leader that they
-//! know. The check may have to wait ten seconds for the leaders to repeat their news, so only some plans have it.
+//! Clients do not notice a broker that knows a wrong partition leader, because they ask another broker. But a broker sends
+//! transaction markers and verification requests to the leader that it knows. This check may have to wait ten seconds until
+//! leaders announce themselves again, so only runs with `check.known_leaders` have it.
 
 use super::Run;
 use crate::cluster::broker_id;

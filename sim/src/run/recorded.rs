@@ -1,4 +1,4 @@
-//! Runs a plan with a recorder, for a person who wants to look at it.
+//! Runs one simulation and records all its events, for a person who wants to inspect them.
 
 use super::{Options, Run};
 use crate::look::Recorder;

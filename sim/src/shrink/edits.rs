@@ -1,7 +1,8 @@
-//! Lists of edits that remove lines or time from a plan. The boldest edits come first.
+//! Lists the edits that remove lines or time from a failing plan (the description of a simulation). The edits that remove the
+//! most come first.
 //!
-//! Knows no kind of fault or operation: it reaches brokers, clients and topics through the values of a line. An edit may give a
-//! plan that the simulator refuses; the search skips it.
+//! The edits that minimize a failing test know no kind of fault or operation. They find brokers, clients and topics through the
+//! typed values of each line. An edit may give a test that the simulator rejects; the search then skips that edit.
 
 use ottla_plan::time::SECOND;
 use ottla_plan::{Argument, Field, Plan, Setting, Statement};

@@ -1,7 +1,8 @@
-//! Random edits for a plan that no listed edit can shrink any more. Each depends only on the plan and on its own number.
+//! Makes random edits (*gambles*) to a failing plan (the description of a simulation), when no systematic edit can shrink it
+//! further. Each gamble depends only on the plan and on the gamble's number.
 //!
-//! A gamble with the same dice keeps the run as it is up to the first removed line. A gamble with other dice gives the remaining
-//! lines another timing. Both kinds take turns.
+//! A random edit of a failing test either keeps the test's seed or changes it. With the same seed, the simulation runs as before
+//! up to the first removed line. With another seed, the remaining lines get another timing. The search mixes both kinds.
 
 use super::{FAULTS_GOAL, OPERATIONS_GOAL, edits, is_small};
 use crate::dice::{Draw, Stream, draw};

@@ -1,4 +1,5 @@
-//! Decides whether a smaller plan fails in the same way as the first one. Does not know how plans get smaller.
+//! Decides whether a smaller plan (the description of a simulation) fails in the same way as the original. Does not know how
+//! plans get smaller.
 
 use crate::campaign::Campaign;
 use crate::report::{Failure, Report};

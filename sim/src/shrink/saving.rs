@@ -1,4 +1,5 @@
-//! Writes the result of a search to files, and tells a person how to go on. The command `shrink` and a red test share this.
+//! Writes a minimized failing simulation to files, and tells a person how to go on. The command `sim shrink` and failing tests of
+//! the simulator both use this module.
 
 use super::{Shrunk, shrink};
 use crate::campaign::{Campaign, Summary};

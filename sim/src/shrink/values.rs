@@ -1,4 +1,5 @@
-//! Edits that simplify the values of lines: defaults, round times and small numbers. No edit raises a number above its default.
+//! Lists the edits that simplify the values in a failing plan (the description of a simulation): defaults, round times and small
+//! numbers. No edit raises a number above its default.
 
 use super::edits::{Edit, add};
 use ottla_plan::{Argument, Field, Plan, Setting, Statement, Unit};

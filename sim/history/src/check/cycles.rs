@@ -1,7 +1,9 @@
-//! Looks for cycles of dependencies between operations: `G0` and `G1c`, each also with the order of a process and with real time.
+//! Looks for client operations that depend on each other in a cycle: by their writes (`G0`), or by writes and reads (`G1c`).
+//! Variants of both anomalies also use the order of one client's operations, or the order in real time.
 //!
-//! A cycle gets the name of the fewest kinds of edges that it needs. Each strongly connected component counts as one case.
-//! Source: Adya, "Weak Consistency" (1999), for the names; Kingsbury and Alvaro, "Elle" (2020), for the method.
+//! The checker names a cycle of dependencies between operations after the fewest kinds of edges that form it. Each strongly
+//! connected component of the dependency graph counts as one case. Source: Adya, "Weak Consistency" (1999), for the names;
+//! Kingsbury and Alvaro, "Elle" (2020), for the method.
 
 use super::facts::Facts;
 use super::graph::{Edge, Graph, Kinds};

@@ -1,7 +1,9 @@
-//! Indexes a history: pairs invocations with completions, and rebuilds the log of each key from acknowledgements and polls.
+//! Indexes a history (the recorded calls and results of Kafka clients). Pairs each call with its result, and rebuilds the log of
+//! each partition from acknowledgements and polls.
 //!
-//! Calls, records and logs refer to each other by their positions. A log has the offsets of all polls, whatever their outcome, and
-//! those of committed sends. It has gaps, because markers and aborted records take offsets, too.
+//! The indexed calls, records and partition logs refer to each other by their positions in lists. A rebuilt log has the offsets
+//! of all polls, whatever their outcome, and those of committed sends. It has gaps, because transaction markers and aborted
+//! records take offsets, too.
 
 use crate::op::{Action, History, Key, Offset, Op, Process, Step, Type, Value};
 use crate::verdict::{Anomaly, Verdict};

@@ -1,7 +1,7 @@
 //! A directed graph whose edges have kinds. It finds strongly connected components and shortest paths along some of the kinds.
 //!
-//! No function calls itself, so a path of a million nodes needs no stack. Source: Tarjan, "Depth-first search and linear graph
-//! algorithms" (1972).
+//! The graph searches use no recursion, so a path of a million nodes can't overflow the stack. Source: Tarjan, "Depth-first
+//! search and linear graph algorithms" (1972).
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,8 +1,8 @@
-//! Checks consumer groups: they skip no record, their committed offsets behave like registers, and their transactions consume each
-//! record once. Jepsen's checker has none of this, and histories without `:group` pass.
+//! Checks consumer groups: they skip no record, OffsetFetch returns the last committed offset, and their transactions consume
+//! each record once. Jepsen's own checker has none of these checks. They apply only to recorded operations that name a `:group`.
 //!
-//! A commit may lower an offset: a member that starts late commits what it has read. So the rule for a fetched offset is that some
-//! commit wrote it, and that no other commit surely came between that one and the fetch.
+//! An offset commit may lower a group's offset: a member that starts late commits the position that it has reached. So the
+//! checker accepts a fetched offset if some commit wrote it, and no other commit surely came between that commit and the fetch.
 
 use super::facts::{Call, Facts};
 use crate::op::{Action, Key, Offset, Type};

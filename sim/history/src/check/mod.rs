@@ -1,8 +1,13 @@
-//! Judges a history. `facts` indexes it once, and each other module looks for one family of anomalies.
+//! Checks a history (the recorded calls and results of Kafka clients). `facts` indexes the history once, and each other module
+//! looks for one family of anomalies, such as lost records.
 //!
-//! The checker is stricter than Jepsen's in three places. Jepsen allows `poll-skip` and `nonmonotonic-poll` for a whole test that
-//! subscribes; here only a subscribed consumer may do that. Jepsen allows every `G1c` if it infers the order of writes; here a
-//! cycle is allowed only if it needs that order. `G1a` counts in failed transactions, too, because a poll never shows aborted records.
+//! Ottla's checker of client results is stricter than Jepsen's in three places:
+//! - Jepsen lets all consumers skip or repeat offsets (`poll-skip`, `nonmonotonic-poll`) in a test that subscribes. Here only a
+//!   subscribed consumer may do that.
+//! - Jepsen allows every cycle of writes and reads (`G1c`) if it infers the order of writes. Here a cycle is allowed only if it
+//!   needs that order.
+//! - Here a read of an aborted record (`G1a`) counts even if the reader's own transaction failed. A `read_committed` poll never
+//!   returns aborted records.
 
 mod cycles;
 mod facts;

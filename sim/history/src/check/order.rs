@@ -1,7 +1,8 @@
-//! Checks the order of polls and sends: within one operation, between the operations of a process, and in real time.
+//! Checks the order of the offsets in polls and sends: within one operation, between the operations of one client, and in real
+//! time.
 //!
-//! A consumer skips only if the log is known to have a record in the gap. After an operation that did not succeed, a consumer must
-//! go on where its last successful operation ended, as in Jepsen's checker.
+//! The checker reports that a consumer skipped offsets only if it knows of a record in the gap. After an operation that did not
+//! succeed, a consumer must continue where its last successful operation ended, as in Jepsen's checker.
 
 use super::facts::{Call, Facts};
 use crate::op::{Action, Offset, Type};

@@ -1,4 +1,4 @@
-//! Checks which records exist: each at one offset, all committed ones, and no others.
+//! Checks the records that clients saw: each record has one offset, no committed record is lost, and no other record appears.
 
 use super::facts::{Call, Facts, Log, Record};
 use crate::op::Type;

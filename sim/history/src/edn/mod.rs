@@ -1,4 +1,5 @@
-//! The text of a history: EDN, as in the `history.edn` of a Jepsen test.
+//! Reads and writes a history (the recorded calls and results of Kafka clients) as text. The format is EDN, Clojure's data
+//! notation, as in the `history.edn` of a Jepsen test.
 //!
 //! ```text
 //! {:index 0, :time 1200, :type :invoke, :process 3, :f :txn, :value [[:poll] [:send 1 70]]}
@@ -6,7 +7,8 @@
 //! {:index 2, :time 6000, :type :info, :process :nemesis, :f :kill, :value "broker 2"}
 //! ```
 //!
-//! Reading a written history gives the same history. Source: the EDN specification, and `jepsen.tests.kafka`.
+//! Writing a history (the recorded client operations) as EDN text and reading it back changes nothing. Source: the EDN
+//! specification, and `jepsen.tests.kafka`.
 
 mod read;
 mod scanner;

@@ -1,4 +1,5 @@
-//! Reads a history from EDN. The fields of an operation may have any order, and the reader skips those that it does not know.
+//! Reads recorded client operations from EDN, the text format of Jepsen. The fields of an operation may have any order, and the
+//! reader skips those that it does not know.
 
 use super::Error;
 use super::scanner::Scanner;

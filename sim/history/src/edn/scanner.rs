@@ -1,4 +1,5 @@
-//! Cuts EDN into brackets, words, numbers and strings. It builds no tree and knows nothing about histories.
+//! Splits EDN (the text format of Jepsen) into brackets, words, numbers and strings. The scanner builds no tree, and does not
+//! know what the text means.
 
 use super::Error;
 

@@ -1,4 +1,4 @@
-//! Writes a history as EDN, one operation on each line.
+//! Writes recorded client operations as EDN (the text format of Jepsen), one operation on each line.
 
 use crate::op::{Action, Details, History, Key, Offset, Op, Process, Step, Type};
 use std::fmt::{self, Formatter, Write};

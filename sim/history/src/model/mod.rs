@@ -1,7 +1,9 @@
-//! Makes clean histories: random clients use a correct model of Kafka. The checker must accept all of them.
+//! Generates histories (recorded calls and results of clients) without anomalies: random clients use a correct model of Kafka.
+//! The checker must accept all of these histories.
 //!
-//! One tick advances one client by one step, so operations overlap. Transactions abort, groups rebalance, members go on as zombies,
-//! and a topic is deleted and created again. After an unknown outcome, the rest of the operation may happen much later.
+//! The model of Kafka advances one client by one small step at a time, so the operations of different clients overlap.
+//! Transactions abort, groups rebalance, members go on as zombies, and a topic is deleted and created again. An operation whose
+//! outcome the client did not learn may take effect much later.
 
 mod kafka;
 

@@ -1,4 +1,5 @@
-//! The table of deliberate bugs in Markdown, with the sentences that compare it with the goals. The book's page has the same text.
+//! Writes a Markdown table of the deliberate bugs that test the simulator's checks, and sentences that compare the results with
+//! the goals. A page of the manual has the same text.
 
 use ottla_core::mutant::Mutant;
 use ottla_sim::campaign::mutant_of;

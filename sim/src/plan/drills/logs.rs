@@ -1,4 +1,4 @@
-//! Drills for the files of a log: compaction, reads, searches, snapshots and truncations.
+//! Generates small simulations (*drills*) that stress the files of a log: compaction, reads, searches, snapshots and truncations.
 
 use super::{Drill, READY_MS};
 use ottla_plan::Setting;

@@ -1,4 +1,4 @@
-//! Drills for elections, and for changes of the replicas and the controllers.
+//! Generates small simulations (*drills*) that stress leader elections, and changes of the replicas and the controllers.
 
 use super::{Drill, READY_MS};
 use ottla_plan::Setting;

@@ -1,4 +1,4 @@
-//! Drills for the coordinators of transactions and of groups.
+//! Generates small simulations (*drills*) that stress the transaction coordinator and the group coordinator.
 
 use super::{Drill, READY_MS};
 use ottla_plan::Setting;

@@ -1,6 +1,7 @@
-//! Draws three consumer groups: one with the classic protocol, one with the consumer protocol, and one that only commits offsets.
+//! Generates three consumer groups for a simulation: one with the classic protocol, one with the consumer protocol (KIP-848), and
+//! one that only commits offsets.
 //!
-//! `__consumer_offsets` has two partitions at most, because each of them has its own replicas.
+//! In a simulation, `__consumer_offsets` has two partitions at most, because each partition adds replicas to simulate.
 
 use super::Author;
 use crate::dice::Draw;

@@ -1,4 +1,5 @@
-//! Draws the operator, who changes the cluster while the faults go on. A quarter of the seeds have none.
+//! Generates the operations of a simulated operator, who changes the cluster while faults occur. A quarter of the random seeds
+//! have no operator.
 
 use super::{Author, SECOND, partition};
 use crate::dice::Draw;

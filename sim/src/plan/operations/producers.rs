@@ -1,4 +1,4 @@
-//! Draws plain clients, idempotent producers and transactions.
+//! Generates the clients without idempotence, the idempotent producers and the transactions of a simulation from its seed.
 
 use super::{Author, Changes, SECOND, first_clients, millis, partition};
 use crate::dice::Draw;
