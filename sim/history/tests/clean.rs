@@ -36,3 +36,11 @@ fn an_empty_history_is_not_valid() {
     let verdict = check(&History::default());
     assert!(!verdict.is_valid() && verdict.to_string().starts_with("UNKNOWN"), "{verdict}");
 }
+
+#[test]
+fn a_history_without_polled_records_is_not_valid() {
+    let text =
+        "{:type :ok, :process 0, :f :send, :value [[:send 0 [0 1]]]} {:type :ok, :process 0, :f :delete-topic, :value [0]}";
+    let verdict = check(&History::parse(text).expect("EDN"));
+    assert!(!verdict.is_valid() && verdict.to_string().starts_with("UNKNOWN"), "{verdict}");
+}
