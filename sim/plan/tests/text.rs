@@ -52,6 +52,33 @@ fn the_order_of_lines_does_not_matter() {
 }
 
 #[test]
+fn operations_of_equal_time_keep_the_order_of_their_lines() {
+    let text = "ottla-plan 1\nclient 0 admin\nclient 1 admin\nat 1s client=1 finalize\nat 1s client=0 finalize";
+    let clients: Vec<_> = Plan::parse(text).unwrap().operations.iter().map(|operation| operation.client).collect();
+    assert_eq!(clients, [1, 0]);
+}
+
+#[test]
+fn each_shape_of_a_partition_cuts_its_links() {
+    let cuts = |kind: FaultKind, brokers| kind.cuts(brokers).expect("a cut").0;
+    assert_eq!(cuts(FaultKind::CutOneWay { from: 2, to: 0, us: 1 }, 3), [(2, 0)]);
+    assert_eq!(cuts(FaultKind::CutLink { a: 2, b: 0, us: 1 }, 3), [(0, 2), (2, 0)]);
+    assert_eq!(cuts(FaultKind::Isolate { node: 1, us: 1 }, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
+    assert_eq!(cuts(FaultKind::Bridge { node: 1, side: vec![0], us: 1 }, 3), [(0, 2), (2, 0)]);
+    assert_eq!(cuts(FaultKind::Ring { order: vec![0, 2, 1, 3], us: 1 }, 4), [(0, 1), (1, 0), (2, 3), (3, 2)]);
+    let pair = FaultKind::PairLeader { pick: 0, us: 1 }.with_broker(3, |_| 2, || 0);
+    assert_eq!(cuts(pair, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
+    assert_eq!(FaultKind::Pause { node: 0, us: 1 }.cuts(3), None);
+}
+
+#[test]
+fn a_fault_of_a_leader_or_of_the_controller_hits_that_broker() {
+    let hit = |kind: FaultKind| kind.with_broker(3, |_| 2, || 1);
+    assert_eq!(hit(FaultKind::IsolateLeader { pick: 0, us: 1 }), FaultKind::Isolate { node: 2, us: 1 });
+    assert_eq!(hit(FaultKind::IsolateController { us: 1 }), FaultKind::Isolate { node: 1, us: 1 });
+}
+
+#[test]
 fn a_short_plan_has_calm_defaults() {
     let plan = Plan::parse("# Mine.\nottla-plan 1\n\nat 2s pause broker=3 for=1s  # long\n").unwrap();
     assert_eq!((plan.brokers(), plan.fault_count(), plan.heal_at, plan.faults[0].kind.node()), (3, 1, 7_000_000, Some(2)));
@@ -112,6 +139,7 @@ fn a_mistake_of_a_client_or_an_operation_names_its_line() {
         ("client 2 member group=g topics=t protocol=consumer", "The members of a group have the same topics and protocol"),
         ("client 2 member group=h topics=", "A member needs at least one topic"),
         ("client 2 member group=h topics=t session=5s", "`rebalance` is 4s, but must be at least 5s."),
+        ("client 1 admin", "The plan has client 1 twice."),
         ("client 2 transactional id=", "`id` needs a name"),
     ] {
         let error = Plan::parse(&format!("{head}\n{line}")).unwrap_err().to_string();
