@@ -114,7 +114,8 @@ pub enum Action {
     DeleteTopic(Vec<Key>),
     /// `:delete-records` (ours): a client or retention deletes the records before these offsets.
     DeleteRecords(Vec<(Key, Offset)>),
-    /// `:read-to-end` (ours): the final reads have reached the end of these keys, and no transaction was open.
+    /// `:read-to-end` (ours): the final reads have reached the end of these keys, and no transaction was open. If this process
+    /// has polled a key, it began at the start of the log.
     ReadToEnd(Vec<Key>),
     /// A fault, `:crash`, or another operation that the checker ignores.
     Other {

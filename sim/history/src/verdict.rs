@@ -34,7 +34,7 @@ macro_rules! anomalies {
 anomalies! {
     InconsistentOffsets "inconsistent-offsets" "One offset has two different records.",
     Duplicate "duplicate" "One record is at two offsets.",
-    LostWrite "lost-write" "No consumer read a committed record, although consumers read later ones.",
+    LostWrite "lost-write" "A committed record is missing, although consumers read later ones.",
     Unseen "unseen" "No consumer read an acknowledged record.",
     G1a "G1a" "A consumer read a record of a failed send or an aborted transaction.",
     PrecommittedRead "precommitted-read" "A transaction read its own record before it committed.",

@@ -5,7 +5,7 @@
 //! succeed, a consumer must continue where its last successful operation ended, as in Jepsen's checker.
 
 use super::facts::{Call, Facts};
-use crate::op::{Action, Offset, Type};
+use crate::op::{Action, Key, Offset, Type};
 use crate::verdict::{Anomaly, Verdict};
 use std::collections::BTreeMap;
 
@@ -20,6 +20,8 @@ struct Client {
     is_subscribed: bool,
     polled: Positions,
     sent: Positions,
+    /// The lowest offset at which it began to poll each log.
+    began: BTreeMap<usize, Offset>,
 }
 
 pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
@@ -34,6 +36,9 @@ pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
         }
         check_polls(facts, call, client, verdict);
         check_sends(facts, call, client, verdict);
+        if let (Action::ReadToEnd(keys), Type::Ok) = (&call.op.action, call.outcome) {
+            check_starts(facts, call, keys, client, verdict);
+        }
     }
     check_real_time(facts, verdict);
 }
@@ -41,7 +46,10 @@ pub(super) fn check(facts: &Facts<'_>, verdict: &mut Verdict) {
 fn check_polls(facts: &Facts<'_>, call: &Call<'_>, client: &mut Client, verdict: &mut Verdict) {
     let before = (call.outcome != Type::Ok).then(|| client.polled.clone());
     for read in facts.reads(call) {
-        let Some((last, index)) = client.polled.insert(read.log, (read.offset, call.index)) else { continue };
+        let Some((last, index)) = client.polled.insert(read.log, (read.offset, call.index)) else {
+            client.began.entry(read.log).and_modify(|began| *began = read.offset.min(*began)).or_insert(read.offset);
+            continue;
+        };
         let (log, offset) = (&facts.logs[read.log], read.offset);
         let (back, skip, allowed) = if index != call.index {
             (Anomaly::NonmonotonicPoll, Anomaly::PollSkip, client.is_subscribed.then_some(SUBSCRIBED))
@@ -64,6 +72,22 @@ fn check_polls(facts: &Facts<'_>, call: &Call<'_>, client: &mut Client, verdict:
     }
     if let Some(before) = before {
         client.polled = before;
+    }
+}
+
+/// A log may lose its first records after consumers have read them. Only the start of the final reads shows that.
+fn check_starts(facts: &Facts<'_>, call: &Call<'_>, keys: &[Key], client: &Client, verdict: &mut Verdict) {
+    for number in keys.iter().filter_map(|key| facts.by_key.get(key)) {
+        let log = &facts.logs[*number];
+        let Some(began) = client.began.get(number).filter(|_| log.deleted.is_none()) else { continue };
+        // A record that no consumer read is a finding of `records`.
+        if let Some((offset, record)) = log.between(log.start, *began).iter().find(|(_, record)| facts.records[*record].is_read) {
+            let text = || {
+                let (process, name) = (call.process, facts.name(*record));
+                format!("The final reads of process {process} begin at offset {began}, but {name} was at offset {offset}.")
+            };
+            verdict.add(Anomaly::LostWrite, None, &text);
+        }
     }
 }
 
