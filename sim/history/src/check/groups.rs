@@ -5,6 +5,7 @@
 //! checker accepts a fetched offset if some commit wrote it, and no other commit surely came between that commit and the fetch.
 
 use super::facts::{Call, Facts};
+use super::records::is_missing;
 use crate::op::{Action, Key, Offset, Type};
 use crate::verdict::{Anomaly, Verdict};
 use std::collections::BTreeMap;
@@ -70,7 +71,10 @@ fn collect<'a>(facts: &Facts<'a>, verdict: &mut Verdict) -> BTreeMap<(&'a str, K
             verdict.compared.offsets_fetched += offsets.len() as u64;
             offsets.iter().for_each(|(key, offset)| all.entry((group, *key)).or_default().fetches.push((*offset, number)));
         }
-        for (key, offset) in commits.iter().filter(|_| call.outcome != Type::Fail) {
+        // A transaction with an unknown outcome has aborted if its records are missing. Its offsets must be missing, too.
+        let has_aborted = || !call.is_committed && facts.sends(call).iter().any(|record| is_missing(facts, *record));
+        let commits = if commits.is_empty() || call.outcome == Type::Fail || has_aborted() { &[][..] } else { commits };
+        for (key, offset) in commits {
             let progress = all.entry((group, *key)).or_default();
             progress.commits.push((*offset, number));
             if call.is_committed {

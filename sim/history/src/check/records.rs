@@ -103,19 +103,21 @@ fn check_unread(facts: &Facts<'_>, number: usize, writer: &Call<'_>, verdict: &m
 }
 
 fn check_atomic(facts: &Facts<'_>, call: &Call<'_>, verdict: &mut Verdict) {
-    let is_missing = |number: &&usize| {
-        let record = &facts.records[**number];
-        let log = &facts.logs[record.log];
-        record.reader.is_none() && !may_be_deleted(log, record) && (log.is_read_to_end || is_passed(log, record))
-    };
     let sends = facts.sends(call);
     if let Some(seen) = sends.iter().find(|record| facts.records[**record].reader.is_some())
-        && let Some(missing) = sends.iter().find(is_missing)
+        && let Some(missing) = sends.iter().find(|record| is_missing(facts, **record))
     {
         let text =
             || format!("Consumers read {} from {}, but never its {}.", facts.name(*seen), call.name(), facts.name(*missing));
         verdict.add(Anomaly::TornTransaction, None, &text);
     }
+}
+
+/// Whether consumers would have read a record of a transaction if the transaction had committed it.
+pub(super) fn is_missing(facts: &Facts<'_>, number: usize) -> bool {
+    let record = &facts.records[number];
+    let log = &facts.logs[record.log];
+    record.reader.is_none() && !may_be_deleted(log, record) && (log.is_read_to_end || is_passed(log, record))
 }
 
 fn may_be_deleted(log: &Log<'_>, record: &Record) -> bool {
