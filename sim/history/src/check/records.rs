@@ -121,7 +121,7 @@ pub(super) fn is_missing(facts: &Facts<'_>, number: usize) -> bool {
 }
 
 fn may_be_deleted(log: &Log<'_>, record: &Record) -> bool {
-    log.deleted.is_some() || record.offset.unwrap_or(0) < log.start
+    log.deleted.is_some() || record.offset.unwrap_or(0).max(0) < log.start
 }
 
 fn is_passed(log: &Log<'_>, record: &Record) -> bool {
