@@ -1,6 +1,6 @@
 //! Tests that the checker reports no anomaly in correct histories (recorded calls and results of clients).
 
-use ottla_history::{Anomaly, History, check, generate};
+use ottla_history::{Action, Anomaly, Details, History, Op, Type, check, generate};
 use std::collections::BTreeSet;
 
 #[test]
@@ -43,4 +43,14 @@ fn a_history_without_polled_records_is_not_valid() {
         "{:type :ok, :process 0, :f :send, :value [[:send 0 [0 1]]]} {:type :ok, :process 0, :f :delete-topic, :value [0]}";
     let verdict = check(&History::parse(text).expect("EDN"));
     assert!(!verdict.is_valid() && verdict.to_string().starts_with("UNKNOWN"), "{verdict}");
+}
+
+/// A search through all commits of the offset for each fetch would take minutes.
+#[test]
+fn a_group_may_commit_one_offset_very_often() {
+    let (mut history, details) = (History::default(), Details { group: "idle".into(), ..Details::default() });
+    for action in [Action::Commit(vec![(0, 7)]), Action::Committed(vec![(0, 7)])].iter().cycle().take(100_000) {
+        history.ops.extend([Type::Invoke, Type::Ok].map(|kind| Op::new(0, 0, kind, action.clone()).with(details.clone())));
+    }
+    assert_eq!(check(&history).findings, []);
 }

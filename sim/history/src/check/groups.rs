@@ -115,8 +115,12 @@ fn check_fetches(facts: &Facts<'_>, progress: &mut Progress, name: &dyn Fn() -> 
             let may_be_late = commit.outcome == Type::Info || commit.op.details().is_retried;
             commit.invoked < fetch.index && (may_be_late || latest.is_none_or(|(_, _, latest)| commit.index >= latest.invoked))
         };
-        let from = progress.commits.partition_point(|(other, _)| *other < offset);
-        let mut same = progress.commits[from..].iter().take_while(|(other, _)| *other == offset);
+        let same = &progress.commits[progress.commits.partition_point(|(other, _)| *other < offset)..];
+        let same = &same[..same.partition_point(|(other, _)| *other == offset)];
+        // An idle group commits one offset again and again, so the search begins with the commits that nothing has overwritten.
+        let is_old = |commit: usize| latest.is_some_and(|(_, _, latest)| facts.calls[commit].index < latest.invoked);
+        let (old, recent) = same.split_at(same.partition_point(|(_, commit)| is_old(*commit)));
+        let mut same = recent.iter().chain(old.iter().rev());
         if (offset < 0 && latest.is_none()) || same.any(|(_, commit)| may_be_last(&facts.calls[*commit])) {
             continue;
         }
