@@ -141,9 +141,13 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Kills all brokers.
+    /// Kills all brokers at once. Survivors would elect leaders, and their logs would then differ from the others.
     pub fn kill(&self) -> Result<()> {
-        self.brokers.iter().try_for_each(|broker| broker.crash(Ending::Kill).map(drop))
+        let taken: Vec<_> = self.brokers.iter().filter_map(|broker| Some((broker, broker.take()?))).collect();
+        for (broker, process) in &taken {
+            drop(broker.strike(process, Ending::Kill));
+        }
+        taken.into_iter().try_for_each(|(broker, process)| broker.end(process, Ending::Kill))
     }
 
     /// Checks all segments and compares the replicas byte for byte. The brokers must be down.

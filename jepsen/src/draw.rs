@@ -209,7 +209,7 @@ impl Iterator for Draw {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::blow::{Blow, name_of};
+    use crate::strike::{Strike, name_of};
     use std::collections::BTreeSet;
 
     fn rounds(seed: u64, count: usize) -> Vec<Plan> {
@@ -223,7 +223,7 @@ mod tests {
             assert!(
                 plan.faults
                     .iter()
-                    .all(|fault| Blow::of(&fault.kind.clone().with_broker(plan.brokers(), |_| 0, || 0), &plan).is_ok())
+                    .all(|fault| Strike::of(&fault.kind.clone().with_broker(plan.brokers(), |_| 0, || 0), &plan).is_ok())
             );
             assert!(plan.faults.iter().filter(|fault| fault.kind.is_loss()).count() <= 1);
         }

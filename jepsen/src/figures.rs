@@ -1,5 +1,6 @@
 //! Counts the injected faults and the checked results of all test rounds, for the table that `jepsen run` prints at its end.
 
+use crate::workload::Successes;
 use ottla_history::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -34,6 +35,9 @@ impl Outcome {
     }
 }
 
+/// The row for the test of one broker with a full disk, which precedes the rounds.
+pub const FULL_DISK_STORY: &str = "disk full of records";
+
 const COLUMNS: [&str; 4] = ["bit", "unnoticed", "missed", "skipped"];
 
 impl fmt::Display for Outcome {
@@ -45,6 +49,8 @@ impl fmt::Display for Outcome {
 /// The sums of a run.
 #[derive(Default)]
 pub struct Figures {
+    /// The work of the clients during the faults.
+    pub successes: Successes,
     faults: BTreeMap<String, [u64; 4]>,
     reasons: BTreeSet<(String, String)>,
     evidence: Vec<(&'static str, u64)>,
@@ -92,6 +98,16 @@ impl Figures {
         }
     }
 
+    /// The reason why a run without anomalies proves nothing, if there is one.
+    pub fn emptiness(&self) -> Option<String> {
+        let mut injected = self.faults.iter().filter(|(name, _)| *name != FULL_DISK_STORY).peekable();
+        if injected.peek().is_some() && injected.all(|(_, counts)| counts[0] == 0) {
+            return Some("no fault bit".to_string());
+        }
+        let never = self.successes.never();
+        (!never.is_empty()).then(|| format!("during the faults, no client could {}", never.join(", or ")))
+    }
+
     /// The kinds of faults in the plans that never bit. The run says nothing about them.
     pub fn untried(&self) -> Vec<&str> {
         self.faults.iter().filter(|(_, counts)| counts[0] == 0).map(|(name, _)| name.as_str()).collect()
@@ -117,5 +133,21 @@ impl fmt::Display for Figures {
             writeln!(f, "from the healing until all replicas are in sync: median {median:.1?}, longest {longest:.1?}")?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_in_which_no_fault_bit_proves_nothing() {
+        let mut figures = Figures::default();
+        figures.add_fault(FULL_DISK_STORY.to_string(), Outcome::Bit);
+        assert_eq!(figures.emptiness(), None, "the run has no faults");
+        figures.add_fault("cut".to_string(), Outcome::Unnoticed);
+        assert_eq!(figures.emptiness().as_deref(), Some("no fault bit"));
+        figures.add_fault("pause".to_string(), Outcome::Bit);
+        assert_eq!(figures.emptiness(), None);
     }
 }

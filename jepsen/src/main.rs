@@ -2,13 +2,12 @@
 //! the command line.
 //!
 //! Read the modules in this order: `run` (a series of test rounds), `round` (one round and its checks), `draw` (random faults
-//! from a seed). Then read `blow` and `nemesis` (they inject the faults) and `workload` (the clients). These modules use
+//! from a seed). Then read `strike` and `nemesis` (they inject the faults) and `workload` (the clients). These modules use
 //! `cluster`, `broker`, `network`, `disk` and `clock`. All run inside the Linux namespaces of `sandbox`.
 //!
 //! The program `jepsen` knows an Ottla broker only from outside: by its command line, its ports and its exit status.
 
 mod binary;
-mod blow;
 mod broker;
 mod clock;
 mod cluster;
@@ -23,6 +22,7 @@ mod network;
 mod round;
 mod run;
 mod sandbox;
+mod strike;
 mod tool;
 mod workload;
 

@@ -5,12 +5,12 @@
 //! the cluster must begin to recover. This module does not know the clients.
 
 use crate::Result;
-use crate::blow::{Blow, name_of};
 use crate::broker::{Broker, Down, Ending, HTTP_PORT};
 use crate::cluster::{Cluster, RESERVE_BYTES};
 use crate::disk::Volume;
 use crate::figures::Outcome;
 use crate::network::{End, address};
+use crate::strike::{Strike, name_of};
 use crate::tool::{Doing, locked, retry};
 use ottla_history::{History, Op};
 use ottla_plan::{FaultKind, Plan, Statement};
@@ -66,14 +66,14 @@ struct Nemesis<'a> {
 impl<'a> Nemesis<'a> {
     fn inject(&self, kind: &FaultKind) -> Result<()> {
         let named = kind.clone().with_broker(self.plan.brokers(), |dice| self.leader(dice), || self.controller());
-        let outcome = match Blow::of(&named, self.plan) {
+        let outcome = match Strike::of(&named, self.plan) {
             Err(reason) => Outcome::Skipped(reason.to_string()),
-            Ok((blow, us)) => match blow.obstacle(self.cluster.lab) {
+            Ok((strike, us)) => match strike.obstacle(self.cluster.lab) {
                 Some(reason) => Outcome::Skipped(reason.clone()),
                 None => {
                     let (word, text) = (kind.row().name, named.describe(1));
                     self.note(word, &text);
-                    let outcome = self.strike(blow, us).doing(format_args!("inject `{}`", kind.write(self.plan.first_id())))?;
+                    let outcome = self.strike(strike, us).doing(format_args!("inject `{}`", kind.write(self.plan.first_id())))?;
                     self.note(&format!("{word}-ends"), &format!("{outcome}: {text}"));
                     outcome
                 }
@@ -83,17 +83,17 @@ impl<'a> Nemesis<'a> {
         Ok(())
     }
 
-    fn strike(&self, blow: Blow, us: u64) -> Result<Outcome> {
-        match blow {
-            Blow::Crash(id, ending) => self.crash(&[self.broker(id)], ending, us),
-            Blow::CrashAll(ending) => self.crash(&self.cluster.brokers.iter().collect::<Vec<_>>(), ending, us),
-            Blow::Pause(id) => {
+    fn strike(&self, strike: Strike, us: u64) -> Result<Outcome> {
+        match strike {
+            Strike::Crash(id, ending) => self.crash(&[self.broker(id)], ending, us),
+            Strike::CrashAll(ending) => self.crash(&self.cluster.brokers.iter().collect::<Vec<_>>(), ending, us),
+            Strike::Pause(id) => {
                 let broker = self.broker(id);
                 let Some(life) = broker.pause() else { return Ok(Outcome::Missed) };
                 self.wait(us);
                 Ok(Outcome::of(broker.resume(life)))
             }
-            Blow::Jump(id, ms) => {
+            Strike::Jump(id, ms) => {
                 let clock = self.broker(id).clock.as_ref().ok_or("the broker has the machine's clock")?;
                 clock.jump(ms)?;
                 // An earlier question would leave the old time in the HTTP server's cache, where it outlasts a jump back.
@@ -102,18 +102,18 @@ impl<'a> Nemesis<'a> {
                 let is_shown = || if clock.is_shown_at(port) { Ok(()) } else { Err(String::new()) };
                 Ok(Outcome::of(retry(self.rest().min(Duration::from_secs(10)), is_shown).is_ok()))
             }
-            Blow::Links(links, effect) => {
+            Strike::Links(links, effect) => {
                 let rule = self.cluster.lab.network.apply(links, effect);
                 self.wait(us);
                 Ok(Outcome::of(rule.hits() > 0))
             }
-            Blow::Disk(id, health) => {
+            Strike::Disk(id, health) => {
                 let before = self.volume(id)?.begin(health)?;
                 self.wait(us);
                 Ok(Outcome::of(self.volume(id)?.end(health)? > before))
             }
-            Blow::FailDisk(id) => self.fail_disk(id, us),
-            Blow::FillDisk(id, left_bytes) => {
+            Strike::FailDisk(id) => self.fail_disk(id, us),
+            Strike::FillDisk(id, left_bytes) => {
                 // The broker meets its reserve first, and then maybe the end of the volume.
                 let volume = self.volume(id)?;
                 volume.fill(RESERVE_BYTES / 2)?;

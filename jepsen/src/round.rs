@@ -55,6 +55,7 @@ impl Round {
         let workloads = Workloads::start(plan, &cluster.bootstrap(), folder)?;
         let struck = nemesis::strike(cluster, plan)?;
         struck.outcomes.into_iter().for_each(|(name, outcome)| figures.add_fault(name, outcome));
+        figures.successes.add(workloads.take_successes());
 
         cluster.heal()?;
         let healed = Instant::now();

@@ -5,7 +5,7 @@
 
 use crate::cluster::Cluster;
 use crate::draw::{self, Family};
-use crate::figures::{Figures, Outcome};
+use crate::figures::{FULL_DISK_STORY, Figures, Outcome};
 use crate::lab::Lab;
 use crate::round::Round;
 use crate::tool::Doing;
@@ -92,7 +92,7 @@ impl Run {
                         return Ok(ExitCode::FAILURE);
                     }
                     println!("a broker with a full disk refuses records, serves consumers, and recovers when a topic is deleted");
-                    figures.add_fault("disk full of records".to_string(), Outcome::Bit);
+                    figures.add_fault(FULL_DISK_STORY.to_string(), Outcome::Bit);
                 }
                 Box::new(self.drawing.plans(seed))
             }
@@ -101,6 +101,10 @@ impl Run {
         println!("\n{figures}");
         if !figures.untried().is_empty() {
             println!("not everything was tried: these faults never bit: {}", figures.untried().join(", "));
+        }
+        // A written plan may have clients that can't succeed, such as a consumer without a producer.
+        if let Some(reason) = figures.emptiness().filter(|_| failed.is_none() && self.plan.is_none()) {
+            return Err(format!("the run proves nothing, because {reason}"));
         }
         let seconds = began.elapsed().as_secs();
         let has_anomaly = |round: &Round| round.verdict.as_ref().is_some_and(|verdict| verdict.broken().next().is_some());

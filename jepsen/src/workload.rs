@@ -18,10 +18,12 @@ mod operating;
 mod producing;
 mod scene;
 mod settings;
+mod successes;
 mod topics;
 
 pub use draw::draw;
 pub use library::prepare;
+pub use successes::Successes;
 
 use crate::Result;
 use crate::tool::{Doing, locked};
@@ -69,6 +71,11 @@ impl Workloads {
             workloads.threads.push(thread.doing("start the thread of a client")?);
         }
         Ok(workloads)
+    }
+
+    /// The attempts and successes of the clients so far.
+    pub fn take_successes(&self) -> Successes {
+        std::mem::take(&mut locked(&self.scene.successes))
     }
 
     /// After the healing: the last writes and reads. An error is a finding; the folder then has the history so far.

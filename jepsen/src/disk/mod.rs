@@ -15,6 +15,7 @@ use rustix::ioctl::{Opcode, Setter, ioctl, opcode};
 use rustix::mount::{UnmountFlags, unmount};
 use std::fs::File;
 use std::io::Write;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
@@ -101,6 +102,7 @@ impl Volume {
         // The disk goes first: requests that wait for a slow disk must not reach it.
         self.begin(Health::Failing)?;
         let _mounted = locked(&self.mounted);
+        self.check_mounted()?;
         let root = File::open(&self.folder).doing("open a volume")?;
         // SAFETY: EXT4_IOC_SHUTDOWN reads one u32, whatever its number says.
         unsafe { ioctl(&root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) }.doing("shut down ext4")?;
@@ -118,12 +120,22 @@ impl Volume {
         let mut mount = admin("mount");
         mount.args(["-n", "-t", "ext4", "-o", "loop,errors=remount-ro"]).arg(device).arg(&self.folder);
         // Another program can take the free loop device first.
-        retry(Duration::from_secs(2), || output(&mut mount)).map(drop)
+        retry(Duration::from_secs(15), || output(&mut mount)).map(drop)
+    }
+
+    /// After a failed mount, the folder belongs to the machine's own file system. No fault may hit that.
+    fn check_mounted(&self) -> Result<()> {
+        let device = |path: &Path| std::fs::metadata(path).map(|found| found.dev()).doing("look at a volume");
+        if device(&self.folder)? == device(&self.folder.join(".."))? {
+            return Err(format!("{} is not mounted", self.folder.display()));
+        }
+        Ok(())
     }
 
     /// Takes all free space but `left_bytes`, as another program would. Returns the bytes that are free.
     pub fn fill(&self, left_bytes: u64) -> Result<u64> {
         let _mounted = locked(&self.mounted);
+        self.check_mounted()?;
         let free = || self.free_bytes();
         // A volume that is full or has failed refuses the file.
         if let Ok(filler) = File::options().append(true).create(true).open(self.folder.join("filler")) {

@@ -122,11 +122,13 @@ impl<'a> Client<'a> {
                 self.crash("a topic has changed");
             }
             match if scene.is_stopping() { Err(Setback::Skipped(LATE)) } else { self.perform(operation) } {
-                Ok(()) => {}
+                Ok(()) => self.count(&format!("perform `{}`", operation.kind.row().name), true),
                 Err(Setback::Skipped(reason)) => {
                     *locked(&scene.skipped).entry((reason, operation.kind.row().name)).or_default() += 1
                 }
                 Err(Setback::Error(error)) => {
+                    // An operation may fail before it sends anything, for example in `init_transactions`.
+                    self.count(&format!("perform `{}`", operation.kind.row().name), false);
                     self.crash(&error);
                     scene.sleep_until(scene.now() + REST);
                 }
@@ -216,6 +218,11 @@ impl<'a> Client<'a> {
         }
     }
 
+    /// Counts an attempt of this kind of work.
+    pub fn count(&self, work: &str, has_succeeded: bool) {
+        locked(&self.scene.successes).count(self.library, work, has_succeeded);
+    }
+
     /// Ends the session, if there is one.
     pub fn crash(&mut self, reason: &str) {
         if let Some(session) = std::mem::take(&mut self.life).session {
@@ -255,7 +262,11 @@ impl<'a> Client<'a> {
         self.call(&match part {
             "producer" => settings::producer(library, bootstrap, &self.line.kind),
             "consumer" => {
-                format!("{} {}", settings::consumer(library, bootstrap, &self.group), settings::membership(library, self.line))
+                format!(
+                    "{} {}",
+                    settings::consumer(library, bootstrap, &self.group, &self.line.kind),
+                    settings::membership(library, self.line)
+                )
             }
             _ => settings::admin(library, bootstrap),
         })?;

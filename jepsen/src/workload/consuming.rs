@@ -94,6 +94,7 @@ impl Client<'_> {
             Action::Poll(vec![polled.clone().unwrap_or(empty.clone())]),
             details,
         );
+        self.count("poll records", polled.as_ref().is_ok_and(|polled| *polled != empty));
         Ok(polled? != empty)
     }
 
@@ -134,6 +135,7 @@ impl Client<'_> {
         let answer = self.call(&format!("commit{}", offset_words(&offsets)));
         details.error = answer.clone().err().unwrap_or_default();
         details.is_retried = self.scene.now() - began >= RETRY_TIME_MIN;
+        self.count("commit offsets", answer.is_ok());
         let is_quick = answer.is_ok() && !details.is_retried;
         self.scene.record(process, if answer.is_ok() { Type::Ok } else { Type::Info }, action, details);
         if is_quick {

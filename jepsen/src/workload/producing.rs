@@ -31,6 +31,10 @@ impl Client<'_> {
         let sent = self.send(&places, &mut steps, bytes, &mut details);
         details.is_retried = self.scene.now() - began >= RETRY_TIME_MIN;
         details.error = sent.clone().err().unwrap_or_default();
+        self.count("send records", sent.is_ok());
+        if sent.is_err() {
+            steps = self.scene.split_send(self.session()?.number, steps, &details);
+        }
         self.record(if sent.is_ok() { Type::Ok } else { Type::Info }, Action::Send(steps), details);
         self.life.written.insert(place.clone());
         Ok(sent?)
@@ -67,6 +71,9 @@ impl Client<'_> {
         details.is_retried |= self.scene.now() - began >= RETRY_TIME_MIN;
         details.error = ended.clone().err().unwrap_or_default();
         let is_retried = details.is_retried;
+        if fate == Fate::Commit {
+            self.count("commit a transaction", outcome == Type::Ok);
+        }
         self.record(outcome, Action::Txn(steps), details);
         ended?;
         // Before KIP-890, a late copy of a request ends the next transaction. The epoch of a new producer fences that copy.

@@ -2,10 +2,11 @@
 //! the recorded results.
 
 use super::library::{Libraries, Library, Session};
+use super::successes::Successes;
 use super::topics::{Lives, Place};
 use crate::Result;
 use crate::tool::locked;
-use ottla_history::{Action, Details, History, Key, Offset, Op, Type};
+use ottla_history::{Action, Details, History, Key, Offset, Op, Process, Step, Type};
 use ottla_plan::{Plan, Topic};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ pub struct Scene {
     pub highest: Mutex<BTreeMap<Key, Offset>>,
     /// The number of operations that no client performed, by the reason and their name.
     pub skipped: Mutex<BTreeMap<(&'static str, &'static str), u64>>,
+    pub successes: Mutex<Successes>,
     history: Mutex<History>,
     zero: OnceLock<Instant>,
     is_stopping: AtomicBool,
@@ -45,6 +47,7 @@ impl Scene {
             topics: Mutex::default(),
             highest: Mutex::default(),
             skipped: Mutex::default(),
+            successes: Mutex::default(),
             history: Mutex::default(),
             zero: OnceLock::new(),
             is_stopping: AtomicBool::new(false),
@@ -125,6 +128,26 @@ impl Scene {
     pub fn record_whole(&self, process: u64, outcome: Type, action: Action, details: Details) {
         self.record(process, Type::Invoke, action.clone(), details.clone());
         self.record(process, outcome, action, details);
+    }
+
+    /// Moves the acknowledged records out of the open send of a process, into a successful send of their own. The checker would
+    /// not miss them in a send with an unknown outcome. Returns the other records.
+    pub fn split_send(&self, process: u64, steps: Vec<Step>, details: &Details) -> Vec<Step> {
+        let (acknowledged, others): (Vec<Step>, Vec<Step>) =
+            steps.into_iter().partition(|step| matches!(step, Step::Send { offset: Some(_), .. }));
+        if acknowledged.is_empty() || others.is_empty() {
+            return [acknowledged, others].concat();
+        }
+        let own = self.new_process();
+        {
+            let ops = &mut locked(&self.history).ops;
+            let place = ops.iter().rposition(|op| op.process == Process::Client(process)).expect("the send has begun");
+            let Action::Send(invoked) = &mut ops[place].action else { unreachable!("the last operation is the send") };
+            let moved = invoked.extract_if(.., |step| !others.contains(step)).collect();
+            ops.insert(place, Op::new(ops[place].time_ns, own, Type::Invoke, Action::Send(moved)));
+        }
+        self.record(own, Type::Ok, Action::Send(acknowledged), Details { error: String::new(), ..details.clone() });
+        others
     }
 
     pub fn take_history(&self) -> History {

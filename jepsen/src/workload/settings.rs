@@ -57,7 +57,7 @@ pub fn producer(library: Library, bootstrap: &str, kind: &ClientKind) -> String 
 }
 
 /// Creates a consumer. librdkafka needs a group even if the consumer never uses it.
-pub fn consumer(library: Library, bootstrap: &str, group: &str) -> String {
+pub fn consumer(library: Library, bootstrap: &str, group: &str, kind: &ClientKind) -> String {
     // A fetch that waits for more records costs the brokers far less than one fetch for each record.
     let own = match library {
         Library::Java => "fetch.max.wait.ms=100 request.timeout.ms=3000 default.api.timeout.ms=10000",
@@ -65,8 +65,15 @@ pub fn consumer(library: Library, bootstrap: &str, group: &str) -> String {
     };
     let group =
         if group.is_empty() && library == Library::Java { String::new() } else { format!("group.id={}", or_unused(group)) };
-    let reading =
-        "isolation.level=read_committed enable.auto.commit=false auto.offset.reset=earliest allow.auto.create.topics=false";
+    // A deposed leader may not have the committed offset yet. A reset would then make a transaction consume records twice.
+    let reset = match (matches!(kind, ClientKind::Transactional { .. }), library) {
+        (false, _) => "earliest",
+        (true, Library::Java) => "none",
+        (true, Library::Librdkafka) => "error",
+    };
+    let reading = format!(
+        "isolation.level=read_committed enable.auto.commit=false auto.offset.reset={reset} allow.auto.create.topics=false"
+    );
     format!("consumer {} {reading} fetch.min.bytes=5000 {own} {group}", common(library, bootstrap))
 }
 

@@ -1,4 +1,4 @@
-//! Translates each fault of a plan (the text that lists a test's faults and client operations) into a *blow*. A blow is an action
+//! Translates each fault of a plan (the text that lists a test's faults and client operations) into a *strike*. A strike is an action
 //! against real brokers, such as SIGKILL. A new kind of fault needs one more match arm here.
 //!
 //! A parsed fault names a broker by its position in the cluster, counted from 0. The real broker at position 0 always has the id
@@ -19,7 +19,7 @@ const FAILURE_US: u64 = 10_000_000;
 
 /// An action against real brokers.
 #[derive(Clone, Debug)]
-pub enum Blow {
+pub enum Strike {
     Crash(End, Ending),
     CrashAll(Ending),
     Pause(End),
@@ -42,46 +42,46 @@ pub fn name_of(kind: &FaultKind) -> String {
     format!("{} {}", kind.row().name, if *how == CrashKind::Kill { "kill" } else { "power-cut" })
 }
 
-impl Blow {
-    /// The blow and its length in microseconds, or the reason why real brokers can't get this fault. A fault of a leader or of the
+impl Strike {
+    /// The strike and its length in microseconds, or the reason why real brokers can't get this fault. A fault of a leader or of the
     /// controller needs [`FaultKind::with_broker`] first.
-    pub fn of(kind: &FaultKind, plan: &Plan) -> Result<(Blow, u64), &'static str> {
+    pub fn of(kind: &FaultKind, plan: &Plan) -> Result<(Strike, u64), &'static str> {
         let ending = |how: &CrashKind| if *how == CrashKind::Kill { Ending::Kill } else { Ending::PowerCut };
-        let cut = |links| Blow::Links(links, Effect::Cut);
+        let cut = |links| Strike::Links(links, Effect::Cut);
         let both = |a: End, b: End| vec![(a, b), (b, a)];
         if let Some((links, us)) = kind.cuts(plan.brokers()) {
             return Ok((cut(links.into_iter().map(|(from, to)| (id(from), id(to))).collect()), us));
         }
         Ok(match kind {
-            FaultKind::Crash { node, kind, down_us } => (Blow::Crash(id(*node), ending(kind)), *down_us),
-            FaultKind::CrashAll { kind, down_us } => (Blow::CrashAll(ending(kind)), *down_us),
-            FaultKind::Stop { node, down_us } => (Blow::Crash(id(*node), Ending::Stop), *down_us),
+            FaultKind::Crash { node, kind, down_us } => (Strike::Crash(id(*node), ending(kind)), *down_us),
+            FaultKind::CrashAll { kind, down_us } => (Strike::CrashAll(ending(kind)), *down_us),
+            FaultKind::Stop { node, down_us } => (Strike::Crash(id(*node), Ending::Stop), *down_us),
             FaultKind::Wipe { .. } if !has_second_copies(plan) => {
                 return Err("records survive a lost disk only with 3 replicas and `config min.insync.replicas 2`");
             }
-            FaultKind::Wipe { node, down_us } => (Blow::Crash(id(*node), Ending::Wipe), *down_us),
-            FaultKind::Pause { node, us } => (Blow::Pause(id(*node)), *us),
-            FaultKind::StepWall { node, ms } => (Blow::Jump(id(*node), *ms), 0),
+            FaultKind::Wipe { node, down_us } => (Strike::Crash(id(*node), Ending::Wipe), *down_us),
+            FaultKind::Pause { node, us } => (Strike::Pause(id(*node)), *us),
+            FaultKind::StepWall { node, ms } => (Strike::Jump(id(*node), *ms), 0),
             FaultKind::LossyLink { from, to, us, ppm } => {
-                (Blow::Links(vec![(id(*from), id(*to))], Effect::Lose { ppm: *ppm }), *us)
+                (Strike::Links(vec![(id(*from), id(*to))], Effect::Lose { ppm: *ppm }), *us)
             }
             FaultKind::NarrowLink { from, to, us, bytes_per_s, queue_bytes } => {
                 let effect = Effect::Narrow { bytes_per_s: *bytes_per_s, queue_bytes: *queue_bytes };
-                (Blow::Links(vec![(end(*from), end(*to))], effect), *us)
+                (Strike::Links(vec![(end(*from), end(*to))], effect), *us)
             }
             FaultKind::SlowLink { from, to, us, extra_us } => {
-                (Blow::Links(vec![(end(*from), end(*to))], Effect::Delay(Duration::from_micros(*extra_us))), *us)
+                (Strike::Links(vec![(end(*from), end(*to))], Effect::Delay(Duration::from_micros(*extra_us))), *us)
             }
             FaultKind::CutClient { node, us, .. } => (cut(both(CLIENTS, id(*node))), *us),
             FaultKind::CutClientOneWay { node, to_broker: true, us, .. } => (cut(vec![(CLIENTS, id(*node))]), *us),
             FaultKind::CutClientOneWay { node, to_broker: false, us, .. } => (cut(vec![(id(*node), CLIENTS)]), *us),
-            FaultKind::Reset { node, .. } => (Blow::Links(both(CLIENTS, id(*node)), Effect::Reset), RESET_US),
-            FaultKind::SlowDisk { node, us, extra_us } => (Blow::Disk(id(*node), Health::Slow(*extra_us)), *us),
-            FaultKind::HangDisk { node, us } => (Blow::Disk(id(*node), Health::Hung), *us),
+            FaultKind::Reset { node, .. } => (Strike::Links(both(CLIENTS, id(*node)), Effect::Reset), RESET_US),
+            FaultKind::SlowDisk { node, us, extra_us } => (Strike::Disk(id(*node), Health::Slow(*extra_us)), *us),
+            FaultKind::HangDisk { node, us } => (Strike::Disk(id(*node), Health::Hung), *us),
             FaultKind::FillDisk { node, us, is_nearly } => {
-                (Blow::FillDisk(id(*node), if *is_nearly { RESERVE_BYTES / 2 } else { 0 }), *us)
+                (Strike::FillDisk(id(*node), if *is_nearly { RESERVE_BYTES / 2 } else { 0 }), *us)
             }
-            FaultKind::FailSync { node } => (Blow::FailDisk(id(*node)), FAILURE_US),
+            FaultKind::FailSync { node } => (Strike::FailDisk(id(*node)), FAILURE_US),
             FaultKind::FlipBatch { .. } | FaultKind::Replay { .. } => return Err("real TCP drops damaged and repeated packets"),
             FaultKind::LieSync { .. }
             | FaultKind::Rot { .. }
@@ -106,13 +106,13 @@ impl Blow {
         })
     }
 
-    /// The reason why this machine can't strike the blow, if there is one.
+    /// The reason why this machine can't inject it, if there is one.
     pub fn obstacle<'a>(&self, lab: &'a Lab) -> Option<&'a String> {
         match self {
-            Blow::Crash(_, Ending::PowerCut) | Blow::CrashAll(Ending::PowerCut) => lab.disks.as_ref().err(),
-            Blow::Disk(..) | Blow::FailDisk(_) | Blow::FillDisk(..) => lab.disks.as_ref().err(),
-            Blow::Jump(..) => lab.faketime.as_ref().err(),
-            Blow::Crash(..) | Blow::CrashAll(_) | Blow::Pause(_) | Blow::Links(..) => None,
+            Strike::Crash(_, Ending::PowerCut) | Strike::CrashAll(Ending::PowerCut) => lab.disks.as_ref().err(),
+            Strike::Disk(..) | Strike::FailDisk(_) | Strike::FillDisk(..) => lab.disks.as_ref().err(),
+            Strike::Jump(..) => lab.faketime.as_ref().err(),
+            Strike::Crash(..) | Strike::CrashAll(_) | Strike::Pause(_) | Strike::Links(..) => None,
         }
     }
 }
@@ -150,14 +150,14 @@ fn end(end: ottla_plan::End) -> End {
 mod tests {
     use super::*;
 
-    fn blow(lines: &str) -> Result<Blow, &'static str> {
+    fn strike(lines: &str) -> Result<Strike, &'static str> {
         let plan = Plan::parse(&format!("ottla-plan 1\nset brokers 5\n{lines}\nheal 9s\n")).unwrap();
-        Blow::of(&plan.faults[0].kind, &plan).map(|(blow, _)| blow)
+        Strike::of(&plan.faults[0].kind, &plan).map(|(strike, _)| strike)
     }
 
     #[test]
     fn a_disk_is_lost_only_if_records_have_a_second_copy() {
-        let loses = |line: &str| blow(&format!("{line}\nat 1s lose-disk broker=1 for=1s")).is_ok();
+        let loses = |line: &str| strike(&format!("{line}\nat 1s lose-disk broker=1 for=1s")).is_ok();
         let two = "config min.insync.replicas 2\ntopic t partitions=1";
         assert!(loses(&format!("{two} replicas=3")));
         assert!(!loses(&format!("{two} replicas=1")));
