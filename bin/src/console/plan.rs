@@ -123,7 +123,7 @@ mod tests {
     fn a_lost_connection_is_a_cut_unless_a_pause_explains_it() {
         let link = |time, by, kind, peer| event(time, by, kind, &json!({ "peer": peer }));
         let mut events = vec![link(1_000, 1, "broker_gone", 2), link(2_500, 1, "broker_back", 2)];
-        assert_eq!(faults(&events, 9_000), ["at 2s cut-one-way from=1 to=2 for=1.5s"]);
+        assert_eq!(faults(&events, 9_000), ["at 2s cut-one-way from=1 to=2 for=4.5s"]);
         events.push(event(2_400, 2, "broker_paused", &json!({ "took_ms": 2_000 })));
         assert_eq!(faults(&events, 9_000), ["at 2s pause broker=2 for=2s"]);
     }

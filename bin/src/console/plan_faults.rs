@@ -3,6 +3,7 @@
 //! A cluster's events show only the symptoms of a fault. So this module treats each broker crash as a power cut, which is the
 //! worse case. It treats a lost connection between two brokers as a network cut, unless one of them was down or paused meanwhile.
 
+use ottla_net::limits::PEER_SILENCE_MS_MAX;
 use ottla_plan::{CrashKind, FaultKind};
 use serde_json::Value;
 
@@ -133,7 +134,8 @@ pub fn explain(items: &[Value], until: i64) -> Vec<Seen> {
         is_away && (fault.from.saturating_sub(SKEW_MS)..=fault.to.saturating_add(SKEW_MS)).contains(&cut.from)
     };
     cuts.retain(|cut| !seen.iter().any(|fault| explains(fault, cut)));
-    seen.append(&mut cuts);
+    // A broker notices a cut only after a time of silence.
+    seen.extend(cuts.into_iter().map(|cut| Seen { from: cut.from.saturating_sub(PEER_SILENCE_MS_MAX.cast_signed()), ..cut }));
     seen.retain(|fault| fault.from < fault.to);
     seen
 }
