@@ -5,7 +5,7 @@
 //! removed.
 
 use crate::time::{self, SECOND};
-use crate::{Client, ClientKind, Operation, OperationKind, Statement};
+use crate::{Acks, Client, ClientKind, Operation, OperationKind, Statement};
 
 /// The shortest timeout of a request or a transaction, and of a session.
 const TIMEOUT_US_MIN: u64 = SECOND / 10;
@@ -56,6 +56,9 @@ pub(crate) fn check_operation(Operation { client: id, kind, .. }: &Operation, cl
     let (word, is) = (kind.row().name, client.kind.row().name);
     if !fitting.contains(&is) {
         return Err(format!("Client {id} is `{is}`, but `{word}` needs a client that is `{}`.", fitting.join("` or `")));
+    }
+    if is == "idempotent" && matches!(kind, OperationKind::Produce { acks: Acks::Leader | Acks::None, .. }) {
+        return Err(format!("Client {id} is idempotent, so it needs `acks=all`. Use a client that is `plain`."));
     }
     if let OperationKind::Produce { batches, records, bytes, .. } | OperationKind::Transaction { batches, records, bytes, .. } =
         kind

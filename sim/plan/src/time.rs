@@ -21,7 +21,7 @@ pub fn write(us: u64) -> String {
 /// # Errors
 /// If the text has no unit, is finer than a microsecond, or is longer than [`TIME_MAX`].
 pub fn read(text: &str) -> Result<u64, String> {
-    let wrong = || format!("`{text}` is no time. Write a number and a unit, such as 250us, 1.5ms or 12s.");
+    let wrong = || format!("`{text}` is no time. Write a number and one of the units us, ms and s, such as 250us, 1.5ms or 12s.");
     let (number, unit) = UNITS.into_iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, unit))).ok_or_else(wrong)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     if [whole, fraction].iter().any(|digits| digits.is_empty() || !digits.bytes().all(|digit| digit.is_ascii_digit())) {

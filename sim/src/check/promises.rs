@@ -148,8 +148,9 @@ pub(crate) fn check_reply(watch: &Watch, node: usize, disks: &[&SimDisk], note: 
                 "I7",
                 format!(
                     "A broker answers acks=all when a majority of the voters has the record, but broker {node} acknowledged offset {} of \
-                     {label}, and only brokers {holders:?} have it on disk.",
-                    answer.base_offset
+                     {label}, and {} it on disk.",
+                    answer.base_offset,
+                    if holders.is_empty() { "no broker has".into() } else { format!("only brokers {holders:?} have") }
                 ),
             );
         }

@@ -147,11 +147,13 @@ pub fn warn_of_spared(spared: u64) {
 /// Prints the commands with which a person goes on after a failed run.
 pub fn print_commands(source: &Source, report: &Report, is_madsim: bool) {
     let host = if is_madsim { " --madsim" } else { "" };
-    say(format_args!("replay: cargo sim replay {source}{host} --trace"));
+    // A person who runs the build of `cargo test` does not want to wait for that of `cargo sim`.
+    let sim = std::env::args().next().filter(|path| path.ends_with("debug/sim")).unwrap_or_else(|| "cargo sim".into());
+    say(format_args!("replay: {sim} replay {source}{host} --trace"));
     if !is_madsim {
-        say(format_args!("look:   cargo sim replay {source} --html run.html"));
+        say(format_args!("look:   {sim} replay {source} --html run.html"));
     }
     if report.failure.as_ref().is_some_and(|failure| failure.kind != FailureKind::Harness) {
-        say(format_args!("shrink: cargo sim shrink {source}{host}"));
+        say(format_args!("shrink: {sim} shrink {source}{host}"));
     }
 }

@@ -10,7 +10,7 @@ use ottla_sim::files::say;
 
 /// `sim run --help`.
 pub const HELP: &str = "\
-Run many seeds and report every broken promise. The last line counts what happened.
+Run many seeds and report every broken promise. The line that begins with `seeds=` counts what happened.
 
 Usage: cargo sim run [OPTIONS]
 
@@ -30,6 +30,9 @@ Exit code: 0 all promises kept, 1 wrong options, 2 a broken safety promise, 3 no
 Example:
   cargo sim run --seeds 10000";
 
+/// Fewer seeds are not meant to hit every pair of steps, so only `--aim` reports on them.
+const AIM_SEEDS_MIN: u64 = 1_000;
+
 /// Takes the options of the command.
 pub fn parse(words: &mut Words) -> Result<Job, String> {
     let source = Source::parse_options(words)?;
@@ -43,11 +46,15 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         is_madsim: words.flag("--madsim"),
     };
     let prints_hash = words.flag("--print-hash");
-    let aim = if words.flag("--aim") { Coverage::tables } else { Coverage::summary };
+    let aim: Option<fn(&Coverage) -> String> = match (words.flag("--aim"), campaign.seeds) {
+        (true, _) => Some(Coverage::tables),
+        (false, AIM_SEEDS_MIN..) => Some(Coverage::summary),
+        (false, _) => None,
+    };
     Ok(Box::new(move || run(campaign, &source, prints_hash, aim)))
 }
 
-fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Coverage) -> String) -> Result<u8, String> {
+fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: Option<fn(&Coverage) -> String>) -> Result<u8, String> {
     let source_of = |seed| Source { seed: Some(seed), ..source.clone() };
     campaign.options.mutant = source_of(campaign.base).load()?.1;
     let given = source.read()?;
@@ -63,12 +70,16 @@ fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: fn(&Cove
     if prints_hash {
         say(format_args!("hash={:016x}", summary.hash));
     }
-    if summary.coverage.occurred() > 0 {
+    if let Some(aim) = aim.filter(|_| summary.coverage.occurred() > 0) {
         say(aim(&summary.coverage));
     }
     if given.is_some() {
         super::replay::warn_of_spared(summary.counters.spared);
     }
     say(summary.line());
+    match summary.failures.len() {
+        0 => say(format_args!("Passed: none of {} seeds failed.", summary.seeds)),
+        failed => say(format_args!("FAILED: {failed} of {} seeds.", summary.seeds)),
+    }
     Ok(summary.exit_code())
 }

@@ -40,9 +40,9 @@ impl Source {
         }
     }
 
-    /// Takes only `--plan` and `--mutant`.
+    /// Takes only `--plan` and `--mutant`. `--bug` means the same, as in `cargo jepsen`.
     pub fn parse_options(words: &mut Words) -> Result<Source, String> {
-        let bug = words.optional_number("--mutant")?;
+        let bug = words.optional_number("--mutant")?.or(words.optional_number("--bug")?);
         mutant_of(bug.unwrap_or(0))?;
         Ok(Source { seed: None, file: words.value("--plan", "a file")?, bug })
     }
