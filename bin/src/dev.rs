@@ -69,19 +69,20 @@ pub struct Dev {
     /// Port of the first broker. The other brokers use the next ports.
     #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
-    /// Port of the first broker's console. The other brokers use the next ports. The default is 8080; with another --port, or if 8080
-    /// is taken, it is 300 above --port.
+    /// Port of the first broker's web console. The other brokers use the next ports. The default is 8080. If you change --port,
+    /// or if 8080 is taken, the default is --port plus 300.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     console: Option<u16>,
     /// Turn on TLS, SCRAM logins and ACLs. `ottla dev` creates the certificates and a super user, as `ottla security init` does,
     /// and prints how to connect.
     #[arg(long)]
     secure: bool,
-    /// Break the cluster as this plan says, while your applications use it: kill and pause brokers, cut links, fill disks. The
-    /// plan begins when the cluster is ready, and decides the number of brokers. `ottla docs` has the page "Break your application".
+    /// Inject the faults that this file (a plan) lists, to test your applications. A plan can kill and pause brokers, cut network
+    /// links and fill disks. It sets the number of brokers, and begins when the cluster is ready. See "Break your application" in
+    /// `ottla docs`.
     #[arg(long, value_name = "FILE", conflicts_with = "nodes")]
     plan: Option<PathBuf>,
-    /// Run the plan again and again, with five seconds of rest between.
+    /// Repeat the faults of --plan until you stop the command, with a pause of five seconds between runs.
     #[arg(long, requires = "plan")]
     repeat: bool,
     /// Format of the brokers' log messages. `ottla dev` saves the format in the brokers' configuration files, so later runs use

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const EXAMPLES: &str = "\
-The command opens the browser in the variable BROWSER, or else that of your desktop.
+The command starts the browser that the environment variable BROWSER names, or else your desktop's default browser.
 
 Examples:
   ottla docs

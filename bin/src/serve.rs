@@ -49,8 +49,9 @@ const HANDLES_FOR_FILES: usize = 5;
 const EXIT_UNREGISTERED: u8 = 3;
 
 const EXAMPLES: &str = "\
---set overrides the environment, the environment overrides the file, and the file overrides the default. The environment variables are
-those of Kafka's container images: KAFKA_LOG_DIRS sets log.dirs. Ottla formats an empty data folder itself.
+--set overrides environment variables, which override the configuration file. The variables have the same names as in Kafka's
+container images: for example, KAFKA_LOG_DIRS sets log.dirs. You need not run `kafka-storage format`: the broker formats an empty
+data folder when it starts.
 
 Examples:
   ottla serve --config server.properties

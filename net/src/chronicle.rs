@@ -359,7 +359,10 @@ pub(crate) mod tests {
         at = Status { is_registered: true, is_fenced: false, controller: Some(BrokerId(2)), ..at };
         assert_eq!(
             tells(at, 1),
-            ["INFO registered with the controller: the broker answers clients", "INFO the cluster has an active controller"]
+            [
+                "INFO the broker registered with the controller and now serves clients",
+                "INFO the cluster has an active controller"
+            ]
         );
         assert_eq!(tells(at, 1), Vec::<String>::new());
         at.is_fenced = true;
@@ -387,15 +390,15 @@ pub(crate) mod tests {
         assert_eq!(tells(1, new), Vec::<String>::new());
         assert_eq!(tells(1, Recalling::default()), Vec::<String>::new(), "it was born");
         let known = Recalling { has_past: true, ..new };
-        assert!(tells(2, known)[0].starts_with("WARN the data folder is empty, but the cluster knows this broker"));
+        assert!(tells(2, known)[0].starts_with("WARN the data folder is empty, but this broker was in the cluster before"));
         assert_eq!(tells(3, Recalling { asking: 9, ..known }), Vec::<String>::new(), "not more often than every ten seconds");
         assert_eq!(tells(20_000, known).len(), 1);
         let below = Recalling { asking: 0, below: 9, ..known };
         assert_eq!(tells(20_001, below), Vec::<String>::new());
         let whole = Recalling { below: 0, recalled: 9, lost: 1, ..below };
         let lines = [
-            "WARN partitions with a single replica lost all records",
-            "INFO all replicas on this broker recovered their lost Raft state",
+            "WARN partitions whose only replica was on this broker lost all their records",
+            "INFO all replicas on this broker recovered the Raft state that was lost with the broker's data",
         ];
         assert_eq!(tells(20_002, whole), lines);
     }

@@ -97,16 +97,18 @@ macro_rules! events {
 events! {
     Started "broker_started" Info Timeline { version: &'static str, logs: u64, bytes: u64, took_ms: u64 }
         "the broker started with version {version}, and recovered {logs} logs with {bytes} bytes in {took_ms} ms";
-    Ready "broker_ready" Info Both {} "registered with the controller: the broker answers clients";
+    Ready "broker_ready" Info Both {} "the broker registered with the controller and now serves clients";
     Fenced "broker_fenced" Warning Both {}
-        "the controller fenced this broker, because it received no heartbeats; the broker leads no partition until they arrive";
+        "the controller received no heartbeats from this broker and fenced it; the broker leads no partition until its \
+         heartbeats reach the controller again";
     Unfenced "broker_unfenced" Info Both {} "the controller unfenced this broker";
     Paused "broker_paused" Warning Timeline { took_ms: u64 } "the broker's main loop did not run for {took_ms} ms";
     Stopping "broker_stopping" Info Timeline {} "the broker hands over its leaderships and stops";
     Stopped "broker_stopped" Info Both { took_ms: u64 } "shutdown: the broker has finished handing over partition leadership";
-    RepliesUnread "replies_unread" Warning Log {} "shutdown: some clients did not read their last replies";
+    RepliesUnread "replies_unread" Warning Log {}
+        "shutdown: the broker stopped waiting for some clients to read their last responses";
     Halted "broker_halted" Error Timeline { detail: String } "the broker can't continue: {detail}";
-    PeerGone "broker_gone" Warning Timeline { peer: i32 } "broker {peer} is gone: the connection to it broke";
+    PeerGone "broker_gone" Warning Timeline { peer: i32 } "this broker lost its connection to broker {peer}";
     PeerBack "broker_back" Info Timeline { peer: i32 } "broker {peer} can be reached again";
     PeerFenced "peer_fenced" Warning Timeline { peer: i32 } "the controller fenced broker {peer}";
     PeerUnfenced "peer_unfenced" Info Timeline { peer: i32 } "the controller unfenced broker {peer}";
@@ -124,7 +126,7 @@ events! {
         { partitions: u64, from: Option<i32>, to: i32, without_leader_ms: u64, cause: &'static str }
         "broker {to} leads {partitions} more partitions, after up to {without_leader_ms} ms without a leader ({cause})";
     Leaderless "leaderless" Error Timeline { partitions: u64, without_leader_ms: u64 }
-        "this broker knows no leader of {partitions} of its partitions, for up to {without_leader_ms} ms";
+        "{partitions} partitions on this broker have had no known leader for up to {without_leader_ms} ms";
     LeadersKnown "leaders_known" Info Timeline {} "this broker knows the leaders of its partitions again";
     Elections "elections" Info Log { elected_here: u64, elected_elsewhere: u64 } "partitions elected new leaders";
 
@@ -141,13 +143,14 @@ events! {
         "broker {peer} no longer has a replica of {topic}-{partition}";
     ReplicaWarning "replica_warning" Warning Both { detail: String } "{detail}";
     ReplicaNote "replica_note" Info Log { detail: String } "{detail}";
-    ReplicaNotesLeftOut "replica_notes_left_out" Warning Log { count: u64 } "replicas changed too often to log each change";
+    ReplicaNotesLeftOut "replica_notes_left_out" Warning Log { count: u64 }
+        "the broker skipped some log messages about its replicas, because too many came at once";
     Compacted "compacted" Info Log { compactions: u64, bytes_before: u64, bytes_after: u64 } "the broker compacted partitions";
 
     DiskSlow "disk_slow" Warning Timeline { took_ms: u64, queue: u64 }
-        "the disk took {took_ms} ms to write and fsync, and {queue} operations wait";
+        "the disk took {took_ms} ms to write and fsync; {queue} disk operations are queued";
     DiskSilent "disk_silent" Error Timeline { took_ms: u64, queue: u64 }
-        "the disk has not finished a write for {took_ms} ms, and {queue} operations wait";
+        "the disk has not finished a write for {took_ms} ms; {queue} disk operations are queued";
     DiskFull "disk_full" Warning Both {}
         "the volume of log.dirs is almost full: the broker refuses new records with KAFKA_STORAGE_ERROR until there is space";
     DiskRoom "disk_room" Info Both {} "the volume of log.dirs has space again: the broker accepts new records";
@@ -156,21 +159,23 @@ events! {
     FolderFailed "folder_failed" Error Timeline { partitions: u64 } "a data folder has failed: {partitions} replicas are offline";
     Damage "damage_found" Error Timeline { detail: String } "the broker stops, because its log is damaged: {detail}";
     FolderEmpty "folder_empty" Warning Both { waits_for: Option<i32>, replicas: u64 }
-        "the data folder is empty, but the cluster knows this broker: the broker asks the other replicas which \
-         Raft votes and acknowledgements it sent before it lost its data";
-    RecordsLost "records_lost" Warning Both { partitions: u64 } "partitions with a single replica lost all records";
-    StateRecovered "state_recovered" Info Both { replicas: u64 } "all replicas on this broker recovered their lost Raft state";
+        "the data folder is empty, but this broker was in the cluster before, so it has lost its data; the broker is recovering \
+         its Raft state (votes and acknowledgements) from the other replicas";
+    RecordsLost "records_lost" Warning Both { partitions: u64 }
+        "partitions whose only replica was on this broker lost all their records";
+    StateRecovered "state_recovered" Info Both { replicas: u64 }
+        "all replicas on this broker recovered the Raft state that was lost with the broker's data";
 
     TopicRefused "topic_refused" Warning Both { topic: String, setting: &'static str, reason: String }
-        "clients wait for topic {topic}, but the cluster has too few brokers to create it: start more, or lower {setting} in \
-         the configuration";
+        "clients wait for topic {topic}, but the cluster has too few brokers to create it: start more brokers, or lower \
+         {setting} in the configuration";
     TopicCreated "topic_created" Info Timeline
         { who: String, address: Option<String>, topic: String, partitions: i32, replication_factor: i32 }
         "{who} created topic {topic} with {partitions} partitions and replication factor {replication_factor}";
     TopicDeleted "topic_deleted" Info Timeline { who: String, address: Option<String>, topic: String }
         "{who} deleted topic {topic}";
     TopicGrown "topic_grown" Info Timeline { who: String, address: Option<String>, topic: String, old: u64, new: i32 }
-        "{who} changed the partitions of topic {topic}: {old} -> {new}";
+        "{who} changed the partition count of topic {topic}: {old} -> {new}";
     Reassigned "partition_reassigned" Info Timeline
         { who: String, address: Option<String>, topic: String, partition: i32, old: String, new: String }
         "{who} reassigned {topic}-{partition}: {old} -> {new}";
@@ -196,12 +201,15 @@ events! {
     OffsetsDeleted "offsets_deleted" Info Timeline { who: String, address: Option<String>, group: String, topic: String }
         "{who} deleted offsets of group {group} for topic {topic}";
 
-    More "more" Info Timeline { count: u64, of: &'static str, peer: Option<i32> } "{count} more events of kind {of}";
-    Dropped "events_dropped" Warning Timeline { count: u64 } "the broker dropped {count} events, because it could not write them";
+    More "more" Info Timeline { count: u64, of: &'static str, peer: Option<i32> }
+        "{count} more events of kind {of} happened, too many to list one by one";
+    Dropped "events_dropped" Warning Timeline { count: u64 }
+        "the broker dropped {count} events of the console's timeline, because it could not write them to disk";
 
     Fault "fault" Warning Simulator { fault: String } "{fault}";
     Crashed "broker_crashed" Warning Simulator { how: &'static str } "the broker's process ended: {how}";
-    PromiseBroken "promise_broken" Error Simulator { check: String, evidence: String } "check {check} failed: {evidence}";
+    PromiseBroken "promise_broken" Error Simulator { check: String, evidence: String }
+        "the simulator's check {check} failed: {evidence}";
 }
 
 impl Event {

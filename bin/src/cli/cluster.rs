@@ -30,10 +30,10 @@ pub enum ClusterCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Wait until all brokers answer, and all replicas are in sync. Use it between the restarts of brokers.
+    /// Wait until all brokers answer, and all replicas are in sync. In a rolling restart, run it before you stop the next broker.
     ///
-    /// The command exits with code 1 if the cluster is not whole after --patience-ms. It checks only the topics that the user may
-    /// describe.
+    /// The command exits with code 1 if a broker is still missing, or a replica is still out of sync, after --patience-ms. It
+    /// checks only the topics that your user may describe.
     #[command(after_help = "Examples:\n  ottla cluster wait --brokers 3")]
     Wait(wait::Wait),
     /// Move all replicas off a broker, and report when it is safe to stop the broker.

@@ -16,9 +16,9 @@ const UNREADABLE: u8 = 2;
 
 /// Rules, exit codes and examples of `check`.
 pub const CHECK_HELP: &str = "\
-Standard error gets one line per error, with file and line or the environment variable. An unknown setting is an error here, while a
-broker ignores it with a warning. A note names a setting of Kafka that has no effect in Ottla. With --output json, standard output gets
-all errors and notes as one object.
+The command prints each error on standard error, with the file and line, or the environment variable, that caused it. An unknown
+setting counts as an error, although a broker only warns about it. For a Kafka setting that has no effect in Ottla, the command
+prints a note. With --output json, it prints all errors and notes as one object on standard output.
 
 Exit code: 0 no error, 1 errors, 2 unreadable file.
 
@@ -28,10 +28,11 @@ Examples:
 
 /// Rules, exit codes and examples of `print`.
 pub const PRINT_HELP: &str = "\
---set overrides the environment (KAFKA_LOG_DIRS sets log.dirs), the environment overrides the file, and the file overrides the default.
-`ottla config explain` explains a setting.
+--set overrides environment variables (such as KAFKA_LOG_DIRS for log.dirs), which override the configuration file. To learn what
+a setting does, run `ottla config explain NAME`.
 
-Exit code: 0 a broker would start, 1 a broker would refuse to start (standard error lists the errors), 2 unreadable file.
+Exit code: 0 if a broker would start with these settings, 1 if it would refuse (standard error lists the errors), 2 if the file is
+unreadable.
 
 Examples:
   ottla config print server.properties --origin

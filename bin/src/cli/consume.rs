@@ -89,8 +89,9 @@ pub struct Consume {
     /// Print each record's key, then this text, then its value. A missing key appears as `null`.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
-    /// Print keys and values as the console shows them: internal topics as JSON, and bytes that are not text as hex. With
-    /// --decode=json, --decode=text or --decode=hex, all values get that format. --output json also names the formats.
+    /// Decode keys and values as the web console does: records of internal topics appear as JSON, and binary data as hex. To
+    /// force one format for all values, use --decode=json, --decode=text or --decode=hex. With --output json, each record also
+    /// names the formats of its key and value.
     #[arg(long, value_name = "FORMAT", num_args = 0..=1, require_equals = true, default_missing_value = "auto", value_parser = ["auto", "json", "text", "hex"])]
     decode: Option<String>,
     #[command(flatten)]

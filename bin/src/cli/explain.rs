@@ -9,9 +9,9 @@ use std::process::ExitCode;
 
 /// Meaning of the columns, and examples.
 pub const HELP: &str = "\
-If brokers and topics have a setting of the same name, the table lists both. The default of a topic's or consumer group's setting is the
-value of the BROKER SETTING in its row. EFFECT says whether the setting changes anything in this version of Ottla. A setting that CAN BE
-SET \"at start\" needs a restart of the broker.
+If brokers and topics have a setting of the same name, the output has a row for each. The column BROKER SETTING names the broker
+setting from which a topic's or consumer group's setting takes its default. The column EFFECT says whether the setting changes
+anything in this version of Ottla. If the column CAN BE SET says \"at start\", a change needs a restart of the broker.
 
 Examples:
   ottla config explain retention.ms

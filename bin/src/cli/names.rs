@@ -9,7 +9,7 @@ macro_rules! names {
         pub struct $type {
             #[arg(value_name = $value, help = $help)]
             name: Option<String>,
-            #[arg(long = $flag, value_name = $value, help = concat!($help, ", as with Kafka's tools"))]
+            #[arg(long = $flag, value_name = $value, help = concat!($help, ". You can also give it without this flag"))]
             flag: Option<String>,
         }
 

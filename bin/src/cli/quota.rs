@@ -27,7 +27,7 @@ Examples:
 /// A verb of `ottla quota`.
 #[derive(Debug, clap::Subcommand)]
 pub enum QuotaCommand {
-    /// Set quotas of a user, a client id, both together, or an IP address. Each broker enforces a quota on its own.
+    /// Set quotas of a user, a client id, a pair of both, or an IP address. A quota applies per broker, not to the whole cluster.
     #[command(after_help = SET_EXAMPLES, mut_group("owner", |group| group.required(true)))]
     Set {
         #[command(flatten)]
@@ -39,7 +39,8 @@ pub enum QuotaCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Remove quotas of a user, a client id or an IP address. If you name no rate, the command removes all of its quotas.
+    /// Remove quotas of a user, a client id or an IP address. The command removes all of them, unless you select some with flags
+    /// such as --producer-byte-rate.
     #[command(after_help = REMOVE_EXAMPLES, mut_group("owner", |group| group.required(true)))]
     Remove {
         #[command(flatten)]
@@ -67,22 +68,22 @@ pub enum QuotaCommand {
 #[derive(Debug, clap::Args)]
 #[group(id = "owner", multiple = true)]
 pub struct Owner {
-    /// The clients of this user.
+    /// Select the quotas of this user.
     #[arg(long, value_name = "NAME", value_parser = user_name, conflicts_with = "default_user")]
     user: Option<String>,
-    /// Each user that has no quota of its own.
+    /// Select the default quotas, which apply to each user that has no quota of its own.
     #[arg(long, visible_alias = "user-defaults")]
     default_user: bool,
-    /// The clients with this client.id.
+    /// Select the quotas of this client.id.
     #[arg(long, visible_alias = "client", value_name = "ID", conflicts_with = "default_client_id")]
     client_id: Option<String>,
-    /// Each client id that has no quota of its own.
+    /// Select the default quotas, which apply to each client id that has no quota of its own.
     #[arg(long, visible_alias = "client-defaults")]
     default_client_id: bool,
-    /// The connections from this IP address.
+    /// Select the quota of this IP address.
     #[arg(long, conflicts_with_all = ["user", "default_user", "client_id", "default_client_id", "default_ip"])]
     ip: Option<IpAddr>,
-    /// Each IP address that has no quota of its own.
+    /// Select the default quota, which applies to each IP address that has no quota of its own.
     #[arg(long, visible_alias = "ip-defaults", conflicts_with_all = ["user", "default_user", "client_id", "default_client_id"])]
     default_ip: bool,
 }
@@ -100,7 +101,7 @@ macro_rules! rates {
         /// Quotas to remove.
         #[derive(Debug, clap::Args)]
         pub struct Kinds {
-            $(#[arg(long, help = $help)] $option: bool,)*
+            $(#[arg(long, help = concat!("Remove this quota: ", $help))] $option: bool,)*
         }
 
         impl Rates {

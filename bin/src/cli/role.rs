@@ -18,7 +18,7 @@ Examples:
 /// A verb of `ottla role`.
 #[derive(Debug, clap::Subcommand)]
 pub enum RoleCommand {
-    /// Grant a role to a user or an OAuth group. `ottla acl allow Role:NAME` gives the role its rules.
+    /// Grant a role to a user or an OAuth group. To add ACLs to the role, run `ottla acl allow Role:NAME`.
     #[command(after_help = "Examples:\n  ottla role grant readers alice\n  ottla role grant readers Group:sales")]
     Grant {
         /// Name of the role.
@@ -32,7 +32,7 @@ pub enum RoleCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Revoke a role from a user or an OAuth group. The role keeps its rules.
+    /// Revoke a role from a user or an OAuth group. The role keeps its ACLs.
     #[command(after_help = "Example:\n  ottla role revoke readers alice")]
     Revoke {
         /// Name of the role.

@@ -30,8 +30,8 @@ const REGISTRATION_PATIENCE: Duration = Duration::from_secs(10);
 pub enum TopicCommand {
     /// Create a topic.
     ///
-    /// If too few brokers have started for the default replication factor, or for a factor up to the number of controllers, the
-    /// command waits for them for up to 10 seconds.
+    /// If fewer brokers are running than the replication factor needs, the command waits up to 10 seconds for more to start. It
+    /// fails at once if you give a --replication-factor that also exceeds the number of controllers.
     #[command(
         visible_long_flag_alias = "create",
         after_help = "Examples:\n  ottla topic create orders --partitions 3\n  \

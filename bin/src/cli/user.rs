@@ -51,7 +51,8 @@ pub enum UserCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Delete a user's credentials. Its ACLs and delegation tokens remain, and the command reports those that you may see.
+    /// Delete a user's credentials. The user's ACLs and delegation tokens remain; the command lists them if you may describe
+    /// them.
     #[command(after_help = "Example:\n  ottla user delete alice")]
     Delete {
         /// The user's name.

@@ -45,9 +45,10 @@ pub enum AclCommand {
     /// List ACLs. If you name resources, the command lists all ACLs that cover them, also those for a prefix or for '*'.
     #[command(after_help = "Examples:\n  ottla acl list\n  ottla acl list alice\n  ottla acl list --topic orders")]
     List(Listing),
-    /// Remove ACLs, and list them. The command fails if no ACL matches.
+    /// Remove the matching ACLs, and print each removed ACL. The command fails if no ACL matches.
     ///
-    /// It takes the options of `ottla acl allow`. Without operations or --host, it removes the ACLs for all operations or hosts.
+    /// Select the ACLs to remove with the same options as for `ottla acl allow`. If you name no operation, ACLs for any operation
+    /// match. Without --host, ACLs for any host match.
     #[command(after_help = "Examples:\n  ottla acl remove alice --producer --topic orders\n  ottla acl remove bob --all")]
     Remove(Removal),
     /// Ask a broker whether a user may do an operation, and which rule decides. The exit code is 0 if the user may, else 1.
@@ -90,18 +91,18 @@ pub struct Listing {
 /// ACLs to remove.
 #[derive(Debug, clap::Args)]
 pub struct Removal {
-    /// A user's name, '*', Group:NAME or Role:NAME.
+    /// The principal whose ACLs to remove: a user's name, '*', Group:NAME for an OAuth group, or Role:NAME.
     #[arg(value_parser = any_principal)]
     name: String,
     #[command(flatten)]
     rules: Rules,
-    /// Remove the ACLs for all resources. This also revokes roles.
+    /// Remove the principal's ACLs for all resources. This also revokes the roles that were granted to the principal.
     #[arg(long, conflicts_with_all = ["resources", "producer", "consumer", "prefixed"], required_unless_present = "resources")]
     all: bool,
-    /// Only ACLs that allow. This is the default with --producer and --consumer.
+    /// Remove only ALLOW ACLs. This is the default with --producer and --consumer.
     #[arg(long, conflicts_with = "deny")]
     allow: bool,
-    /// Only ACLs that deny.
+    /// Remove only DENY ACLs.
     #[arg(long)]
     deny: bool,
     #[command(flatten)]

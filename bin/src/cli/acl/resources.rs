@@ -22,7 +22,8 @@ pub struct Resources {
     /// The id of a delegation token. '*' stands for all tokens.
     #[arg(long, value_name = "ID")]
     delegation_token: Vec<String>,
-    /// A user for whom other users create or describe delegation tokens, such as User:alice.
+    /// A user as the resource of the ACL, such as User:alice. Such an ACL controls who may create or describe delegation tokens
+    /// for that user.
     #[arg(long, value_name = "PRINCIPAL")]
     user_principal: Vec<String>,
 }

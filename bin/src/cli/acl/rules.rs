@@ -20,7 +20,8 @@ pub struct Rules {
     operation: Vec<Operation>,
     #[command(flatten)]
     pub resources: Resources,
-    /// The names are prefixes: an ACL covers each resource whose name begins with one.
+    /// Treat the values of --topic, --group and the other resource options as prefixes. An ACL then covers each resource whose
+    /// name begins with its prefix.
     #[arg(long, requires = "resources")]
     prefixed: bool,
     /// Only clients with this IP address.

@@ -23,7 +23,7 @@ pub struct Why {
     /// The client's IP address. Without it, the broker does not consider ACLs with a host.
     #[arg(long, value_name = "IP")]
     host: Option<IpAddr>,
-    /// A group that the user's OAuth token names.
+    /// Answer as if the user's OAuth token listed this group. Repeat the option for more groups.
     #[arg(long, value_name = "GROUP")]
     oauth_group: Vec<String>,
     #[command(flatten)]

@@ -14,7 +14,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// The command line of `ottla cluster wait`.
 #[derive(Debug, clap::Args)]
 pub struct Wait {
-    /// Number of brokers that must answer, at least.
+    /// Wait until at least this many brokers answer.
     #[arg(long, value_name = "COUNT", default_value_t = 1)]
     brokers: usize,
     #[command(flatten)]

@@ -31,9 +31,9 @@ const PORT_DEFAULT: u16 = 9092;
 pub enum SecurityCommand {
     /// Create a certificate authority (CA), a certificate and a configuration file for each broker, and a first user.
     ///
-    /// Brokers with these files accept only clients with TLS and a SCRAM password, and allow only what an ACL allows. The first
-    /// user is a super user with a random password. The command overwrites no file. Run it again with --add-broker or --renew to
-    /// make further certificates with the same CA.
+    /// With the generated configuration, brokers require TLS and a SCRAM password, and deny each operation that no ACL allows.
+    /// The first user is a super user with a random password. The command overwrites no file. Run it again with --add-broker or
+    /// --renew to create more certificates with the same CA.
     #[command(after_help = EXAMPLES)]
     Init(Init),
 }
@@ -48,11 +48,11 @@ pub struct Init {
     /// first one. Repeat the option for each broker. Without it, the cluster has three brokers on localhost.
     #[arg(long, value_name = "HOSTS", value_parser = Hosts::parse)]
     broker: Vec<Hosts>,
-    /// Port for clients; 9092 by default. Further brokers on the same host use the next ports. Each broker also uses the port 100
-    /// above for other brokers, and the port 200 above for metrics.
+    /// Port for clients; 9092 by default. Further brokers on the same host use the next ports. Each broker also listens on its
+    /// port plus 100 for other brokers, and on its port plus 200 for metrics.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// Folder in which each broker keeps its data, in a folder of its own; by default `data` in the folder of --dir.
+    /// Parent folder of the brokers' data folders (log.dirs). The default is the folder `data` inside --dir.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Name of the first user.
@@ -61,10 +61,11 @@ pub struct Init {
     /// Number of days for which the brokers' certificates are valid.
     #[arg(long, default_value_t = DAYS_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=3650))]
     days: u32,
-    /// Add the files of one more broker with these host names and IP addresses to the folder of an earlier run.
+    /// Create the certificate and configuration of one more broker, which has these host names and IP addresses. --dir must be
+    /// the folder that `ottla security init` created earlier.
     #[arg(long, value_name = "HOSTS", value_parser = Hosts::parse, conflicts_with_all = ["broker", "user"])]
     add_broker: Option<Hosts>,
-    /// Give each broker of an earlier run a new key and certificate. The command keeps the earlier ones as broker.pem.N.
+    /// Create a new key and certificate for each broker in --dir. The command keeps the old ones in files named broker.pem.N.
     #[arg(long, conflicts_with_all = ["broker", "user", "add_broker", "port", "data"])]
     renew: bool,
 }
