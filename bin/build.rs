@@ -1,6 +1,5 @@
-//! Embeds folders of files in the binary. Each folder becomes a table of paths and contents in `embedded.rs`.
-//!
-//! The book becomes such a table after `book/offline/render.rs` has rendered it.
+//! Embeds folders of files in the binary. Each folder becomes a table of paths and contents in `embedded.rs`. The build script
+//! embeds Ottla's manual (the book) in the same way, after `book/offline/render.rs` has rendered it as HTML and text.
 
 #[path = "book/offline/render.rs"]
 mod book;

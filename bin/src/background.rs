@@ -3,7 +3,7 @@
 //! The thread has a low priority, so the broker and its other threads get a processor at once when they need one. A busy machine
 //! still gives it about a tenth of a processor. So compaction makes progress, and compacted logs do not grow without end.
 //!
-//! The thread starts when it gets its first task. It does not know what the tasks do.
+//! The broker starts the background thread only when there is a first task for it.
 
 use futures_channel::oneshot;
 use rustix::process::{getpriority_process, setpriority_process};

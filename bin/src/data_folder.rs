@@ -1,7 +1,8 @@
 //! [`DataFolder`]: the identity, format version and lock of a data folder (`log.dirs`).
 //!
-//! The first broker that uses an empty data folder writes its identity into it. Any other broker refuses to start with this
-//! folder, because it would mix up the logs of two brokers. This file does not read the logs themselves.
+//! The first broker that uses an empty data folder writes its `cluster.id` and `node.id` into it. Any other broker refuses to
+//! start with this folder, because it would mix up the logs of two brokers. `DataFolder` does not read the partition logs in the
+//! folder.
 //!
 //! ```text
 //! <data folder>/identity.properties   format.version, cluster.id, node.id, directory.id; first.directory.id in a further folder

@@ -3,7 +3,8 @@
 //! `ottla dev` writes one `.properties` file per broker and runs `ottla serve` with each. When you kill a broker, it prints the
 //! command that restarts the broker, and does not restart it itself. When `ottla dev` ends, even by `kill -9`, its brokers stop.
 //!
-//! With `--plan`, it injects the faults of a plan (`dev/player.rs`), and restarts the brokers that the plan has ended.
+//! With `--plan`, `ottla dev` reads a text file of faults and their times, and injects these faults (`dev/player.rs`). It
+//! restarts the brokers that such a fault has stopped.
 
 mod effects;
 mod player;

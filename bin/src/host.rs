@@ -1,9 +1,9 @@
-//! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime. Each network thread
-//! has a clone, with the same clock.
+//! [`TokioHost`]: gives a broker its sockets, timers and tasks on a single-threaded tokio runtime. Each network thread has its
+//! own clone of the `TokioHost`, and all clones share one clock.
 //!
 //! Work that is not urgent, such as compaction, runs on a separate thread with low priority ([`Background`]).
 //!
-//! The host only moves bytes, and does not interpret them. It must run inside a [`tokio::task::LocalSet`].
+//! `TokioHost` sends and receives bytes, but does not parse them. It must run inside a [`tokio::task::LocalSet`].
 
 use crate::background::Background;
 use crate::disk::Folders;

@@ -1,7 +1,8 @@
 //! Turns the book into the files that the binary embeds: each page as HTML and as text, the pictures, and the list `pages.txt`.
 //!
-//! The build script runs this, so the binary has no Markdown parser and its build needs no mdBook. Screenshots would be too large:
-//! a page shows their descriptions instead. A link to a file of the repository becomes plain text.
+//! The build script renders the book, so the binary has no Markdown parser and its build needs no mdBook. Screenshots would make
+//! the binary too large, so the embedded pages show their descriptions instead. A link to a file of the repository becomes plain
+//! text.
 
 mod text;
 

@@ -1,4 +1,5 @@
-//! Writes a page as text for a terminal. The search of the HTML pages reads the same text, and finds its headings by their `#`.
+//! Renders a page of the book as plain text for a terminal. The search function of the book's HTML pages uses this text too, and
+//! recognises headings by their leading `#`.
 
 use pulldown_cmark::{Event, Tag, TagEnd};
 

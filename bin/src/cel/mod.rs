@@ -11,9 +11,9 @@
 //! A filter has at most [`TEXT_BYTES_MAX`] bytes and nests at most [`LEVELS_MAX`] levels deep, which bounds all recursion. Its
 //! evaluation has a budget of [`STEPS_MAX`] steps, and pays for each operation and allocation in advance.
 //!
-//! Filters have no access to topics or clocks. They follow the language definition in google/cel-spec. The book's page on
-//! searching lists where Ottla differs from it, and `core/decisions/2026-12-26-filters-have-a-budget.md` says why this is not a
-//! library.
+//! A record filter can't read topics or the clock. Its language follows the CEL definition in google/cel-spec, and
+//! `bin/book/src/search.md` lists where Ottla differs. `core/decisions/2026-12-26-filters-have-a-budget.md` says why Ottla
+//! implements CEL itself instead of using a library.
 
 mod evaluation;
 mod functions;

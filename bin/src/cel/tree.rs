@@ -1,6 +1,7 @@
 //! [`Expression`]: the tree of a filter.
 //!
-//! A chain such as `a + b + c` or `a.b.c` is one node with a list. So only brackets, signs and conditions make the tree deeper.
+//! A chain such as `a + b + c` or `a.b.c` is one node with a list of its parts. So a long chain does not make the tree deeper.
+//! Only brackets, the unary operators `!` and `-`, and `a ? b : c` do.
 
 use super::functions::{Function, Pattern};
 use super::operators::Operator;

@@ -1,6 +1,5 @@
-//! `ottla config check` and `ottla config print`: show the configuration with which a broker would start, and its errors.
-//!
-//! Both commands read the same sources as `ottla serve`: the file, the environment and `--set`.
+//! `ottla config check` and `ottla config print`: show the configuration with which a broker would start, and its errors. Both
+//! commands read the same sources as `ottla serve`: the configuration file, the environment and `--set`.
 
 use super::output::{Cell, Format, Report, Section};
 use super::{Failed, Print};

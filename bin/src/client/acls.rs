@@ -1,4 +1,5 @@
-//! Sends the requests that list, create and delete ACLs, and asks a broker for its decision about an operation.
+//! Sends the requests that list, create and delete ACLs. It can also ask a broker whether the ACLs allow a user to do an
+//! operation.
 
 use super::access::word;
 use super::{Client, Failure, Target};

@@ -1,7 +1,7 @@
 //! [`Mistake`]: a reason why TLS or a login fails, and its remedy. Every tool prints these messages, and `ottla doctor` shows
 //! them in a table.
 //!
-//! A retry can't fix such a mistake in TLS or login settings. No message contains a password or a token.
+//! A retry can't fix wrong TLS or login settings. The error messages about them never contain a password or a token.
 
 use crate::configuration::Address;
 use crate::datetime;

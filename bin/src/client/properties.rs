@@ -1,4 +1,5 @@
-//! [`ClientFile`]: the properties file of `--command-config`, and the text of such files for other users.
+//! [`ClientFile`]: reads the client properties file that `--command-config` names. It can also generate the text of such a file
+//! for another SCRAM user of the same cluster.
 
 use super::Security;
 use crate::configuration::{parse_pairs, property};

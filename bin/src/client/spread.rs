@@ -1,6 +1,6 @@
 //! Waits until all brokers know of a change of ACLs, users, quotas or tokens, because the user's next command may ask any broker.
-//!
-//! A broker learns of a change a little later than the controller. The change holds even if a broker does not confirm it in time.
+//! Brokers learn of a change a little later than the controller. The wait has a time limit, and the change stays valid if that
+//! limit passes.
 
 use super::{Client, Failure, Target};
 use std::time::{Duration, Instant};

@@ -1,8 +1,8 @@
 //! [`Tunnel`]: lets the web console, which runs inside a broker, use a [`Client`] to reach all brokers without going through
 //! their listeners.
 //!
-//! Through a tunnel, the client addresses a broker by a name such as `broker 2`, not by host and port. A request that any broker
-//! can answer goes to the broker in which the console runs.
+//! When the console's Kafka client uses a `Tunnel`, it addresses a broker by a name such as `broker 2`, not by host and port. A
+//! request that any broker can answer goes to the broker in which the console runs.
 
 use super::{Client, Failure, Security};
 use std::fmt::Debug;

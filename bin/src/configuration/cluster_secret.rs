@@ -1,4 +1,5 @@
-//! Reads the secret of the cluster from `ottla.cluster.secret` or from the file in `ottla.cluster.secret.file`.
+//! Reads the shared secret with which brokers prove to each other that they belong to the cluster. It comes from
+//! `ottla.cluster.secret`, or from the file that `ottla.cluster.secret.file` names.
 
 use super::layers::Counting;
 use super::own::{SECRET, SECRET_FILE};

@@ -1,7 +1,6 @@
 //! [`FirstUser`]: a SCRAM user that a new cluster has from the start. Its text form is
-//! `NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY`, with the last three parts in base64.
-//!
-//! The setting `ottla.scram.first.users` and the file `first-users` have one such line for each user.
+//! `NAME:MECHANISM:ITERATIONS:SALT:STORED_KEY:SERVER_KEY`, with the last three parts in base64. The setting
+//! `ottla.scram.first.users` and the file `first-users` list their users in this form.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

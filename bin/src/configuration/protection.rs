@@ -1,7 +1,8 @@
-//! Refuses a configuration that protects the listeners for clients, but leaves the port between the brokers unprotected.
+//! Refuses a configuration that asks for TLS between brokers, client authentication or ACLs, but leaves the listener for
+//! replication unprotected.
 //!
-//! Kafka replicates through the inter-broker listener. Ottla replicates through the CONTROLLER listener, and a broker that connects there
-//! needs no ACL.
+//! Kafka replicates through the inter-broker listener, but Ottla replicates through the CONTROLLER listener. ACLs do not apply to
+//! a broker that connects there. So if that listener is unprotected, any program can pose as a broker and read all data.
 
 use super::own::SECRET_FILE;
 use super::sasl::listeners;

@@ -1,7 +1,8 @@
 //! [`ProtocolMap`]: the protocols that `listener.security.protocol.map` gives to listeners.
 //!
-//! Kafka refuses a listener without a protocol. Ottla makes it PLAINTEXT, but only if nothing in the configuration asks for security.
-//! So a typing error can't open a port.
+//! Kafka refuses a listener that has no protocol in `listener.security.protocol.map`. Ottla uses PLAINTEXT for such a listener,
+//! but refuses it too if any setting asks for TLS or SASL. So a misspelt listener name can't open an unprotected port on a
+//! secured broker.
 
 use super::Protocol;
 use super::address::Listener;

@@ -1,4 +1,5 @@
-//! [`SaslSettings`]: how the clients of one listener log in, and [`reception`] for all listeners of a broker.
+//! [`SaslSettings`]: the SASL settings of one listener. The function [`reception`] builds the settings for logins and new
+//! connections on all listeners of a broker.
 //!
 //! The broker looks for a setting of a SASL mechanism under three names, in this order: `listener.name.NAME.MECHANISM.KEY`,
 //! `listener.name.NAME.KEY`, and `KEY`.

@@ -1,8 +1,8 @@
 //! Reads settings from TOML. Kafka's dotted names are quoted keys or nested tables.
 //!
-//! A TOML array becomes a list with commas, as in Kafka. One setting's name may be the beginning of another's, such as `log.dir`
-//! and `log.dir.failure.timeout.ms`. TOML can't use that name as a value and as a table at once, so the file must quote one of
-//! the two.
+//! A TOML array becomes a comma-separated list, as in Kafka. One setting's name may be the beginning of another's, such as
+//! `log.dir` and `log.dir.failure.timeout.ms`. In TOML, `log.dir` can't be both a value and a table. So a file with both settings
+//! must quote one name: `"log.dir" = …`.
 
 use super::java_properties::Line;
 use toml::de::{DeTable, DeValue};

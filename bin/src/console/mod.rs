@@ -1,4 +1,5 @@
-//! The handlers of the console's API, one file for each resource. The page is in `bin/console/`.
+//! The handlers of the web console's HTTP API, one file for each resource. The console's HTML, CSS and JavaScript are in
+//! `bin/console/`.
 //!
 //! A handler has no direct access to the broker's state. It acts as a Kafka client with the principal of the console's user. So
 //! the broker applies the same ACLs, quotas and audit log as for any other client.

@@ -1,8 +1,8 @@
 //! [`Nodes`]: all registered brokers, and whether each answers right now.
 //!
-//! The controller fences a dead broker only after `broker.session.timeout.ms`. So this broker asks each one for its [`report`].
-//! Every user may see which brokers are up, because the health pages show that without a login. The brokers' metrics need
-//! DESCRIBE on the cluster.
+//! The controller fences a dead broker only after `broker.session.timeout.ms`. To notice a failure sooner, the console asks each
+//! broker directly for its state and metrics ([`report`]). Every user may see which brokers are up, because the health pages show
+//! that without a login. A user needs DESCRIBE on the cluster to see the metrics.
 
 use super::survey::operations;
 use crate::client::{Target, TopicPartition};

@@ -1,8 +1,8 @@
-//! [`Outlook`]: the slowly changing part of the console's overview page, and the advice that follows from it. Collecting it takes
-//! several requests.
+//! [`Outlook`]: the slowly changing data of the console's overview page, such as disk space and the number of groups. It includes
+//! the console's advice to the operator. Collecting this data takes several Kafka requests.
 //!
-//! The browser asks for the overview twice a second. So the broker caches the slowly changing part for each user, and renews it
-//! after [`FRESH`].
+//! The browser asks for the console's overview page twice a second. So the broker caches the slowly changing data of that page
+//! for each user, and collects it again when it is older than [`FRESH`].
 
 use super::health::counted;
 use super::nodes::Nodes;

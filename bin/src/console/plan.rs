@@ -2,8 +2,8 @@
 //! run).
 //!
 //! The generated plan (an input file for the simulator) has as many brokers as the real cluster. It lists the faults that explain
-//! the cluster's events (`plan_faults`), but no topic, client or record. The console shortens long times without a change,
-//! because the simulator must run each second of them.
+//! the cluster's events (`plan_faults`), but no topic, client or record. The console shortens long periods in which no fault
+//! begins or ends, because the simulator would have to run each second of them.
 
 use super::events;
 use super::plan_faults::{self, KINDS, Seen};

@@ -1,7 +1,8 @@
 //! Infers faults, such as crashes and network cuts, from the events of a real cluster, so that the simulator can replay them.
 //!
-//! A cluster's events show only the symptoms of a fault. So this module treats each broker crash as a power cut, which is the
-//! worse case. It treats a lost connection between two brokers as a network cut, unless one of them was down or paused meanwhile.
+//! A cluster's events show that a broker crashed, but not whether it lost unflushed data. So the console assumes the worse case,
+//! a power cut, for each crash. It treats a lost connection between two brokers as a network cut, unless one of them was down or
+//! paused meanwhile.
 
 use ottla_net::limits::PEER_SILENCE_MS_MAX;
 use ottla_plan::{CrashKind, FaultKind};

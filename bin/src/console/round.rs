@@ -1,7 +1,7 @@
 //! [`Round`]: asks several brokers for the data of one response of the console, and goes on without the brokers that fail.
 //!
-//! The console does not retry these requests. It waits for a silent broker once, and then skips that broker for the rest of the
-//! response.
+//! While the console collects the data for one HTTP response, it waits only a short time for each broker. If a broker does not
+//! answer in time, the console skips that broker for the rest of that response.
 
 use crate::client::{Client, Failure, Place, Target, TopicPartition};
 use ottla_core::limits::PARTITIONS_PER_REQUEST_MAX;

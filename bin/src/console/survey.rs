@@ -1,6 +1,7 @@
 //! [`Survey`]: the topics that the caller may describe, with the leaders and replicas of their partitions.
 //!
-//! This list of topics comes from this broker's metadata alone, so a dead broker can't delay it.
+//! The console lists the topics from the metadata of the broker in which it runs. So another broker that is dead can't delay the
+//! list.
 
 use super::health::{Level, Troubles};
 use crate::client::{Client, Failure, Target, TopicPartition};

@@ -1,7 +1,7 @@
 //! [`Layout`]: turns the records of Kafka's internal topics into JSON, with the names of Kafka's fields in snake case.
 //!
-//! The console decodes these records with the same code as the group and transaction coordinators. Source:
-//! `core/protocol/layouts/records.txt`.
+//! The console decodes the records of `__consumer_offsets` and `__transaction_state` with the same code as the group and
+//! transaction coordinators. `core/protocol/layouts/records.txt` lists their fields.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

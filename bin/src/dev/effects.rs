@@ -1,8 +1,8 @@
 //! Turns one fault of a plan (a text file that lists faults and their times) into its [`Effect`] on each broker process.
 //! `ottla dev` runs these processes as a local cluster.
 //!
-//! This module does not know the time, or which broker is a leader. A fault that names one client hits all clients, because the
-//! local cluster of `ottla dev` can't tell clients apart.
+//! The caller decides when to inject a fault, and which broker is meant if the fault names a leader. A fault that names one
+//! client hits all clients, because the local cluster of `ottla dev` can't tell clients apart.
 
 use crate::trouble::{Link, Trouble};
 use ottla_plan::{End, FaultKind};

@@ -1,12 +1,13 @@
 //! [`FoundDisk`]: fsyncs the files of a data folder at startup, and reads them for log recovery.
 //!
-//! When an fsync fails, Linux marks the pages that it could not write as clean. Reads return them, the next fsync succeeds without writing them,
-//! and a power cut loses them. So an fsync at a start proves nothing about the content of files, and recovery reads some of it past the page cache.
-//! Names and lengths are safe: a file system that can't write its journal becomes read-only until it is mounted again.
+//! When an fsync fails, Linux marks the unwritten pages as clean. Reads still return these pages, the next fsync succeeds without
+//! writing them, and a power cut loses them. So a successful fsync at startup does not prove that a file's content is on disk.
+//! Log recovery therefore bypasses the page cache for some reads. It can trust file names and lengths: a file system that can't
+//! write its journal becomes read-only until it is mounted again.
 //!
-//! Some kernels answer EIO for the blocks that they could not write, until the volume is mounted again (seen with ext4 on Linux
-//! 7.3). A bad sector under acknowledged records gives the same error. So the broker does not take such blocks for an incomplete
-//! write at the end of the log: it refuses to start.
+//! After a failed write, some kernels return EIO for reads of the unwritten blocks, until the volume is mounted again (seen with
+//! ext4 on Linux 7.3). A bad sector under acknowledged records gives the same error. So if log recovery gets EIO, the broker
+//! refuses to start. Truncating the log there, as after an incomplete write, could lose acknowledged records.
 
 use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
 use bytes::Bytes;

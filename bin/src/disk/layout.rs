@@ -1,7 +1,7 @@
 //! [`Layout`]: the paths of a data folder. Maps each [`FileName`] to its path and back.
 //!
-//! The layout knows the names of files, not their content, and ignores files with unknown names. The folder of a log may be in
-//! any data folder of `log.dirs` (see `links`).
+//! `Layout` handles only the names of files, never their content, and ignores files with unknown names. The folder of a log may
+//! be in any data folder of `log.dirs`; `links.rs` records in which one.
 //!
 //! ```text
 //! <data folder>/meta/<n, 10 digits>.meta

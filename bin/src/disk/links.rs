@@ -1,8 +1,9 @@
 //! [`Links`]: symbolic links in the first data folder. They record which of the other data folders holds each log.
 //!
-//! The symbolic link decides where a log is. Any other folder with the log's name is left over from a move. So one rename of the
-//! link moves a log. The links also tell a starting broker which logs are in a data folder that it can't read. A log is lost if
-//! its data folder has no entry in the directory `folders`.
+//! For a log outside the first data folder, a symbolic link in the first one says where the log is. Any other directory with the
+//! log's name is left over from a move. So the broker completes a move atomically, by replacing the link. The links also tell a
+//! starting broker which logs are in a data folder that it can't read. The broker treats a log as lost if the directory `folders`
+//! no longer has a link to the log's data folder.
 //!
 //! ```text
 //! <first folder>/folders/<directory.id>  ->  path of a further folder

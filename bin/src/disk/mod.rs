@@ -1,14 +1,16 @@
 //! [`FileDisk`]: performs the broker's disk operations in one data folder on a real file system. [`Folders`] has one for each
 //! folder of `log.dirs`.
 //!
-//! The disk knows the names of files, not their content. Its guarantees are those of [`ottla_core::disk`]. An append writes to
-//! the page cache on the caller's thread, which takes microseconds. Other threads wait for the device: some do the fsyncs, and a
-//! small pool reads, creates and deletes. The caller waits only if more files need an fsync than may be open.
-//! - The disk performs and reports appends to one file in the order of issue.
+//! `FileDisk` does not interpret the content of files. It gives the guarantees that [`ottla_core::disk`] lists. An append writes
+//! to the page cache on the caller's thread, which takes microseconds. Other threads wait for the device: some do the fsyncs, and
+//! a small pool reads, creates and deletes files. An append blocks its caller only while `handles_max` files already wait for an
+//! fsync.
+//! - `FileDisk` performs and reports the appends to one file in the order in which the broker issued them.
 //! - It reports the first failure once. After that it performs and reports nothing.
-//! - In the first data folder, a full volume does not count as a failure. The disk truncates the incomplete append, and retries
+//! - In the first data folder, a full volume does not count as a failure. `FileDisk` truncates the incomplete append, and retries
 //!   it and all later ones when there is space.
-//! - It keeps at most `handles_max` files open, plus as many that wait for an fsync, plus one or two per thread.
+//! - It caches at most `handles_max` open files. Up to `handles_max` more are open while they wait for an fsync, and each thread
+//!   may have one or two open.
 
 mod flush;
 mod folders;

@@ -1,4 +1,4 @@
-//! Keeps a replica's records out of the page cache while the broker moves the replica.
+//! Keeps old records out of the page cache while a broker copies them to a new replica, for example in a partition reassignment.
 //!
 //! Moving a replica reads and writes gigabytes once. In the page cache they would displace the recent records of other
 //! partitions, and the search for free pages would delay producers. The broker only gives the kernel hints, which have no effect

@@ -1,9 +1,9 @@
 //! [`Journal`]: numbers the events of this broker, keeps the newest in memory, and lets a thread write them to files of bounded
 //! size ([`Ring`]).
 //!
-//! The events in memory are also the queue of the thread that writes them to the file. So the console can show that the disk is
-//! full or hangs, although the file can't take that event. The thread retries an event until newer ones push it out of memory.
-//! Then a separate event counts the lost ones.
+//! A thread copies the broker's events from memory to the event files. The console reads the newest events from memory, so it can
+//! show them even while the disk is full or hangs. The thread retries a failed write until newer events push the event out of
+//! memory. When writes succeed again, it adds an event that says how many were lost.
 //!
 //! Invariants: at most [`LINES_MAX`] events are in memory, and their numbers ascend, also across restarts.
 

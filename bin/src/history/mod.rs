@@ -2,8 +2,8 @@
 //! memory.
 //!
 //! The broker does not store its events and metrics in a topic, because they matter most when no topic can be written. The
-//! broker's main loop never waits for them. This module knows nothing of other brokers or ACLs: `console/` merges and filters the
-//! data.
+//! broker's main loop never waits until they are stored. This module knows nothing of other brokers or ACLs: `console/` merges
+//! and filters the data.
 
 mod figures;
 mod journal;

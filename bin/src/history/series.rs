@@ -3,7 +3,7 @@
 //!
 //! If the broker's main loop does not answer within a second, that second has no sample.
 //!
-//! Invariant: the series has at most [`SECONDS_MAX`] samples.
+//! Invariant: the broker keeps at most [`SECONDS_MAX`] samples of its metrics, one for each second of the last hour.
 
 use super::figures::{Combine, FIGURES, Reading};
 use crate::datetime::now_ms;

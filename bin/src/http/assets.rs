@@ -1,4 +1,5 @@
-//! [`Assets`]: serves the files of a page, from the program or from a folder.
+//! [`Assets`]: serves the static files of a web page, such as the console. The files are embedded in the binary, or come from a
+//! folder.
 //!
 //! The server compresses an embedded file at the first request for it, so that the broker's start takes no longer. A browser
 //! revalidates each file every time, and gets the status 304 while its ETag matches.

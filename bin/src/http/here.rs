@@ -1,6 +1,5 @@
-//! [`Here`]: the facts about its own broker that an HTTP handler can read directly, without a Kafka request.
-//!
-//! This file checks no ACLs. So a handler must call [`super::Call::require`] before it uses these facts.
+//! [`Here`]: the facts about its own broker that an HTTP handler can read directly, without a Kafka request. No ACL protects
+//! these reads, so the handler must first check the user's permission with [`super::Call::require`].
 
 use super::limits::LOOK_MAX;
 use crate::history::History;

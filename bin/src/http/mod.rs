@@ -1,10 +1,11 @@
-//! The broker's one HTTP server, and everything that stands between a request and a handler.
+//! The broker's HTTP server, with the code that checks a request, authenticates its user and routes it to a handler.
 //!
 //! The [`Server`] accepts a request to the console on its own thread. The [`Front`] checks its origin and its login, and finds
 //! its [`Route`]. The handler runs on a pool of threads with a [`Call`], and reaches the brokers as a Kafka client through the
 //! [`Gateway`]. It returns a [`Reply`] or a [`Refusal`].
 //!
-//! This folder does not know topics or groups: the handlers are in `console/`. All bounds are in [`limits`].
+//! The code in `http/` has nothing about topics or groups: the handlers for them are in `console/`. The HTTP server's limits are
+//! in [`limits`].
 
 mod assets;
 mod body;

@@ -1,6 +1,7 @@
 //! Keeps the pages of other sites away from the console: the check of `Host` against DNS rebinding, and the rules against CSRF.
 //!
-//! A page of another site can send `X-Ottla` only after a CORS preflight, which the server never allows.
+//! The console refuses a request that changes something unless it has the header `X-Ottla: 1`. A browser lets another site's page
+//! send this header only after a CORS preflight request, which the console never approves.
 
 use super::Refusal;
 use crate::configuration::{Address, CONSOLE_HOSTS, NodeConfiguration};

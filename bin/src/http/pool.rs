@@ -1,4 +1,5 @@
-//! [`Pool`]: runs blocking work beside the HTTP thread, with a bound.
+//! [`Pool`]: runs blocking jobs on other threads, so that they do not block the HTTP server's thread. It limits how many jobs run
+//! at once.
 //!
 //! The async runtime starts the pool's threads on demand, and ends idle ones. A job counts against the pool's limit until it
 //! returns, even if its client has disconnected.

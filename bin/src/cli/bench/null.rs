@@ -1,7 +1,8 @@
 //! `ottla bench null`: a server that acknowledges produce requests without a partition log. It shows the highest throughput that
 //! this machine allows.
 //!
-//! It has one blocking thread per connection and trusts its input, so it listens on loopback only.
+//! The server of `ottla bench null` does not defend itself against bad requests, and starts a thread for each connection. So it
+//! listens on loopback only.
 
 use super::super::output::{Format, Report, Section};
 use super::super::{Failed, Print, print};

@@ -1,7 +1,8 @@
 //! [`knock`]: connects to an address and detects its protocol: Kafka, TLS, HTTP, another one, or none.
 //!
-//! The check sends an ApiVersions request, which every Kafka broker answers before authentication, and checks the first bytes of
-//! the answer. If none arrive, it sends a TLS ClientHello on a second connection.
+//! To detect the protocol of a port, `ottla doctor` sends an ApiVersions request, which every Kafka broker answers before
+//! authentication. It then looks at the first bytes of the response. If none arrive, it sends a TLS ClientHello on a second
+//! connection.
 
 use super::trouble::Trouble;
 use crate::client::Security;

@@ -1,8 +1,9 @@
 //! Verifies the archives (the compacted part) of a log, and compares them between replicas.
 //!
-//! In the compacted part of a log, offsets must ascend (gaps are allowed) and end before the first uncompacted segment. Every
-//! batch must have the right CRC. Replicas that have compacted up to the same point must have the same batches. Each replica
-//! compacts at its own pace, so the tool does not compare the results of different compactions.
+//! `ottla log verify` checks that the offsets in the compacted part of a log ascend and end before the first uncompacted segment.
+//! Gaps are allowed. Every batch must have the right CRC. Replicas that have compacted up to the same point must have the same
+//! batches. Each replica compacts at its own pace, so the tool does not compare replicas that have compacted up to different
+//! points.
 
 use super::segments::{Batch, LogFiles, SegmentReader};
 use ottla_core::ids::{Index, Offset};

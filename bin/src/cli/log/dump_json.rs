@@ -1,9 +1,9 @@
 //! `ottla log dump --output json`: prints each batch or record as a JSON object on its own line.
 //!
 //! All JSON lines of one type have the same fields, and a field without a value is `null`. In a line with `"type":"batch"`, the
-//! field `kind` is `records`, or it names one of Ottla's own batches. Such a batch has no offset: its `offset_last` is `null`,
-//! and its `offset_first` is the offset of the next record. The dump never shortens keys and values. It replaces bytes that are
-//! not UTF-8, but the sizes count the original bytes.
+//! field `kind` is `records`, or `no-op`, `membership` or `command` for Ottla's internal batches, which clients never see. An
+//! internal batch has no offset: its `offset_last` is `null`, and its `offset_first` is the offset of the next record. The dump
+//! never shortens keys and values. It replaces bytes that are not UTF-8, but the sizes count the original bytes.
 
 use super::dump::{marker, private_kind, timestamp};
 use super::segments::Batch;

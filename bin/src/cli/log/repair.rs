@@ -1,5 +1,5 @@
-//! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is impossibly high. Such a term does not come from
-//! elections: another program sent it to the broker.
+//! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is higher than elections could ever make it. Earlier
+//! releases of Ottla stored such a term if a program that posed as a broker sent it.
 //!
 //! The repair works on the data folders of stopped brokers. `core/src/raft/term_repair.rs` chooses the new terms, and this file
 //! reads and writes the files.

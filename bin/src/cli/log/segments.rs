@@ -1,14 +1,16 @@
 //! Finds the segment files of a data folder by name, and reads them batch by batch.
 //!
 //! A segment file has the path `<label>.<log_id>/<base offset, 20 digits>.<base index, 16 hex digits>.log` (see
-//! `ottla_core::disk`). The base index is the position of its first batch in Raft's log. The reader also accepts Kafka's name,
-//! `<base offset>.log`, which has no such index. It keeps one batch per open log in memory.
+//! `ottla_core::disk`). The base index is the position of the segment's first batch in the partition's Raft log. The reader also
+//! accepts Kafka's name, `<base offset>.log`, which has no such index. The reader keeps one batch per open log in memory.
 //!
-//! Compaction writes files named `<base offset>.<index of the Compact entry>.archive.log`. The Compact entry is the leader's
-//! order to compact. While a broker compacts, the log's folder has the files of two compactions. The newer files count as soon as
-//! the remaining segments begin where that compaction ended.
+//! Compaction writes the records that it keeps to files named `<base offset>.<index of the Compact entry>.archive.log`. The
+//! Compact entry is the entry in the Raft log with which the leader starts a compaction. While a broker compacts, the log's
+//! folder also has the files of the previous compaction. The reader uses the newer files only after the broker has deleted the
+//! segments that they replace.
 //!
-//! The reader does not check that each segment continues the one before it. Its callers do that.
+//! The segment reader does not check that each segment starts at the offset where the previous one ended. Its callers, such as
+//! `ottla log verify`, do that.
 
 use crate::disk::Links;
 use ottla_core::ids::{Index, LogId, Offset};

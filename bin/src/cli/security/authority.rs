@@ -1,7 +1,8 @@
 //! [`Authority`]: a cluster's own certificate authority (CA), which signs the certificates of brokers.
 //!
 //! All keys that this CA makes are ECDSA P-256, which every client supports. The certificates have the extensions that OpenSSL's
-//! strict mode demands (RFC 5280, section 4.2). The CA's name follows from its key, so the key alone is enough to sign again.
+//! strict mode demands (RFC 5280, section 4.2). The CA derives its name from its key. So it needs only its key, not its
+//! certificate, to sign further certificates later.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -8,7 +8,8 @@
 //! broker-N/hosts        the names in its certificate, for a renewal
 //! ```
 //!
-//! No method overwrites a file. Only the owner may read a file with a secret.
+//! `ottla security init` never destroys an existing file: `--renew` keeps each replaced certificate as `broker.pem.N`. Only its
+//! owner may read a file that contains a secret.
 
 use super::authority::Authority;
 use crate::client::scram_login;

@@ -1,6 +1,5 @@
-//! `ottla security init`: makes the keys, certificates and properties files of a cluster with TLS, users and ACLs.
-//!
-//! The command only writes files. It asks no cluster and starts no broker.
+//! `ottla security init`: makes the keys, certificates and properties files of a cluster with TLS, users and ACLs. The command
+//! only writes files: it does not connect to a cluster or start a broker.
 
 mod authority;
 mod folder;

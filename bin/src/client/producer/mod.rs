@@ -1,8 +1,8 @@
 //! [`Producer`]: writes records to the partitions of a topic.
 //!
-//! It collects one batch per partition until a batch is full or the caller flushes. Then it sends all batches to the leaders and waits for
-//! the acknowledgements. With acks=all it is idempotent (KIP-98): batches carry a producer id and sequence numbers, so that the broker
-//! recognises a batch that arrives a second time.
+//! The producer collects one batch per partition until a batch is full or the caller flushes. Then it sends all batches to the
+//! leaders and waits for the acknowledgements. With acks=all it is idempotent (KIP-98): batches carry a producer id and sequence
+//! numbers, so that the broker recognises a batch that arrives a second time.
 
 mod partitioner;
 mod transaction;

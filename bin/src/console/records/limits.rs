@@ -1,7 +1,8 @@
 //! The limits of the console's message viewer.
 //!
-//! One search needs at most this much memory: one fetched batch, [`DECOMPRESSED_BYTES_MAX`], [`HELD_BYTES_MAX`],
-//! [`WINDOW_HIT_BYTES_MAX`], and two copies of one record.
+//! One search keeps at most these in memory: one fetched batch, its decompressed records ([`DECOMPRESSED_BYTES_MAX`]), and two
+//! copies of one record. It also keeps the matches of one read ([`WINDOW_HIT_BYTES_MAX`]), and the matches that wait to be merged
+//! with other partitions ([`HELD_BYTES_MAX`]).
 
 use std::time::Duration;
 

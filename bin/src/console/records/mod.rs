@@ -3,15 +3,15 @@
 //! | file | what |
 //! |---|---|
 //! | `query` | the parameters of a search |
-//! | `plan` | turns them into a range of offsets for each partition |
+//! | `plan` | turns the parameters into a range of offsets for each partition |
 //! | `search` | merges the partitions by time, and follows new records |
-//! | `cursor` | reads one partition forwards, or backwards in windows |
+//! | `cursor` | reads one partition forwards, or backwards in ranges of offsets |
 //! | `source` | fetches from the nearest replica |
 //! | `scan`, `sieve`, `hit` | walks through batches, applies the filters, keeps the matches |
-//! | `events`, `export` | the two forms of output |
+//! | `events`, `export` | send the results as server-sent events, or as a file |
 //! | `write` | produces records |
-//! | `pace` | rests while producers write |
-//! | `limits` | all bounds |
+//! | `pace` | slows a search down while producers write |
+//! | `limits` | the limits on a search's memory and time |
 //!
 //! A search is a Kafka consumer without a group. It runs with a low priority, on the thread that streams its results to the
 //! browser.

@@ -1,7 +1,8 @@
 //! Turns the parameters of a record search into a range of offsets for each partition. Like any consumer, it finds the offset for
 //! a time with ListOffsets.
 //!
-//! This step runs before the HTTP response begins, so that an unknown topic or a missing ACL still gets the right HTTP status.
+//! The console finds a search's offset ranges before it begins the HTTP response. So an unknown topic or a missing ACL still gets
+//! the right HTTP status.
 
 use super::output::Progress;
 use super::query::{Order, Place, Query};

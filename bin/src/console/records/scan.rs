@@ -1,7 +1,8 @@
 //! [`Scan`]: walks through fetched batches, gives each record to the filters, and keeps the matches in a [`Catch`].
 //!
-//! After each [`WORK_BETWEEN_LOOKS`] of work, the scan checks the clock, and whether the browser is still connected. So a search
-//! stops soon, however costly its filter is.
+//! A search counts the records that it reads and the steps that its filter takes. After every [`WORK_BETWEEN_LOOKS`] of them, it
+//! checks the clock, and whether the browser is still connected. So even a search with a costly filter stops soon after the
+//! browser disconnects.
 
 use super::hit::{Hit, take_record};
 use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX};

@@ -1,8 +1,8 @@
 //! Produces the records in the body of an HTTP request to the console. The body is one JSON object, or one on each line, as in an
 //! exported file.
 //!
-//! The handler checks all records before it sends the first. The producer is idempotent and waits for acks=all, but has no
-//! transaction.
+//! The console validates all records of an HTTP request before it produces the first one. It produces them idempotently with
+//! acks=all, but without a transaction. So after a failure, the topic may have only some of them.
 
 use super::limits::ANSWER_MAX;
 use super::plan::no_partition;

@@ -1,7 +1,8 @@
 //! Copies the files of a log to another data folder. It copies in several passes, because the broker keeps writing to the log.
 //!
-//! The copy does not look at the content of files. Files only grow, so each pass copies only the new bytes. The exception is a
-//! file that the caller lists as stale: the pass copies it again.
+//! A log's files normally only grow, so each pass of the copy adds only their new bytes, without comparing content. If the broker
+//! has truncated or replaced a file since the previous pass, the caller marks it as stale. The pass then copies that whole file
+//! again.
 
 use crate::disk::layout::entries;
 use crate::disk::room::volume_of;

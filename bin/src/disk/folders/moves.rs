@@ -1,13 +1,16 @@
-//! Moves logs between the data folders of a broker, one at a time. The rest of the broker sees only that some disk operations
-//! take longer.
+//! Moves logs between the data folders of a broker, one at a time. The broker keeps using a log while it moves; some disk
+//! operations only take longer.
 //!
-//! 1. A thread copies the log to `<new folder>/future/<name>/files`, in passes, until little is missing.
-//! 2. The broker holds the log's operations back, and waits for the open ones.
-//! 3. The thread copies the rest, gives the copy its final name, and changes the link. That is the moment of the move.
-//! 4. The held operations go to the new folder. The thread deletes the old files in `<old folder>/ottla-trash`.
+//! The broker moves a log to another data folder in four steps:
+//! 1. A thread copies the log to `<new folder>/future/<name>/files`, in passes, until the copy has almost caught up.
+//! 2. The broker queues new disk operations of the log, and waits until the running ones complete.
+//! 3. The thread copies the rest, gives the copy its final name, and updates the symbolic link that says where the log is. From
+//!    then on, the log is in the new folder.
+//! 4. The broker runs the queued operations in the new folder. The thread deletes the old files in `<old folder>/ottla-trash`.
 //!
-//! If the broker finds an unfinished copy in `future` at startup, it begins that move again. It also deletes each folder of a log
-//! whose symbolic link points elsewhere, unless it can't read the linked folder.
+//! If the broker finds an unfinished copy of a log in the directory `future` at startup, it begins that move again. It also
+//! deletes old copies that finished moves have left behind. If the log's current data folder is offline, the broker renames such
+//! a copy instead, because it may be the last one.
 //!
 //! The behaviour follows KIP-113.
 

@@ -1,8 +1,8 @@
 //! [`Dialler`]: gives an HTTP handler of the console a blocking connection to any broker.
 //!
-//! The handler always gets one end of a socket pair. If the handler talks to its own broker, that broker takes the other end as a
-//! client connection. For another broker, the HTTP thread connects to that broker's gateway and copies the bytes. So the main
-//! loop of this broker never carries them.
+//! An HTTP handler always reaches a broker through one end of a local socket pair. For the broker in which the console runs, that
+//! broker accepts the other end as a client connection. For another broker, the HTTP server's thread connects to that broker and
+//! relays the bytes. So the local broker's main loop never handles the console's traffic to other brokers.
 
 use crate::client::Tunnel;
 use crate::host::TokioHost;

@@ -1,8 +1,9 @@
 //! [`Gateway`]: connects the console's HTTP handlers to every broker, as Kafka clients with the principal and address of the
 //! logged-in user. It keeps no password.
 //!
-//! The gateway also sends the console's queries to other brokers ([`Call::ask_brokers`]). It answers the queries of other
-//! brokers, even if this broker's console is off. The protocol between the brokers is in `net/src/peer/gateway.rs`.
+//! The console also asks other brokers for data that no Kafka request returns, such as their events ([`Call::ask_brokers`]). The
+//! gateway sends these queries. It also answers those of other brokers, even if this broker's console is off. The protocol
+//! between the brokers is in `net/src/peer/gateway.rs`.
 
 mod dialler;
 mod questions;

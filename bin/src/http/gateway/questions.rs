@@ -1,8 +1,9 @@
-//! [`Questions`]: the connections over which the console queries other brokers for one user ([`crate::http::Call::ask_brokers`]).
+//! [`Questions`]: the connections over which the console asks other brokers for data, such as their events, on behalf of one
+//! logged-in user ([`crate::http::Call::ask_brokers`]).
 //!
-//! A question to another broker is the path and the query string of an HTTP route. The answer is `+` followed by JSON, or `-`
-//! followed by an error message. Both use the framing of messages between brokers. The handler sends its question to all brokers
-//! before it reads an answer, so that they work in parallel.
+//! The console queries another broker by sending it the path and the query string of an HTTP route. The answer is `+` followed by
+//! JSON, or `-` followed by an error message. Query and answer are framed like other messages between brokers. The console sends
+//! a query to all brokers before it reads the first answer, so that they work in parallel.
 
 use super::dialler::{Dialler, Opening};
 use crate::client::is_idle;
