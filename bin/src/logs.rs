@@ -1,10 +1,10 @@
 //! [`Logs`]: writes the broker's log lines to stderr, as plain text or JSON.
 //!
-//! The broker formats a line at the time of its event. A separate thread writes it, so that a slow reader of stderr never delays
-//! the broker.
-//! - At most [`WAITING_BYTES_MAX`] bytes of lines wait for that thread. Beyond that, the log drops lines. The next line that fits
-//!   follows one that says how many are missing, and `ottla_log_lines_dropped_total` counts them.
-//! - When the program ends, it waits up to [`LAST_WORDS_MAX`] for the last lines.
+//! The broker formats a log line when the event happens. A separate thread writes the line, so that a slow reader of stderr
+//! never delays the broker.
+//! - At most [`WAITING_BYTES_MAX`] bytes of lines wait for that thread; the broker drops further lines. When there is room
+//!   again, it logs how many lines it dropped. The metric `ottla_log_lines_dropped_total` counts them, too.
+//! - Before the program exits, it waits up to [`LAST_WORDS_MAX`] for that thread to write the remaining lines.
 //!
 //! A line has `time` (RFC 3339, UTC), `level`, `message`, `component` and the fields of its event. The log escapes control characters, so that
 //! text from clients can't forge lines or control a terminal.

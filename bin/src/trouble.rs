@@ -1,8 +1,9 @@
 //! [`Trouble`]: a fault that `ottla dev --plan` injects into a broker of its local cluster, without root and without changing the
 //! machine.
 //!
-//! `ottla dev` writes each fault as a line to the broker's standard input. The broker then holds back its own frames, delays its own
-//! fsyncs or shifts its own clock. A broker that was started in any other way never calls [`allow`], so it has no faults.
+//! `ottla dev` injects a fault by writing a line to the broker's standard input. The broker then holds back its own network
+//! traffic, delays its own fsyncs or shifts its own clock. Only a broker that `ottla dev` has started calls [`allow`], which
+//! enables this fault injection.
 
 mod streams;
 

@@ -1,6 +1,7 @@
-//! Attacks by name on the real broker over real sockets: each ends in the defined way, costs bounded memory, and those who behave are served.
+//! Attacks a broker process over real sockets, one kind of attack in each test. The broker must react as specified, keep its
+//! memory bounded, and go on serving well-behaved clients.
 //!
-//! Deadlines are generous and only end a test that would hang.
+//! These tests do not measure speed: their timeouts are long, and only end a test that would otherwise hang.
 
 use crate::broker::Broker;
 use crate::client::{Client, PATIENCE, framed, sized};

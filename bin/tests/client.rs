@@ -1,4 +1,4 @@
-//! A client that speaks the protocol itself, byte by byte if need be.
+//! A test helper: a minimal client of Kafka's protocol. It can also send raw bytes, such as a malformed request.
 
 use crate::broker::Broker;
 use bytes::Bytes;

@@ -1,5 +1,5 @@
-//! A walk over all commands of the program: each explains itself with an example, refuses nonsense in one way, and what prints data prints
-//! it as JSON, too.
+//! Tests all commands of `ottla`. Each must have an example in its help text, and must refuse an unknown option with the usual
+//! exit code. Each command that prints data must also offer JSON.
 
 use crate::access_commands::AUTHORIZER;
 use crate::broker::{self, Broker, OTTLA, folder};

@@ -1,4 +1,4 @@
-//! Transactions with the command line tools.
+//! Tests that the command line tools write in transactions, and that consumers see all records of a transaction or none.
 
 use crate::broker::Broker;
 use std::io::Write;

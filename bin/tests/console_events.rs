@@ -1,4 +1,4 @@
-//! The timeline and the figures of the last hour, as the console's API gives them.
+//! Tests the web console's API for the timeline of cluster events, and for the metrics of the last hour.
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, ottla};

@@ -1,4 +1,5 @@
-//! The gateway: the console of one broker acts on another broker for its user, and only a broker can do that.
+//! Tests the gateway, through which the web console of one broker sends requests to another broker in the name of its user.
+//! Only a broker may connect to the gateway.
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, Process, folder, free_port, ottla};

@@ -1,4 +1,4 @@
-//! The message viewer's API, against real brokers.
+//! Tests the API with which the web console searches, shows, exports and imports records, against broker processes.
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, Process, free_port, ottla};

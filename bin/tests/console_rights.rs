@@ -1,4 +1,4 @@
-//! The console gives nobody more than the listeners and the ACLs do.
+//! Tests that the web console gives a user no more access than the broker's Kafka listeners and ACLs do.
 
 use crate::access_commands::AUTHORIZER;
 use crate::broker::http::Http;

@@ -1,4 +1,5 @@
-//! The console's listener: its bounds, its files, and its protection against other sites.
+//! Tests the web console's HTTP listener: its limits, the static files that it serves, and its protection against cross-site
+//! requests.
 
 use crate::broker::{Broker, folder, free_port, ottla};
 use serde_json::json;

@@ -1,6 +1,8 @@
-//! The controller's log after many changes: its size is that of the cluster's state, not that of its history, and a start reads no more.
+//! Tests that the controller's metadata log grows with the cluster's current state, not with the number of past changes. A long
+//! history of changes must not slow down a broker's start.
 //!
-//! `CONTROLLER_CHANGES=10000`, as in the lane `start`, makes so many changes and compares starts with those of a fresh cluster.
+//! The variable `CONTROLLER_CHANGES` sets the number of metadata changes; the CI job `start` uses 10000. If it is set, the test
+//! also compares the broker's startup time and memory with those of a fresh cluster.
 
 use crate::broker::Broker;
 use crate::client::Client;

@@ -1,4 +1,5 @@
-//! The book in the binary: `ottla docs`, and `/docs/` of the console.
+//! Tests the manual (the book) that is built into the binary: `ottla docs` prints it, and the web console serves it at
+//! `/docs/`.
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, Process, folder, ottla};

@@ -1,4 +1,4 @@
-//! The disk of an earlier cluster comes back after the cluster was set up again on the same addresses.
+//! Tests that a broker with the data folder of an earlier cluster can't join a new cluster that has the same addresses.
 
 use crate::broker::{Process, folder, free_port, ottla};
 use std::fs::{self, File};

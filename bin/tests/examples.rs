@@ -1,6 +1,7 @@
 //! Runs every example of every help text, as typed, in a folder where `ottla dev` runs.
 //!
-//! [`Place::adapt`] is the only place that changes an example: it replaces the default ports by free ones and shortens measurements.
+//! The test runs each example as the help text shows it, except for the changes in [`Place::adapt`]. That function replaces the
+//! default ports by free ones, and shortens benchmarks.
 
 use crate::broker::{Process, folder, free_port, ottla, without_settings};
 use crate::command_tree::{self, Command as Described};

@@ -1,4 +1,5 @@
-//! The broker opens the data folders of earlier releases. `tests/lanes/golden_folder.py` wrote them, and ended with SIGKILL.
+//! Tests that the broker opens the data folders of earlier releases. `tests/lanes/golden_folder.py` made each folder with a
+//! broker that it then killed with SIGKILL.
 
 use crate::broker::{Broker, folder};
 use ottla_core::controller::LEVEL_MAX;

@@ -1,4 +1,5 @@
-//! Consumer groups with Ottla's own commands: sharing, continuing, lag, reset.
+//! Tests consumer groups with `ottla consume` and `ottla group`: sharing partitions, resuming at committed offsets, lag, and
+//! offset resets.
 
 use crate::broker::{Broker, Process, free_port, ottla};
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! The commands that `tests/golden/cli/` has of Kafka's own tools, and the masks for values that vary.
+//! A test helper: reads the recorded commands and output of Kafka's own tools from `tests/golden/cli/`. It masks values that
+//! vary from run to run, so that tests can compare Ottla's output with Kafka's.
 
 use crate::broker::ottla;
 use regex::bytes::Regex;

@@ -1,4 +1,4 @@
-//! The flags of Kafka's command line tools work beside our own.
+//! Tests that Ottla's own commands also accept the flags of Kafka's command line tools, such as `--topic`.
 
 use crate::broker::{Broker, ottla};
 use std::process::{Output, Stdio};

@@ -1,4 +1,4 @@
-//! The log of the real broker, as a log collector reads it.
+//! Tests the log lines that a broker process prints, by reading them as a log collector would.
 
 use crate::broker::{Process, folder, free_port, ottla};
 use serde_json::Value;

@@ -1,6 +1,6 @@
-//! The real program as a process: brokers on loopback and the tools that talk to them.
+//! Integration tests that run the `ottla` binary: brokers on loopback, and the command line tools against them.
 //!
-//! One program of tests, so that those that wait do so side by side.
+//! All test files of this folder are modules of one test binary, so that tests which mostly wait can run in parallel.
 
 mod access_commands;
 mod attacks;

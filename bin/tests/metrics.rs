@@ -1,4 +1,4 @@
-//! Metrics and health of the real broker, asked as a scraper asks.
+//! Tests the metrics and health pages of a broker process over HTTP, as Prometheus or a container probe requests them.
 
 use crate::broker::{Broker, folder, free_port, ottla};
 use std::io::{Read, Write};

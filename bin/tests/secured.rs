@@ -1,4 +1,4 @@
-//! One broker with the files of `ottla security init`, and a listener for each security protocol.
+//! A test helper: starts one broker with a listener for each security protocol, and with keys from `ottla security init`.
 
 use crate::broker::{Broker, folder, free_port, ottla};
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! Listeners with TLS: who gets in, what the log says of the others, and certificates that change.
+//! Tests TLS listeners: which clients they accept, what the broker logs about rejected clients, and the reloading of
+//! certificates.
 
 use crate::broker::{Broker, Process, folder, free_port, ottla};
 use crate::client::{Client, PATIENCE, framed};

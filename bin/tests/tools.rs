@@ -1,4 +1,4 @@
-//! The tools of the command line against a broker, both as the programs that users run.
+//! Tests Ottla's command line tools against a broker. The tools and the broker run as separate processes, as they do for users.
 
 use crate::broker::{Broker, OTTLA, folder, free_port, ottla};
 use std::io::{BufRead, BufReader, Write};

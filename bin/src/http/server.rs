@@ -1,10 +1,10 @@
 //! [`Server`]: one thread that serves all HTTP listeners of a broker. Each listener has a [`Site`] that answers its requests.
 //!
-//! The HTTP thread has its own async runtime. So it can report that the broker hangs, and the broker never waits for an HTTP
-//! client. A site must not block this thread. Without connections the thread sleeps.
+//! The HTTP thread has its own async runtime. So it can still report a hanging broker, and the broker never waits for an HTTP
+//! client. A [`Site`] (the handler of a listener's requests) must not block this thread. Without connections the thread sleeps.
 //! - A listener has at most [`Bounds::connections_max`] connections; the server closes further ones.
-//! - The head of a request has at most [`HEAD_BYTES_MAX`] bytes, and arrives within [`HEAD_MAX`].
-//! - A connection lasts at most [`Bounds::connection_max`], and takes no new request after [`REUSE_MAX`].
+//! - The request line and headers may take at most [`HEAD_BYTES_MAX`] bytes, and must arrive within [`HEAD_MAX`].
+//! - A connection lasts at most [`Bounds::connection_max`], and takes no new request once it is older than [`REUSE_MAX`].
 
 use super::limits::{HEAD_BYTES_MAX, HEAD_MAX, REUSE_MAX, STACK_BYTES, STALL_MAX};
 use super::stall::Stall;

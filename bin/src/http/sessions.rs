@@ -8,8 +8,8 @@
 //! it becomes invalid when the password changes or the user is deleted. No broker stores sessions. A logout only deletes the
 //! cookie in the browser.
 //!
-//! The console accepts a password alone, or a client certificate alone, only if one of the broker's listeners for Kafka clients
-//! does so, too.
+//! The web console demands as much proof as the listeners for Kafka clients. It accepts a password without a client certificate
+//! only if one of those listeners does. The same holds for a client certificate without a password.
 
 use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
 use super::pool::Pool;

@@ -1,7 +1,7 @@
 //! [`Sink`]: carries a streamed HTTP response from its handler to the client, and slows the handler down to the client's speed.
 //!
-//! At most [`PIECES_MAX`] pieces of [`PIECE_BYTES_MAX`] bytes wait for the client. A streamed response lasts at most
-//! [`STREAM_MAX`].
+//! A slow client can't make the broker buffer much: at most [`PIECES_MAX`] chunks of a response, of up to [`PIECE_BYTES_MAX`]
+//! bytes each, wait for it. A streamed response lasts at most [`STREAM_MAX`].
 
 use super::Body;
 use super::limits::{PIECE_BYTES_MAX, PIECES_MAX, STREAM_MAX};

@@ -1,6 +1,7 @@
 //! `kafka-configs`: shows and changes the settings of topics, brokers, groups and client metrics at run time.
 //!
-//! For users, client ids and IP addresses, `kafka-configs` needs other requests: see `clients.rs`.
+//! The quotas of users, client ids and IP addresses, and SCRAM credentials, have APIs of their own. `configs/clients.rs` has
+//! that part of `kafka-configs`.
 
 mod clients;
 mod entity;

@@ -1,6 +1,7 @@
 //! `ottla install-links`: makes a link to this program for each of Kafka's tools.
 //!
-//! The command makes all links or none. It first checks that no other file has the name of one of them.
+//! `ottla install-links` makes all links or none. Before it makes the first, it checks that no other file already has the name
+//! of a link.
 
 use crate::cli::Failed;
 use std::fs;

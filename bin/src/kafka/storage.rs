@@ -1,7 +1,7 @@
 //! `kafka-storage`: formats and shows the data folder of a broker.
 //!
-//! Formatting is optional: a broker formats an empty folder when it starts. A script that calls `format` first chooses the id of the cluster
-//! and learns of errors in the configuration.
+//! `kafka-storage format` is optional, because a broker formats an empty data folder when it starts. A script can still run it
+//! before the first start, to choose the cluster id and to find errors in the configuration.
 
 use super::KafkaTool;
 use crate::cli::{Failed, print};

@@ -1,4 +1,4 @@
-//! [`Guard`]: the login and the TLS in front of an HTTP listener. By default it has neither.
+//! [`Guard`]: protects an HTTP listener with a login and with TLS. Both are off by default.
 
 use super::users::HttpUsers;
 use crate::configuration::{HTTP_TLS, HTTP_USERS_FILE, HttpSettings};

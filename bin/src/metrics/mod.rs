@@ -1,9 +1,9 @@
 //! [`Metrics`]: serves metrics and health over HTTP, for Prometheus, container probes and `curl`.
 //!
-//! The broker's HTTP [`Server`] runs this site. For each scrape, the site asks the broker's main loop for all metrics at once,
-//! and formats them itself.
-//! - The site has at most [`CONNECTIONS_MAX`] connections. A connection lasts at most [`CONNECTION_MAX`]. The site reads no body.
-//! - The site asks the loop one question at a time, and waits at most [`LOOK_MAX`].
+//! The broker's HTTP [`Server`] passes the requests of the metrics listener to this module. For each scrape, the module asks
+//! the broker's main loop for all metrics at once, and formats them outside that loop.
+//! - The listener has at most [`CONNECTIONS_MAX`] connections, each for at most [`CONNECTION_MAX`]. It reads no request body.
+//! - The module sends the main loop one query at a time, and waits at most [`LOOK_MAX`] for the answer.
 //!
 //! By default, the metrics listener binds to loopback. A [`Guard`] may add TLS, and a login for all pages but those of health.
 

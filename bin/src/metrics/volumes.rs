@@ -1,8 +1,8 @@
 //! [`Volumes`]: the metrics of the data folders: their free space, and whether the broker has found damaged records in them.
 //!
-//! A broker stops when it reads a damaged record, so no scrape could see a counter of such records. It leaves the file [`DAMAGE`]
-//! in its first data folder instead. The next process reports that file until the operator empties the folder or deletes the
-//! file.
+//! A broker stops when it reads a damaged record, so Prometheus could never scrape a counter of such records. Instead, the
+//! broker writes the marker file [`DAMAGE`] into its first data folder. After a restart, the metrics report the damage until
+//! the operator empties the folder or deletes the file.
 
 use super::exposition::{Exposition, Kind};
 use crate::disk::volume_of;

@@ -1,4 +1,4 @@
-//! [`ClaimRules`]: checks one JWT. It reads the claims only after the signature has proved them.
+//! [`ClaimRules`]: validates the JWT of an OAUTHBEARER login. It verifies the signature before it reads any claim.
 //!
 //! ```text
 //! base64(header) . base64(claims) . base64(signature over the first two parts)

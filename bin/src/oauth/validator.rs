@@ -4,8 +4,8 @@
 //! Two fetches are at least [`JWKS_PAUSE_MS_MIN`] apart, unless the operator sets a shorter refresh. If a fetch fails, the old
 //! keys stay.
 //!
-//! Source: Kafka `RefreshingHttpsJwks`. Differences: Kafka does not start while the OAuth server is down, and fails the first login
-//! with a new key.
+//! Source: Kafka `RefreshingHttpsJwks`. Unlike Kafka, Ottla starts while the OAuth server is down, and accepts even the first
+//! login whose token is signed with a new key.
 
 use super::KeySource;
 use super::keys::Keys;

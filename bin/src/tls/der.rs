@@ -1,6 +1,7 @@
 //! [`Der`]: reads the ASN.1 values of certificates and key stores, in the distinguished encoding (X.690).
 //!
-//! A reader neither allocates nor recurses. Each function returns `None` for bytes of another form.
+//! [`Der`] neither allocates nor recurses. Each of its functions returns `None` if the bytes are not the ASN.1 value that it
+//! expects.
 
 pub const BOOLEAN: u8 = 0x01;
 pub const INTEGER: u8 = 0x02;

@@ -1,8 +1,8 @@
 //! [`PumpReader`] and [`PumpWriter`]: a TLS connection between brokers. The thread of the broker's main loop reads and writes it,
 //! and a network thread encrypts it.
 //!
-//! A task on the network thread, the pump, owns the socket. It reads at most [`CHUNKS_AHEAD`] chunks ahead, and has one write at a time.
-//! It ends when both halves are dropped.
+//! A task on the network thread, the *pump*, owns the socket. It reads at most [`CHUNKS_AHEAD`] chunks ahead of the main loop,
+//! and does one write at a time. The task ends when both the [`PumpReader`] and the [`PumpWriter`] are dropped.
 
 use super::stream::{TlsReader, TlsWriter};
 use crate::threads::NetworkThreads;

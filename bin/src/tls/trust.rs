@@ -1,7 +1,8 @@
 //! [`Trust`]: decides whether the certificate of a client or of a broker is trusted.
 //!
-//! `rustls` verifies chains. This file adds two of Java's rules, on which existing trust stores rely: a certificate that is in the trust
-//! store itself is trusted, and a certificate without a DNS name is for the host in its common name.
+//! `rustls` verifies certificate chains. This file adds two of Java's rules, on which existing trust stores rely. A certificate
+//! that is itself in the trust store is trusted. If a certificate has no DNS name, hostname verification uses its common name
+//! (CN).
 
 use super::certificate::Certificate;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};

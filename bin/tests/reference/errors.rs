@@ -1,6 +1,7 @@
-//! The page of errors: a row for each of Kafka's error codes that the broker's code names.
+//! Checks the book's page `errors.md`: it must have a row for each Kafka error code that the broker's source code uses.
 //!
-//! The program has no sentence for a code, so the last column comes from the page itself. A new row needs one by hand.
+//! The source code has no descriptions of error codes, so the test keeps the column "meaning" as it stands in `errors.md`. For
+//! a new error code, write that cell by hand.
 
 use super::{expect, read, section, sources, with_generated};
 use ottla_core::protocol::ErrorCode;

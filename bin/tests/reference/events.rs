@@ -1,4 +1,4 @@
-//! The page on the timeline: a row for each kind of event that a timeline can have.
+//! Checks the book's page `timeline.md`: it must have a row for each kind of event that the cluster's timeline can show.
 
 use super::{expect, section, with_generated};
 use ottla_net::{EVENT_KINDS, Place};

@@ -1,7 +1,8 @@
-//! The pages of limits, from the constants of all files `limits.rs`.
+//! Checks that the book's pages about limits agree with the constants in all files named `limits.rs`.
 //!
-//! `all-limits.md` has each constant with its comment. `limits.md` explains some of them, and marks each such value with a comment
-//! that names the constant: `100 MiB<!--REQUEST_BYTES_MAX-->`.
+//! The book's page `all-limits.md` lists each limit constant with its doc comment. The page `limits.md` explains some limits in
+//! prose. There, an HTML comment after each value names its constant, so that this test can check the value:
+//! `100 MiB<!--REQUEST_BYTES_MAX-->`.
 
 use super::{expect, read, section, sources, with_generated};
 use regex::{Captures, Regex};

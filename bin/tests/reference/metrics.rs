@@ -1,4 +1,5 @@
-//! The page of metrics, from `/metrics` of a broker with a topic, a group and a certificate.
+//! Checks that the book's page of metrics agrees with `/metrics` of a running broker. That broker has a topic, a consumer group
+//! and a TLS certificate, so that their metrics appear, too.
 
 use super::{expect, section, with_generated};
 use crate::broker::{Broker, free_port};

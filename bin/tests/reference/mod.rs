@@ -1,6 +1,7 @@
-//! The book's tables of settings, metrics, errors, events and limits are those of the program. `cargo fix-all` rewrites them.
+//! Tests that the book's tables of settings, metrics, errors, events and limits agree with the program. `cargo fix-all`
+//! regenerates the tables.
 //!
-//! A page has its generated part between `<!-- generated -->` and `<!-- /generated -->`.
+//! In each reference page of the book, the generated tables stand between `<!-- generated -->` and `<!-- /generated -->`.
 
 mod errors;
 mod events;

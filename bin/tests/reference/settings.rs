@@ -1,4 +1,4 @@
-//! The page of settings, from `ottla config explain`.
+//! Checks that the book's page of settings agrees with the output of `ottla config explain`.
 
 use super::{expect, section, with_generated};
 use crate::broker::ottla;

@@ -4,8 +4,8 @@
 //! version i16, then the fields of ConsumerProtocolSubscription or ConsumerProtocolAssignment
 //! ```
 //!
-//! Later versions of these formats begin with the same fields as [`VERSION_MAX`]. So the reader accepts them, and ignores the
-//! additional fields.
+//! The decoder also accepts subscriptions and assignments of versions above [`VERSION_MAX`]. Newer versions only append fields,
+//! and the decoder ignores these.
 //!
 //! Source: Kafka `ConsumerProtocol`.
 

@@ -1,7 +1,7 @@
 //! [`Records`]: the records field of a message. On the wire it is one byte string. In memory it may consist of several slices.
 //!
-//! The records of a request are one slice of the received bytes. The records of a response may come from several places of a log.
-//! The broker does not join them, because that would be the only copy on the way of a fetch.
+//! The records of a request are one slice of the received bytes. The records of a Fetch response may come from several places
+//! of a log. The broker keeps them as separate slices, so that it serves a fetch without copying records.
 
 use super::Bytes;
 

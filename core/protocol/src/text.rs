@@ -1,8 +1,8 @@
 //! [`Text`]: a string of a message. Cheap to clone.
 //!
 //! A `Text` owns its bytes, and does not point into the request that it came from. Otherwise a topic name in the broker's state
-//! could keep a request of 100 MiB in memory. Also, the leader writes offsets into a Produce request in place, so no other value
-//! may share that memory.
+//! could keep a request of 100 MiB in memory. Also, the leader writes the assigned offsets directly into the buffer of a
+//! Produce request, so no string may share that buffer.
 
 use std::sync::Arc;
 

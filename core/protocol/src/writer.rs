@@ -1,8 +1,9 @@
 //! [`Writer`]: encodes the values of a message, as slices for one vectored write.
 //!
-//! The writer copies small values into one buffer, and keeps bytes of [`SLICE_BYTES_MIN`] and more as they are. So record batches
-//! travel from the log to the socket without a copy. Writing can't fail: the broker's own lengths fit, and the writer shortens a
-//! string that is too long, such as an error message that quotes a client.
+//! The writer copies small values into one buffer, but keeps a byte field of [`SLICE_BYTES_MIN`] bytes or more as a separate
+//! slice. So record batches travel from the log to the socket without a copy. Writing can't fail: the broker's arrays and byte
+//! fields always fit their length prefixes. The writer shortens a string that is too long, such as an error message that quotes
+//! a client.
 
 use super::{Bytes, Format, Records, Text, Uuid};
 use bytes::{BufMut, BytesMut};

@@ -1,7 +1,7 @@
 //! AddRaftVoter: adds a running process to the controller quorum. The broker answers when that process is a voter.
 //!
-//! The controller already knows the new voter's address and data folder from its registration. So it ignores the endpoints and
-//! the directory id in the request.
+//! The controller ignores the endpoints and the directory id in an AddRaftVoter request. It already knows the new voter's
+//! address and data folder, because that process has registered with it.
 //!
 //! The behaviour follows KIP-853.
 

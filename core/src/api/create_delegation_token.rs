@@ -1,5 +1,5 @@
-//! CreateDelegationToken: issues a token for the client, or for another user. The same change removes tokens that expired
-//! long ago.
+//! CreateDelegationToken: issues a token for the client, or for another user. When it adds the token, the controller also
+//! removes tokens that expired more than `delegation.token.expiry.check.interval.ms` ago.
 //!
 //! A client that logs in with a delegation token is in no OAuth groups, so it could escape a DENY for one of its groups. The
 //! broker therefore refuses a token to a client with OAuth groups while such an ACL may apply.

@@ -1,8 +1,9 @@
 //! DescribeAcls: the ACLs that a filter selects, by resource.
 //!
-//! Ottla adds one pattern type to DescribeAcls: with [`WHY`], the broker names the ACL that allows or denies an operation. `ottla
-//! acl why` uses it. The filter then has the resource, the operation and the client's address. Its principal field has the user
-//! and the user's OAuth groups, one on each line. The broker returns its decision in the error message of the response.
+//! Ottla extends DescribeAcls for the command `ottla acl why`. If the filter has the pattern type [`WHY`], the broker names the
+//! ACL that allows or denies an operation. Such a filter holds the resource, the operation and the client's address. Its
+//! principal field holds the user and the user's OAuth groups, one on each line. The broker returns its decision in the error
+//! message of the response.
 //!
 //! The behaviour follows KIP-140, KIP-290. Tests compare with the recorded answers of a real Kafka: the cases `acls-*` in
 //! `tests/golden`.

@@ -1,7 +1,8 @@
 //! DescribeConfigs: the settings of topics, of this broker, of groups and of client metrics subscriptions, each with its source.
 //!
-//! This broker has no loggers, so their list is empty. The documentation of a setting says if it has no effect here. A client may
-//! have set a setting that the broker does not know. The response then leaves out its value, because it might be a secret.
+//! DescribeConfigs returns an empty list for broker loggers, because Ottla has none. If a Kafka setting has no effect in Ottla,
+//! its documentation in the response says so. For a setting that a client has set but Ottla does not know, the response leaves
+//! out the value, which might be a secret.
 //!
 //! Source: Kafka `ConfigHelper`, KIP-226 (synonyms), KIP-569 (types, documentation). Tests compare with the recorded answers of a
 //! real Kafka: the cases `configs-*` in `tests/golden`.

@@ -1,9 +1,9 @@
 //! DescribeQuorum: the voters of the controller's log, and how far each has replicated it. Only the leader of that log knows, so
 //! the request goes to it.
 //!
-//! The response lists brokers that do not vote in the controller quorum as observers. All directory ids are zero, because the
-//! node id alone identifies the data folder with the controller's log. A voter's address is the one that it has registered, or
-//! the one in `controller.quorum.voters`. The name of its listener comes from `controller.listener.names`.
+//! The response lists brokers that do not vote in the controller quorum as observers. All directory ids are zero: Ottla
+//! identifies a voter by its node id alone. A voter's address is the one that it has registered, or the one in
+//! `controller.quorum.voters`. The listener name comes from `controller.listener.names`.
 //!
 //! The behaviour follows KIP-595, KIP-836, KIP-853. Tests compare with the recorded answers of a real Kafka: the cases
 //! `quorum-*`, `cli/*/quorum-*` in `tests/golden`.

@@ -1,7 +1,8 @@
 //! Defines the macro that turns the API table in `served.rs` into the list of APIs, the request decoder and the handler calls.
 //!
-//! The macro knows four kinds of APIs: see the sections of the table in `served.rs`. A handler reads the broker's state through a
-//! [`View`]. If it needs the controller, it returns a [`Plan`].
+//! The table in `served.rs` has a section for each of four kinds of APIs: answered at once, by the controller, by a
+//! coordinator, or after a wait. A handler reads the broker's state through a [`View`]. A handler that needs the controller
+//! returns a [`Plan`].
 //!
 //! [`Plan`]: super::Plan
 //! [`View`]: super::View

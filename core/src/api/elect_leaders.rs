@@ -1,8 +1,9 @@
 //! ElectLeaders: gives partitions back to their preferred leaders, or holds unclean elections.
 //!
-//! The present leader transfers its leadership to the first replica, if that one is live and in sync. The request waits until
-//! this broker sees all new leaders, at most for its timeout. In an unclean election, a live replica of a partition without a
-//! majority becomes its only voter in Raft. The controller prefers a replica that was a voter before.
+//! In a preferred election, the current leader hands its leadership to the preferred replica, if that replica is live and in
+//! sync. The broker answers when it sees all new leaders, or when the request times out. An unclean election is for a partition
+//! that has lost the majority of its Raft voters. The controller makes one live replica the only voter, and prefers a replica
+//! that was a voter before.
 //!
 //! Source: KIP-460, KIP-183, Kafka `ReplicationControlManager.electLeaders` and `DelayedElectLeader`. Tests compare with the
 //! recorded answers of a real Kafka: the cases `elect-*` in `tests/golden`.

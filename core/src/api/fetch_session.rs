@@ -8,9 +8,9 @@
 //! A partition with records moves to the end of its fetch session's list. Otherwise one busy partition could fill every answer
 //! and starve the others.
 //!
-//! Invariants: the broker has at most `slots_max` fetch sessions. The field `partitions` counts the partitions of all of them. A
-//! session lists each partition once. Source: KIP-227, Kafka `FetchManager`, `FetchSessionCache`, `IncrementalFetchContext`.
-//! Unlike Kafka, Ottla also limits the partitions of all sessions together.
+//! Invariants: the broker has at most `max.incremental.fetch.session.cache.slots` fetch sessions, and a session lists each
+//! partition once. Unlike Kafka, Ottla also limits the total number of partitions in all sessions; the field `partitions` holds
+//! that total. Source: KIP-227, Kafka `FetchManager`, `FetchSessionCache`, `IncrementalFetchContext`.
 
 use crate::controller::TOPIC_NAME_BYTES_MAX;
 use crate::limits::{DENIED_SESSION_PARTITIONS_MAX, FETCH_SESSION_PARTITIONS_MAX};

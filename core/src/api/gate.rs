@@ -1,8 +1,9 @@
 //! Checks the ACLs for client requests. No other code asks the authorizer.
 //!
-//! Each line of the table in `served.rs` must say which operations its API [`Need`]s. Three functions enforce that for all APIs:
-//! `Broker::request` for the cluster, [`View::topic`] for topics, and `questions.rs` for groups and transactional ids. A handler
-//! with a rule of its own calls [`View::allow`], and filters its listings with [`View::may`].
+//! The API table in `served.rs` must list the ACL operations that each API [`Need`]s. Three places enforce these lists:
+//! `Broker::request` for the cluster, [`View::topic`] for topics, and `questions.rs` for groups and transactional ids. A
+//! handler that needs a further ACL check calls [`View::allow`]. A handler that lists resources calls [`View::may`], to leave
+//! out those that the client may not see.
 //!
 //! The broker caches the authorizer's decisions for each connection until the ACLs change. So the number of ACLs does not slow
 //! down a producer, and the audit log gets one line for each connection and topic, not one for each request. The broker never

@@ -1,5 +1,5 @@
-//! IncrementalAlterConfigs: sets and deletes single settings, and appends to and subtracts from lists. [`AlterJob`] checks the
-//! request.
+//! IncrementalAlterConfigs: sets or deletes single settings, and adds or removes values of settings that are lists. The checks
+//! are in [`AlterJob`], which AlterConfigs uses, too.
 //!
 //! Source: Kafka `ConfigAdminManager`, KIP-339. Tests compare with the recorded answers of a real Kafka: the cases `alter-*` in
 //! `tests/golden`.

@@ -1,6 +1,6 @@
 //! JoinGroup: a member joins a group of the classic protocol, and waits for the others.
 //!
-//! Source: KIP-62, KIP-134, KIP-345, KIP-394; `coordinator::group::classic` decides.
+//! Source: KIP-62, KIP-134, KIP-345, KIP-394. The rebalance logic is in `coordinator::group::classic`.
 
 use super::View;
 use super::questions::{Answers, Questions, of_member, only};

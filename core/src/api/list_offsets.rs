@@ -6,9 +6,9 @@
 //! the next one. The search decompresses batches, so it runs outside the broker's main loop ([`crate::log::TimeSearch`]).
 //! Meanwhile the leader or the log start may change, so the broker checks both again.
 //!
-//! Source: Kafka `UnifiedLog.fetchOffsetByTimestamp`, KIP-79; KIP-207 for the time between an election and its first commit;
-//! KIP-734, KIP-1005, KIP-1023 for the special timestamps. There is no tiered storage: "earliest local" is "earliest", and tiered
-//! offsets are unknown.
+//! Source: Kafka `UnifiedLog.fetchOffsetByTimestamp`, KIP-79; KIP-734, KIP-1005, KIP-1023 for the special timestamps. A new
+//! leader returns a retriable error until it has committed an entry of its own epoch (KIP-207). Ottla has no tiered storage:
+//! the earliest local offset is the earliest offset, and a query for a tiered offset finds none.
 //!
 //! For a client with `read_committed`, ListOffsets finds no record at or after the last stable offset.
 

@@ -1,11 +1,12 @@
 //! Metadata: the brokers, the topics, and the leader of each partition.
 //!
-//! The Metadata response takes brokers and replicas from the controller's metadata. It takes leaders from a table that the
-//! leaders themselves keep up to date. A partition without a known live leader has the error LEADER_NOT_AVAILABLE, and clients
-//! retry. The answer leaves out fenced brokers; their replicas are offline.
+//! The broker takes the brokers and replicas of a Metadata response from the controller's metadata. Partition leaders do not
+//! come from the controller: each leader tells all brokers which partitions it leads. A partition without a known live leader
+//! has the error LEADER_NOT_AVAILABLE, and clients retry. The response leaves out fenced brokers, and lists their replicas as
+//! offline.
 //!
-//! The handler changes nothing. It returns the topics that the broker should create in [`Answer::create`], and the client asks
-//! again.
+//! The Metadata handler does not auto-create topics itself. It lists them in [`Answer::create`], and the broker creates them.
+//! The response does not wait for that, so the client has to ask again.
 //!
 //! Source: Kafka `KafkaApis.handleTopicMetadataRequest`, KIP-516 (topic ids). Tests compare with the recorded answers of a real
 //! Kafka: the cases `metadata-*` in `tests/golden`.

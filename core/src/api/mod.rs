@@ -18,14 +18,15 @@
 //! 4. Compare the answers with a real Kafka. `tests/lanes/probe.py` sends the same requests to both, and `tests/golden/` keeps
 //!    Kafka's answers.
 //!
-//! The compiler checks the rest of a new API: it refuses a line of `api/served.rs` without a handler, and warns of a handler
-//! without a line. A handler sees only the [`View`], and can't change it.
+//! The compiler finds an incomplete new API: a line of `api/served.rs` without a handler is an error, and a handler without a
+//! line is a warning. A handler sees the broker's state only through the read-only [`View`].
 //!
 //! # From frames to requests
 //!
 //! [`decode`] parses a request and checks its records. It runs on the task of the client's connection, because CRCs and
-//! decompression take time that the broker's main loop should not spend. It knows no topics, leaders or settings. If a topic has
-//! another `compression.type` than a batch, [`ClientRequest::recode_plan`] plans the recompression.
+//! decompression take time that the broker's main loop should not spend. That task knows no topics, leaders or settings. So a
+//! separate step, [`ClientRequest::recode_plan`], plans the recompression of batches whose codec differs from the topic's
+//! `compression.type`.
 //!
 //! The broker closes a connection whose request it can't parse or does not support, as Kafka does. There is one exception: the
 //! broker answers an ApiVersions request of an unknown version in version 0 (KIP-511).

@@ -1,4 +1,5 @@
-//! The load of `kafka-producer-perf-test` in transactions: one batch after the other, with a commit from time to time.
+//! Runs `kafka-producer-perf-test` with a transactional producer. The tool sends one batch at a time, and commits whenever the
+//! transaction has lasted for the configured duration.
 //!
 //! The tool measures the latency of each batch. The time of commits lowers the throughput, but is no part of a latency. Kafka's
 //! tool measures the same way.
