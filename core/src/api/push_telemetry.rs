@@ -1,9 +1,9 @@
 //! PushTelemetry: the metrics of a client. The broker checks the request and drops the metrics unread, because it has no receiver
 //! for them.
 //!
-//! As in Kafka, the broker does not advertise the API (see `get_telemetry_subscriptions.rs`). Kafka also reads the metrics and
-//! answers INVALID_RECORD if it can't decompress them. It remembers clients, and refuses a push within the push interval or after
-//! the last one.
+//! Like a Kafka broker without a metrics receiver, Ottla does not advertise PushTelemetry (see `get_telemetry_subscriptions.rs`).
+//! Kafka makes two checks that Ottla omits. It answers INVALID_RECORD if it can't decompress the metrics. It also refuses a push
+//! that comes too early, or after the client's terminating push.
 //!
 //! Source: KIP-714; Kafka `ClientMetricsManager`. Tests compare with the recorded answers of a real Kafka: the cases
 //! `telemetry-push` in `tests/golden`.

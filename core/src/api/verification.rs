@@ -4,11 +4,11 @@
 //! `read_committed` would never get past it. The version of the client's request decides who adds the partition to the
 //! transaction:
 //!
-//! | Produce | TxnOffsetCommit | the partition is added by | and if it was not |
+//! | Produce version | TxnOffsetCommit version | who adds the partition to the transaction | error if it was not added |
 //! |---|---|---|---|
 //! | up to 10 | up to 3 | the client | INVALID_TXN_STATE |
 //! | 11 | 4 | the client | TRANSACTION_ABORTABLE |
-//! | from 12 on | from 5 on | its leader | |
+//! | from 12 on | from 5 on | the partition's leader | |
 //!
 //! Source: Kafka `ReplicaManager.handleProduceAppend`, `AddPartitionsToTxnManager`. Tests compare with the recorded answers of a
 //! real Kafka: the cases `txn-produce-*`, `tv2-produce-*`, `txn-offset-commit-*` in `tests/golden`.

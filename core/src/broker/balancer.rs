@@ -1,9 +1,9 @@
 //! Balances partitions over the brokers (`ottla.balancer`). The active controller plans a few moves at a time, and either starts
 //! them or only logs them.
 //!
-//! Leaders send the sizes of their partitions to the active controller. The message has a log id and a number of bytes for each
-//! partition, both u64 little-endian. The controller plans moves only while all brokers run, no replica moves, and it knows every
-//! size. `controller/balancer.rs` chooses the moves.
+//! For the balancer, leaders send the size of each partition to the active controller: its log id and its bytes, both u64
+//! little-endian. The controller plans moves only when it knows every size. It plans none while a reassignment runs, a disk is
+//! full, or a broker that could take replicas is fenced. `controller/balancer.rs` chooses the moves.
 
 use super::{Balancer, Broker};
 use crate::controller::balancer::{Load, Move, Planner};

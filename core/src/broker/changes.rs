@@ -4,8 +4,8 @@
 //! made it. A request that times out is not reported, although it may take effect later. Unlike the audit log, this report needs
 //! no authorizer and never refuses a request. No change contains a password.
 //!
-//! [`CLIENT_CHANGES_MAX`] limits three things: the open requests, the changes of each request, and the finished changes that the
-//! server has not logged yet.
+//! The broker tracks clients' changes only to log them. [`CLIENT_CHANGES_MAX`] limits the unanswered requests that it tracks, the
+//! changes of each request, and the finished changes that are not logged yet.
 
 use super::Broker;
 use super::notices::listed;

@@ -2,8 +2,8 @@
 //!
 //! Only the leader decides when to compact. It appends its decision to the log, and every replica then compacts its own files:
 //! see `raft::group::compacting`. As in Kafka, the leader looks at complete segments, and at the active one if it is older than
-//! `segment.ms`. It compacts when they are a large enough part of the log, or when a record is older than
-//! `max.compaction.lag.ms`.
+//! `segment.ms`. It compacts when the uncompacted share of the log exceeds `min.cleanable.dirty.ratio`, or when a record is older
+//! than `max.compaction.lag.ms`.
 //!
 //! Ottla compacts `__consumer_offsets` and `__transaction_state` sooner than Kafka does. A coordinator has to read its whole log
 //! before it takes requests. So these logs are compacted as soon as they have [`COORDINATOR_BYTES`] of new records, and not only
@@ -13,9 +13,9 @@
 //! first appends an entry that only marks the current end of the log. When that mark is old enough and all transactions before it
 //! have ended, the leader orders a compaction up to the mark.
 //!
-//! An older release of Ottla does not know the entries that order a compaction, and could not replicate such a log. So at feature
-//! level 0, the leader first asks the other replicas whether they know them. The question is the byte 0. The answer is the byte 1
-//! and a version byte, which is 1. The leader accepts any version.
+//! An older release of Ottla can't replicate the log entries that order a compaction. While such brokers may be in the cluster
+//! (`ottla.version` is 0), the leader first asks the other replicas whether they support these entries. The question is the byte
+//! 0. The answer is the byte 1, then a version byte (1). The leader accepts any version.
 //!
 //! Source: Kafka `LogCleanerManager.grabFilthiestCompactedLog`, KIP-354.
 

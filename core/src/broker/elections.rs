@@ -1,9 +1,9 @@
 //! Preferred leader election: leaders hand partitions back to their preferred replicas, on request and at intervals.
 //!
 //! To hand over a partition, the leader stops accepting writes, waits until the preferred replica has the whole log, and asks it
-//! to run for leader. Producers get NOT_LEADER_OR_FOLLOWER meanwhile and retry. A broker that gets an ElectLeaders request sends
-//! the log ids (u64 little-endian each) to their leaders. That message may be lost, so the broker repeats it until the election
-//! is over.
+//! to run for leader. Producers get NOT_LEADER_OR_FOLLOWER meanwhile and retry. A broker that gets an ElectLeaders request asks
+//! the current leaders to hand over, in a message that lists the partitions' log ids (u64 little-endian each). That message may
+//! be lost, so the broker repeats it until the election is over.
 //!
 //! Every `leader.imbalance.check.interval.seconds` each broker hands over the partitions that it leads and that prefer another
 //! broker.

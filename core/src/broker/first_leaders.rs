@@ -6,8 +6,8 @@
 //! request that would show such a partition waits until this broker knows a leader, at most [`FIRST_LEADER_MS_MAX`] after the
 //! creation.
 //!
-//! Metadata requests wait only for the first leader of a partition, and only if it was created after this broker registered. If
-//! the topic is deleted meanwhile, they wait as if the partition found no leader.
+//! Metadata requests wait only for the first leader of a partition, and only if the partition was created after this broker
+//! registered. Deleting the topic does not end the wait early.
 //!
 //! Invariant: each waiting Metadata request is stored as a [`Work::Metadata`], and waits for a partition on this file's list of
 //! partitions without a first leader.

@@ -1,10 +1,10 @@
 //! The lag of consumer groups, for metrics: how far each committed offset is behind the end of its partition.
 //!
-//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the end offsets. A broker with
-//! coordinators asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`] milliseconds. It lists at most
-//! [`METRICS_PARTITIONS_MAX`] offsets. Each [`Measure`] keeps the committed offset from the time of the question. Comparing a
-//! newer committed offset with an old end offset would hide the lag of an active consumer. If a question or answer is lost, the
-//! previous measure stays.
+//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the end offsets. To compute the
+//! lag, the coordinator's broker asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`] milliseconds.
+//! It asks about at most [`METRICS_PARTITIONS_MAX`] committed offsets. Each result ([`Measure`]) pairs the end offset with the
+//! offset that was committed when the broker asked. A newer committed offset would hide the lag of an active consumer. If a
+//! question or answer is lost, the previous result stays.
 //!
 //! The lag in time is the age of the first record that the group has not read. The leader reads that record's batch, once for
 //! each committed offset. The timestamp in the batch header is good enough, unless the offset lies within a batch that spans more

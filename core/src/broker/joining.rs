@@ -1,9 +1,9 @@
 //! A new broker joins the cluster by asking its peers for the active controller. Any broker that knows no active controller does
 //! the same.
 //!
-//! The other broker's answer names the active controller, the brokers that replicate the controller's log, and the addresses of
-//! all brokers. The new broker then sends the controller a heartbeat. The controller adds it to its log as a *learner*, a replica
-//! without a vote. When a later answer shows that, the broker creates its replica of the controller's log.
+//! A new broker learns from a peer which broker is the active controller, which brokers replicate the metadata log, and all their
+//! addresses. It then sends the controller a heartbeat. The controller makes the new broker a *learner* of the metadata log: a
+//! replica without a vote. When a peer's answer lists the new broker as a replica, the new broker creates its copy of that log.
 //!
 //! The messages for joining a cluster are little-endian, and begin with a byte for their kind:
 //! - 0, the question: the id of the sender's data folder (u64).

@@ -1,7 +1,8 @@
 //! Holds the state that request handlers read: this broker's replicas, its copy of the cluster metadata, and the leader of each
 //! partition.
 //!
-//! This state is a separate struct, so that handlers can borrow all of it while the broker changes a waiting request.
+//! `Local` is a struct apart from `Broker` because of Rust's borrow rules: a request handler can read all of `Local` while the
+//! broker changes a waiting request.
 
 use crate::api::{Gate, ReplyTo, View};
 use crate::controller::Controller;

@@ -13,7 +13,7 @@
 //!   and a byte that is 1 for a commit.
 //! - Answers: the byte 1. Then for each marker: log id u64, producer id i64, producer epoch i16, time i64, error code i16.
 //! - The time says when the coordinator decided to end the transaction. With transaction version 0, a producer's next transaction
-//!   has the same epoch. So without the time, a late marker or answer could be taken for one of that transaction.
+//!   has the same epoch. Without the time, a broker could mistake a late marker or answer for one of the next transaction.
 //!
 //! Invariant: each unanswered marker belongs to exactly one transaction, and is in the queue for sending exactly once.
 //!

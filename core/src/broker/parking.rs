@@ -1,11 +1,12 @@
 //! Keeps requests that wait for the disk, a commit, data or the controller, and their deadlines.
 //!
-//! This list of waiting (*parked*) requests does not know why a request waits. The code that completes a request also removes it.
-//! Requests get numbers in the order of their arrival. If several have the same deadline, the one with the lowest number expires
-//! first.
+//! The broker keeps waiting (*parked*) requests in one list, which does not check whether they can complete. The code that
+//! completes a request removes it from the list. Requests get numbers in the order of their arrival. If several have the same
+//! deadline, the one with the lowest number expires first.
 //!
-//! Invariants: every deadline belongs to a waiting request, and every waiting request to one connection. The network layer bounds
-//! their number: it passes on at most [`crate::limits::REQUESTS_IN_FLIGHT_MAX`] requests of a connection at a time.
+//! Invariants: every deadline belongs to a waiting request, and every waiting request to one connection. The network layer limits
+//! the number of waiting requests: it passes on at most [`crate::limits::REQUESTS_IN_FLIGHT_MAX`] requests of a connection at a
+//! time.
 //!
 //! Source: Kafka's `DelayedOperationPurgatory`. Kafka keeps lists of requests to wake by key; here each partition keeps the
 //! numbers of the fetches that wait for it.

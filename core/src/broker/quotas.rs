@@ -1,12 +1,12 @@
 //! Throttles clients that exceed their quotas, in Kafka's way: the broker answers at once with a throttle time, and then pauses
 //! the connection for that long.
 //!
-//! | quota | the broker counts | above the quota |
+//! | quota | the broker counts | above the quota, the broker |
 //! |---|---|---|
-//! | `producer_byte_rate` | the bytes of a Produce request | it appends the records, and pauses |
-//! | `consumer_byte_rate` | the records in a Fetch response | the next Fetch gets no records, and it pauses |
-//! | `request_percentage` | the request's share of the time of one pass of the main loop | it pauses after the next request |
-//! | `controller_mutation_rate` | created and deleted partitions | it refuses the next change; for older clients it pauses |
+//! | `producer_byte_rate` | the bytes of a Produce request | appends the records, and pauses the connection |
+//! | `consumer_byte_rate` | the records in a Fetch response | answers the next Fetch without records, and pauses the connection |
+//! | `request_percentage` | the request's share of the main loop's time | pauses the connection after the next request |
+//! | `controller_mutation_rate` | created and deleted partitions | refuses the next change, or pauses an older client |
 //!
 //! Each broker measures the rates of its own clients. In a cluster without quotas, the check costs only one comparison per
 //! request.

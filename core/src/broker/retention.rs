@@ -1,8 +1,8 @@
 //! Advances the log start offset when retention expires old records or a client deletes records.
 //!
 //! Only the leader decides which records have expired, by its clock and their timestamps. It appends its decision to the log, so
-//! all replicas agree whatever their clocks say. The log start moves when that entry is committed and this broker has recorded
-//! it: see `raft::group::start`.
+//! all replicas agree whatever their clocks say. A replica advances its log start offset after Raft has committed that decision
+//! and the broker has saved the new offset on disk: see `raft::group::start`.
 //!
 //! Source: Kafka `LogManager.cleanupLogs`, KIP-107.
 

@@ -1,7 +1,8 @@
 //! Tells the network layer about credentials and connection quotas, and creates the first users of a cluster.
 //!
-//! The network layer gets no credentials until the broker has registered and the cluster's first users exist. Until then, a login
-//! waits. It must not fail, because clients give up after a wrong password.
+//! SASL logins wait until the broker has registered with the controller and the cluster's first users exist. Only then does the
+//! network layer get the credentials. Refusing an early login would look like a wrong password, and clients do not retry after
+//! that.
 
 use super::Broker;
 use crate::controller::{ACCESS_LEVEL, AccessChange, ControllerRequest};

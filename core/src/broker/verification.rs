@@ -1,4 +1,5 @@
-//! Holds the requests of transactional producers until the coordinator has confirmed their transactions (KIP-890).
+//! Holds the requests of transactional producers until the coordinator has confirmed their transactions (KIP-890). Requests
+//! outside of transactions never wait here.
 //!
 //! A leader appends records of a transaction only if the coordinator knows that the partition is part of it. As soon as the
 //! transaction is open in the partition, the leader accepts its further records without asking the coordinator.
@@ -10,11 +11,9 @@
 //! A transaction marker ends the transaction that the coordinator has confirmed. So after a marker, the leader asks the
 //! coordinator again about the requests that still wait.
 //!
-//! Requests outside of transactions never wait for this verification, and it costs them nothing.
-//!
-//! Invariants: a request that waits for verification is in the queue of each of its partitions, in the order of arrival. It has
-//! at most one open question to the coordinator. The batches of all waiting requests take at most [`HELD_BATCHES_BYTES_MAX`],
-//! unless only one request waits.
+//! Invariants: each partition queues the requests that wait for the verification of a transaction, in the order of their arrival.
+//! For each request, the leader awaits at most one answer from the transaction coordinator. The batches of all waiting requests
+//! take at most [`HELD_BATCHES_BYTES_MAX`], unless only one request waits.
 //!
 //! Source: Kafka `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`, `VerificationStateEntry`.
 

@@ -4,8 +4,9 @@
 //! commits of the transaction, and the marker commits or aborts them. So the broker passes the marker to the group coordinator at
 //! the moment when it appends the marker.
 //!
-//! Invariant: the group coordinator sees exactly those markers that get into its log. To ensure that, the broker first appends
-//! all batches that the partition has collected. Then it checks in the producer state whether the log will accept the marker.
+//! Invariant: the group coordinator learns of a transaction marker if and only if the marker is appended to its
+//! `__consumer_offsets` partition. So the broker first appends the partition's pending batches, which brings the producer state
+//! up to date. It then passes the marker to the coordinator only if that state accepts the marker.
 
 use super::Broker;
 use super::told::Told;

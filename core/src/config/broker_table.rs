@@ -1,9 +1,9 @@
 //! Kafka's broker settings, in the order in which a Kafka broker lists them.
 //!
 //! Each line of the table says whether Kafka can change the setting at run time (`rw`) or reads it at startup (`ro`), then name,
-//! type, default and valid range. `used` documents a setting that has an effect in Ottla. DescribeConfigs shows all others with
-//! Kafka's default. `idle` says why a setting has no effect, where a user would wonder; `setting.rs` does that for whole families
-//! of names.
+//! type, default and valid range. `.used(text)` marks a setting that has an effect in Ottla, and gives its documentation.
+//! DescribeConfigs shows all other settings with Kafka's default. `.idle(text)` explains why a setting has no effect.
+//! `setting.rs` has such explanations for whole prefixes, such as `group.share.`.
 //!
 //! Source: DescribeConfigs of Apache Kafka 4.3.1 for names, types, defaults and order. The documentation is Ottla's own.
 

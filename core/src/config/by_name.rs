@@ -1,6 +1,6 @@
 //! Finds a broker setting by its name. The compiler builds a hash table of the names, because a start looks up hundreds of them.
 //!
-//! Invariant: the table has a free slot, so each search ends.
+//! Invariant: the hash table of setting names always has a free slot, so the search for an unknown name ends.
 
 use super::{BROKER_SETTINGS, Setting};
 

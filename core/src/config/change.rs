@@ -1,12 +1,12 @@
 //! Applies a change of settings, as AlterConfigs and IncrementalAlterConfigs do: returns all values of the resource afterwards,
 //! or Kafka's error.
 //!
-//! One invalid key refuses the whole change. Values are stored in the form that [`Setting::check`] returns. This code does not
-//! check the client's ACLs or whether the topic exists, and does not put the values into effect.
+//! If one key of a change is invalid, the broker refuses the whole change. Values are stored in the form that [`Setting::check`]
+//! returns. This code does not check the client's ACLs or whether the topic exists, and does not put the values into effect.
 //!
 //! Kafka can change listeners and their security at run time. This broker can't, so it refuses such changes instead of storing a
-//! secret without effect. It also refuses changes of settings that it reads at startup only. In patterns of client metrics
-//! subscriptions, it checks the key but not the regular expression.
+//! secret without effect. It also refuses changes of settings that it reads at startup only. In the `match` setting of a client
+//! metrics subscription, such as `client_id=a.*`, it validates the key but not the regular expression.
 //!
 //! Source: Kafka `ConfigurationControlManager`, `ConfigAdminManager`, `DynamicBrokerConfig.validateConfigs`,
 //! `ControllerConfigurationValidator`, `ClientMetricsConfigs`, `GroupConfig`. Tests compare with the recorded answers of a real

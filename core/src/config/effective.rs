@@ -1,7 +1,8 @@
 //! Finds a setting's effective value, its source, and the values that it overrides (Kafka calls them synonyms).
 //!
 //! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`. As in Kafka, a topic without an override shows
-//! `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER, and settings that the broker has in hours have no DEFAULT synonym.
+//! `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER. Also as in Kafka, a setting whose broker default is in hours, such as
+//! `retention.ms`, has no DEFAULT synonym.
 
 use super::{Setting, broker_setting, topic_setting};
 use std::borrow::Cow;

@@ -1,7 +1,7 @@
 //! One setting: its name, type, default, valid range, and what it does in Ottla.
 //!
-//! [`Setting::check`] validates a value, wherever it comes from, with Kafka's error messages. There are no floats: the few DOUBLE
-//! settings are compared as decimal texts.
+//! [`Setting::check`] validates a value, wherever it comes from, with Kafka's error messages. It uses no floating-point numbers:
+//! it checks the range of a DOUBLE setting on the value's decimal digits.
 //!
 //! Source: Kafka `ConfigDef` for types, their codes and the wording.
 

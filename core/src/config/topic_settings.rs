@@ -1,7 +1,7 @@
 //! Parses the topic settings that have an effect in Ottla, and validates a topic's overrides.
 //!
-//! The controller replicates a topic's overrides as texts, and each broker combines them with its own configuration. An override
-//! that this version can't parse (a later version may have written it) is ignored.
+//! The controller replicates a topic's overrides as texts, and each broker combines them with its own configuration. A broker
+//! ignores an override that it can't parse, because a later release of Ottla may have written it.
 //!
 //! Source: Kafka `LogConfig`.
 

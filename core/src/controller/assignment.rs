@@ -3,7 +3,7 @@
 //! A reassignment sets the target replicas, and adds the new brokers as *learners*: replicas that copy the log and do not vote in
 //! Raft. The partition's leader then asks the controller to change the voters, one at a time (`raft/group/next_change.rs`). When
 //! only the target replicas vote, the controller removes the others. Cancelling a reassignment reassigns the partition to its
-//! original replicas. For the controller's own log, the target names the controllers, and all other brokers stay learners.
+//! original replicas. For the metadata log, the target replicas are the controllers, and all other brokers stay learners.
 //!
 //! The encoded form of an assignment begins with its length. Then come the current members (see `log/members.rs`), the list of
 //! original replicas (i32 each), and the list of target replicas (i32 each).

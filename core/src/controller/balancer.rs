@@ -1,7 +1,8 @@
 //! Plans replica moves that empty a broker, or that even out the disk usage and the leaders of all brokers. The cluster's
 //! balancer and `ottla cluster` both use it.
 //!
-//! The plan is greedy: each move is the one that helps most. It never takes a partition to fewer racks, except to empty a broker.
+//! The planner is greedy: in each step, it chooses the replica move that improves the balance most. A move never reduces the
+//! number of racks that hold a partition, except to empty a broker.
 
 use crate::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};

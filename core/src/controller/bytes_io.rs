@@ -1,8 +1,8 @@
-//! Bounded reading and writing of the controller's own binary formats.
+//! Reads and writes the integers, texts and lists in the controller's metadata records, snapshots and messages.
 //!
-//! In these formats, integers are little-endian; a text is its length in bytes (u16) and UTF-8; a list is its length (u32) and
-//! its items. A reader never allocates more than its bytes can hold. It returns `None` for bytes that are cut, too long or not
-//! UTF-8.
+//! In the controller's binary formats, integers are little-endian; a text is its length in bytes (u16) and UTF-8; a list is its
+//! length (u32) and its items. The decoder never allocates room for more items than its input can contain. It returns `None` if
+//! the input is truncated or too long, or if a text is not UTF-8.
 
 /// Appends to a byte vector.
 #[derive(Debug, Default)]

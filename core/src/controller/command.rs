@@ -39,9 +39,9 @@
 //! ```
 //! No command has the kind 14 or 15. These numbers are free for new commands.
 //!
-//! When a command is committed, the active controller recognises it as its own by the Raft term and the proposal number. Every
-//! broker ignores a command of an unknown version or kind. So a later version must not propose a new kind before all brokers know
-//! it.
+//! Each command (metadata record) carries a Raft term and a proposal number, by which the active controller recognises its own
+//! commands when they are committed. Every broker ignores a command of an unknown version or kind. So a later release of Ottla
+//! must not write a new kind before all brokers support it.
 
 use super::access_bytes;
 use super::assignment::Assignment;

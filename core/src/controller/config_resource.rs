@@ -1,7 +1,7 @@
-//! The resources other than topics whose settings a client can change at run time.
+//! Names a resource with dynamic settings, other than a topic: one broker, all brokers, a client metrics subscription or a group.
 //!
-//! The encoded form of a resource begins with a byte for its kind. Kind 1 is followed by a broker id (i32), kind 2 by nothing,
-//! and kinds 3 and 4 by a name.
+//! The encoded form of a resource begins with a byte for its kind. Kind 1 (one broker) is followed by the broker id (i32), and
+//! kind 2 (all brokers) by nothing. Kinds 3 (client metrics subscription) and 4 (group) are followed by the name.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 use crate::config::ConfigKind;

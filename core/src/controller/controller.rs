@@ -12,7 +12,7 @@
 //! Invariants: the index of the last applied record (`applied`) never goes back. The controller answers each request exactly
 //! once. It gives out each producer id at most once: blocks of ids do not overlap, and a restarted broker gets a new block.
 //!
-//! Source: Kafka's `BrokerLifecycleManager`, `ForwardingManager`, `RPCProducerIdManager` for the roles.
+//! Source: this file does the work of Kafka's `BrokerLifecycleManager`, `ForwardingManager` and `RPCProducerIdManager`.
 
 mod changes;
 

@@ -1,9 +1,9 @@
 //! Defines Kafka's internal topics, `__consumer_offsets` and `__transaction_state`, and how a broker creates them.
 //!
 //! Clients may read, configure and delete internal topics. They can't write to them or delete their records, because the
-//! coordinators trust what they read there. A Metadata request may create an internal topic. The topic then gets its partitions
-//! and settings from its own broker settings, not from `num.partitions`, because the number of partitions decides which broker
-//! coordinates a group.
+//! coordinators trust what they read there. A Metadata request may create an internal topic. Its partition count and settings
+//! then come from broker settings such as `offsets.topic.num.partitions`, not from `num.partitions`. That count decides which
+//! broker coordinates a group.
 //!
 //! Source: Kafka `Topic.isInternal`, `AutoTopicCreationManager.creatableTopic`; answers of a real Kafka 4.3.1.
 

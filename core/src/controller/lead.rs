@@ -3,13 +3,13 @@
 //!
 //! The active controller decides each request against `shadow`: the applied metadata, plus its own records that are not applied
 //! yet. So if two requests create the same topic, only the first succeeds, even before Raft commits it. A response waits until
-//! all records that it may depend on are applied. So the response stays true even if a record gets lost.
+//! all records that it may depend on are applied. So no client gets a response that relies on a record that Raft never commits.
 //!
 //! A [`Lead`] exists while its broker is the active controller. A new active controller grants every broker a full session
 //! timeout before it fences any.
 //!
-//! Invariant: `shadow` equals the applied metadata plus the uncommitted records in `in_flight`, in their order. The proposal
-//! numbers in `in_flight` ascend.
+//! Invariant: `in_flight` lists the metadata records that the active controller has proposed but not yet applied, by ascending
+//! proposal number. `shadow`, against which it decides requests, equals the applied metadata plus these records.
 
 use super::command::{Command, ProposalId, Registration, RequestId};
 use super::plan_access::plan_access;

@@ -1,4 +1,4 @@
-//! The messages between the controllers of two brokers.
+//! Defines the messages between a broker and the active controller: heartbeats, requests and responses.
 //!
 //! Messages between brokers may be lost, repeated or late. So a broker repeats a request until its deadline, always with the same
 //! [`RequestId`], and the active controller responds once the change is applied. A heartbeat repeats the whole registration of

@@ -11,10 +11,10 @@
 //!
 //! # To add a change of the cluster
 //!
-//! 1. `request.rs`: a [`ControllerRequest`] and a [`ControllerResponse`]; `request_bytes.rs`: their bytes, because a broker may
-//!    forward them.
-//! 2. `plan_<change>.rs`: the active controller's decision, and the metadata records (commands) that follow from it; one arm in
-//!    `lead.rs` calls it.
+//! 1. Add a [`ControllerRequest`] and a [`ControllerResponse`] to `request.rs`. Encode them in `request_bytes.rs`, because
+//!    brokers forward requests to the active controller.
+//! 2. In a new file `plan_<change>.rs`, validate the request and turn it into metadata records (commands). Call that code from
+//!    `lead.rs`.
 //! 3. If no existing command fits, add a [`Command`] with a new number to `command.rs`, and apply it in `state.rs`.
 
 mod access_bytes;

@@ -8,8 +8,8 @@
 //!
 //! A client may also assign the replicas itself. This file validates such assignments.
 //!
-//! Source: Kafka `StripedReplicaPlacer`, which begins at a random broker, and `ReplicationControlManager` for the rules about
-//! lists.
+//! Source: Kafka `StripedReplicaPlacer`, which begins at a random broker, and `ReplicationControlManager` for the validation of a
+//! client's own replica assignment.
 
 use super::request::Refusal;
 use super::state::{BrokerState, ClusterState};

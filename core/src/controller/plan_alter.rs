@@ -1,8 +1,9 @@
 //! The controller turns AlterConfigs and IncrementalAlterConfigs into a metadata record (*command*) for each resource whose
 //! settings change, or into an error.
 //!
-//! A command holds the new value of each changed setting, so a repeated request does no harm. `config::changed` checks the
-//! values. The broker that took the request has checked that the client changes no other broker's settings.
+//! The metadata record holds the new value of each changed setting, so a repeated AlterConfigs request does no harm.
+//! `config::changed` validates the values. A client may change one broker's settings only through that broker, which checks this
+//! before it forwards the request.
 //!
 //! Source: Kafka `ConfigurationControlManager`. Tests compare with the recorded answers of a real Kafka: the cases `alter-*` and
 //! `legacy-alter-*` in `tests/golden`.

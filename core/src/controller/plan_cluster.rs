@@ -1,7 +1,7 @@
-//! Plans changes of the cluster itself: controllers are added and removed, and brokers are unregistered.
+//! The controller turns requests to add or remove a controller, or to unregister a broker, into metadata records or an error.
 //!
-//! A broker may repeat its request to the controller, so a change that is already done counts as a success. If a client asks for
-//! a change that is already done, the handlers in `api/` refuse it.
+//! The controller reports success for a change that is already done, because a broker may send the same request twice. A client
+//! that asks for such a change still gets an error: the handler in `api/` refuses the request before forwarding it.
 //!
 //! The behaviour follows KIP-853, KIP-631.
 

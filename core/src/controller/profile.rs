@@ -2,7 +2,8 @@
 //! the feature levels.
 //!
 //! A *feature level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has
-//! finalized that level, and it can finalize only what all its brokers know. So a release runs beside the one before it.
+//! finalized that level, which all its brokers must support. So in a rolling upgrade, brokers of the old and the new release can
+//! run together.
 //! - Level 0: the brokers are those of `controller.quorum.voters`, and the replicas of a partition never change.
 //! - Level 1: brokers join and leave, and replicas can move.
 //! - Level 2: the controller's log has ACLs, SCRAM users, delegation tokens and quotas.

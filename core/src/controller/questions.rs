@@ -1,4 +1,5 @@
-//! Tracks the controller's requests to another broker (*questions*), and repeats each until it is answered or times out.
+//! Tracks this broker's unanswered requests to the active controller (*questions*), and says when to repeat each one or time it
+//! out. The caller does the sending.
 //!
 //! Messages between brokers may be lost, repeated or late. So each question has an id that no other one ever has ([`RequestId`]),
 //! and the broker that asks repeats it until the answer comes or the time is over. The asked broker recognises a repeated
@@ -7,9 +8,7 @@
 //! The active controller's answer may depend on a metadata record that this broker has not applied yet. The broker holds the
 //! answer back until it has applied that record. So a client that gets the answer also finds the change on this broker.
 //!
-//! This file only keeps the list of open questions. Its caller sends them.
-//!
-//! Invariant: each question ends exactly once, with an answer or with a timeout.
+//! Invariant: each request to the active controller ends exactly once, with an answer or with a timeout.
 
 use super::command::RequestId;
 use crate::ids::Index;

@@ -1,7 +1,8 @@
 //! Holds the cluster metadata: the result of applying all records (*commands*) of the metadata log (log 0) in order.
 //!
 //! [`ClusterState::apply`] depends only on the current metadata and the record (*command*), so all brokers come to the same
-//! state. They all ignore an illegal command. Such a command comes from a race of two leaders, or from a later version.
+//! state. They all ignore a record that is invalid in the current state. Such a record can come from a race between the old and
+//! the new active controller, or from a later release of Ottla.
 //!
 //! Invariants of the cluster metadata:
 //! - The maps `names`, `collisions` and `topics` have the same topics, and `logs` has exactly their partitions.

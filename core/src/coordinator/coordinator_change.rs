@@ -1,7 +1,7 @@
 //! [`CoordinatorChange`]: what happened to a group or a transaction, for the broker's log lines.
 //!
-//! The coordinator collects these changes while it decides a request, but no decision depends on them. A heartbeat that changes
-//! nothing adds none.
+//! The coordinator notes changes of groups and transactions only for the broker's log lines, and none of its decisions depends on
+//! these notes. It notes nothing for a heartbeat that changes nothing.
 //!
 //! Source: the log lines of Kafka's `GroupMetadataManager`, `GroupCoordinatorService` and `TransactionCoordinator`.
 

@@ -1,7 +1,8 @@
 //! Holds the cluster metadata that level 2 of the feature `ottla.version` adds: ACLs, SCRAM users, delegation tokens and quotas.
 //!
-//! A broker repeats a request until it has the response. A late copy must not bring back an ACL or a password that another client
-//! has removed since, so the state remembers the last requests.
+//! The cluster metadata remembers the ids of the latest requests that changed ACLs, users, tokens or quotas, so that none is
+//! applied twice. Brokers repeat unanswered requests, and a late copy could otherwise restore an ACL or a password that another
+//! client has removed.
 //!
 //! Invariant: the cluster has no ACLs, users, tokens or quotas while its feature level is below [`ACCESS_LEVEL`].
 

@@ -21,9 +21,9 @@
 //! part 8  after the first change of access: revision u64, revision of ACLs u64, decoy key option 32 bytes,
 //!         requests list (incarnation u64, number u64), edits list (see `controller/access_bytes.rs`)
 //! ```
-//! The CRC-32C covers all parts of the snapshot. A later release may add fields at the end of a part, and parts at the end. It
-//! uses the default for a field that is missing. A reader refuses unknown fields: a broker that ignored them would differ from
-//! the others for ever.
+//! The CRC-32C covers all parts of the snapshot. A later release may add fields at the end of a part, and parts at the end. When
+//! that release reads an older snapshot, it uses defaults for the missing fields. A broker refuses a snapshot with unknown
+//! fields, because ignoring them would leave its metadata different from the other brokers'.
 
 use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};

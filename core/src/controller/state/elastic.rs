@@ -1,8 +1,9 @@
 //! Holds the cluster metadata that level 1 of the feature `ottla.version` adds: each broker's roles and abilities, changed
 //! replica sets, and unregistered brokers.
 //!
-//! Invariants: at feature level 0, this metadata is empty. From level 1 on, the controller's log has a replica assignment, too.
-//! The list `replicas` of a partition has the target replicas first, and then the replicas that are moving away.
+//! Invariants: while `ottla.version` is 0, the metadata has no broker roles, changed replica sets or unregistered brokers. From
+//! level 1 on, the metadata log has a replica assignment, as a partition does. During a reassignment, a partition's `replicas`
+//! lists the target replicas first, then those that are being removed.
 
 use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};

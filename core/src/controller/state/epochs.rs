@@ -1,11 +1,12 @@
 //! Tracks an upper bound on the leader epochs that partitions have used.
 //!
 //! Clients ignore Metadata whose leader epoch is lower than one they have seen. So a partition that starts again with an empty
-//! log must begin above all epochs of the partition before it: after its topic was deleted and created again, or after its only
-//! replica was lost with a data folder. Every `epoch_max` here is such a bound: no leader had an epoch above it.
+//! log must use a higher leader epoch than it ever had. That happens when its topic is deleted and recreated, or when its only
+//! replica is lost with a data folder. Each `epoch_max` in this file is an upper bound on the leader epochs used so far.
 //!
-//! The controller does not see the elections of partitions. So each broker reports an upper bound for its leader epochs
-//! (`epoch_max`) in advance, at least [`LEADER_EPOCHS_AHEAD`] elections before it reaches that bound.
+//! Each partition elects its leader with Raft, so the controller does not know the current leader epochs. Instead, each broker
+//! reports an upper bound (`epoch_max`) to the controller. The broker keeps that bound at least [`LEADER_EPOCHS_AHEAD`] above the
+//! highest leader epoch of its partitions.
 
 use super::{BrokerState, ClusterState, PartitionState, TopicState};
 use crate::ids::{BrokerId, LeaderEpoch};

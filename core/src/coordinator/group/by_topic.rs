@@ -1,7 +1,8 @@
 //! [`ByTopic`] maps the names of a group's topics to values, in the order of the names.
 //!
-//! Most groups read one topic, and a coordinator may have 100,000 groups. A `BTreeMap` takes room for eleven topics at once,
-//! which was a quarter of a group's memory. A look-up costs O(log n); only a new or removed topic moves the others.
+//! `ByTopic` is a sorted vector, to save memory: most groups read one topic, and a coordinator may have 100,000 groups. A
+//! `BTreeMap` would allocate room for eleven topics at once, a quarter of a group's memory. A look-up costs O(log n), and adding
+//! or removing a topic costs O(n).
 
 use crate::protocol::Text;
 

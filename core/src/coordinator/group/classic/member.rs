@@ -1,6 +1,7 @@
 //! [`Member`]: a member of a classic group: its client, its timeouts, and the protocols that it supports.
 //!
-//! The coordinator does not look into metadata and assignments, except to learn the topics of consumers.
+//! The coordinator treats a member's protocol metadata and assignment as opaque bytes. It parses them only to learn which topics
+//! a consumer reads.
 
 use crate::coordinator::{Caller, MemberName};
 use crate::protocol::messages::join_group::request::Protocols;

@@ -1,9 +1,11 @@
 //! The coordinator rebalances a group of the classic protocol, which moves the group to its next generation.
 //!
-//! 1. [`ClassicGroup::begin_rebalance`]: a member joins, changes, leaves or times out. Heartbeats tell all others to join again.
+//! 1. [`ClassicGroup::begin_rebalance`]: a member joins, changes, leaves or times out. Heartbeat responses tell the other members
+//!    to join again.
 //! 2. [`ClassicGroup::complete_join`]: all have joined, or the longest rebalance timeout of a member is over. Members that did
-//!    not join are removed, except static ones. The next generation begins, and each member gets its leader.
-//! 3. `sync`: the leader assigns, and the group is stable. Members that do not sync within the rebalance timeout are removed.
+//!    not join are removed, except static ones. The next generation begins, and the JoinGroup responses name the group leader.
+//! 3. `sync`: the group leader sends the assignments, and the group is stable. Members that do not sync within the rebalance
+//!    timeout are removed.
 //!
 //! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members, and
 //! again as long as more arrive, but no longer than the rebalance timeout.

@@ -1,7 +1,7 @@
 //! A static member joins again without its member id: its process was restarted (KIP-345).
 //!
-//! The restarted static member gets a new member id, and the old one is fenced. In a stable group it keeps its assignment, and
-//! the others notice nothing.
+//! The restarted static member gets a new member id, and the old one is fenced. If the group is stable, the member keeps its
+//! assignment, and the group does not rebalance unless its elected protocol changes.
 
 use super::group::{ClassicGroup, State};
 use super::member::Member;

@@ -1,7 +1,7 @@
 //! SyncGroup: the group leader sends the assignments to the coordinator, and each member receives its own.
 //!
-//! All SyncGroup responses wait until the record of the generation is committed, so that no later coordinator knows another
-//! assignment.
+//! The coordinator holds all SyncGroup responses until the record with the new assignments is committed in `__consumer_offsets`.
+//! So after a failover, the next coordinator knows the assignments that the members have.
 
 use super::super::{Answer, Client, Turn};
 use super::group::{ClassicGroup, State};

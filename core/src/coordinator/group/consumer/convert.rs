@@ -5,7 +5,7 @@
 //!   partitions, and stay with the classic protocol: see `mixed`.
 //! - Downgrade: the last member with the consumer protocol leaves. The others join again, and one of them assigns.
 //!
-//! A group without members has no protocol. It takes the protocol of the next member that joins.
+//! An empty group needs no conversion: the next member that joins decides whether it uses the classic or the consumer protocol.
 //!
 //! Source: Kafka `GroupMetadataManager.convertToConsumerGroup`, `convertToClassicGroup`.
 

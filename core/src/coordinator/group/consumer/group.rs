@@ -5,10 +5,11 @@
 //! subscriptions, topics ─► group epoch ─► target assignment, with its epoch ─► members, each with an epoch ≤ that
 //! ```
 //!
-//! Only [`ConsumerGroup::replay`] changes the group. Any client with the right permissions may write records, and compaction
-//! removes old ones. So the records of one member may come in any order. The group ignores a record that makes no sense.
+//! Only [`ConsumerGroup::replay`] changes the group, by applying a record of `__consumer_offsets`. It accepts the records of a
+//! member in any order, because compaction may have removed the older ones. It ignores a record that makes no sense.
 //!
-//! Invariant: the group knows for each partition how many members hold it. The module `reconcile` ensures that at most one does.
+//! Invariant: the group counts, for each partition, the members that own it. The module `reconcile` assigns a partition to a
+//! member only when no other member owns it.
 
 use super::member::{Member, Progress};
 use super::partitions::Partitions;

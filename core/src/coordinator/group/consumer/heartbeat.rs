@@ -1,6 +1,6 @@
 //! ConsumerGroupHeartbeat: a member joins, stays or leaves.
 //!
-//! | member epoch | what |
+//! | member epoch in ConsumerGroupHeartbeat | the member |
 //! |---|---|
 //! | 0 | joins, or joins again after it was fenced |
 //! | 1 and above | stays |

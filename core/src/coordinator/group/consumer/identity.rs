@@ -1,5 +1,5 @@
-//! Finds the member of a request. A static member keeps its place in the group when it comes back with another member
-//! id (KIP-345).
+//! Finds the group member that sent a request, by its member id or instance id. A static member keeps its place in the group when
+//! it comes back with another member id (KIP-345).
 
 use super::Refusal;
 use super::group::ConsumerGroup;

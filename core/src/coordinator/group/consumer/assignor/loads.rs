@@ -1,10 +1,11 @@
-//! [`Loads`]: how many partitions each member has. [`Subscribers`] finds the subscriber of a topic with the fewest.
+//! [`Loads`] counts the partitions assigned to each member. [`Subscribers`] finds, among the members that subscribe to a topic,
+//! the one with the fewest partitions.
 //!
 //! The assignor keeps the members with equal subscriptions in one list, sorted by their number of partitions. To find the least
 //! loaded subscriber of a topic, it compares only the first member of each list. So a thousand topics for thousands of members
 //! cost no more than one topic with as many partitions.
 //!
-//! If two members have equally many partitions, the assignor chooses the one with the lower number.
+//! If two members have equally many partitions, the assignor chooses the one that comes first in its list of members.
 
 use super::{Owners, Problem};
 use core::cmp::Reverse;

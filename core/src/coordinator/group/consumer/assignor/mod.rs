@@ -7,9 +7,9 @@
 //! | `racks` | swaps partitions between members, so that more of them have a replica in their member's rack |
 //! | `loads` | finds the member with the fewest partitions |
 //!
-//! An assignor knows members and partitions by their numbers only. It only computes the target assignment. The module `reconcile`
-//! deals with epochs, and with the member that holds a partition now. It is deterministic, and as fast for many subscriptions as
-//! for one that all members share.
+//! An assignor only computes the target assignment, and refers to members and partitions by index. It is deterministic, and about
+//! as fast when the members have different subscriptions as when they share one. The module `reconcile` then moves each member to
+//! its target, and handles member epochs and revocations.
 //!
 //! Source: Kafka `UniformAssignor`, `RangeAssignor`. Kafka's server-side assignors ignore racks, and only its client-side
 //! assignors use them (KIP-881).

@@ -1,8 +1,9 @@
 //! Swaps partitions between members, so that more of them have a replica in the rack of their member. A consumer in the same rack
 //! as a replica reads without traffic between racks (KIP-392).
 //!
-//! A swap leaves both members with as many partitions as before. It gives at least one partition a member in the rack of a
-//! replica, and no partition loses that. If every rack has a replica, the assignor swaps nothing.
+//! A partition is *rack-local* if its consumer is in the same rack as one of its replicas. The assignor swaps two partitions
+//! between members only if that makes one of them rack-local, and neither stops being rack-local. Both members keep their number
+//! of partitions. If all partitions are already rack-local, the assignor swaps nothing.
 
 use super::Problem;
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! The `range` assignor splits each topic's partitions into one range per subscriber. If the split is uneven, the first
 //! subscribers get one extra partition.
 //!
-//! Static members come first, by instance id, so that a restart changes nothing. Topics with equally many partitions and the same
-//! subscribers are split alike: the member with partition 3 of one has partition 3 of all. Stream joins need that. If there are
-//! racks, members then swap such sets of partitions for sets with replicas in their own racks.
+//! The `range` assignor sorts static members first, by instance id, so that a restarted member gets the same ranges. It
+//! co-partitions topics with the same partition count and subscribers, as stream joins require: one member gets partition 3 of
+//! all of them. With racks, it then swaps such sets of partitions between members, so that more members read from their own rack.
 //!
 //! Source: Kafka `RangeAssignor`.
 

@@ -6,9 +6,9 @@
 //! 3. A member with two partitions more than another subscriber of a topic gives one of that topic away.
 //! 4. Members swap partitions for ones with replicas in their racks.
 //!
-//! After the `uniform` assignor has run: if all members have the same subscription, no member has two partitions more than
-//! another. With different subscriptions that can be impossible. Then no single partition could move to improve the balance,
-//! unless [`PASSES_MAX`] was reached. Without a change of members, topics or racks, no partition moves.
+//! If all members have the same subscription, the `uniform` assignor gives them partition counts that differ by at most one. With
+//! different subscriptions, that can be impossible. The assignor then stops when no single move improves the balance, or after
+//! [`PASSES_MAX`] passes. It moves no partition unless members, topics or racks change.
 //!
 //! Source: Kafka `UniformAssignor`, whose priorities are balance first, then stickiness.
 
