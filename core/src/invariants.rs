@@ -1,18 +1,19 @@
 //! Checks the invariants that span several modules. They hold after each pass of the broker's main loop (a *round*).
 //!
 //! The simulator checks these invariants after every pass of the main loop, and so do tests. The checks change nothing, so a run
-//! is the same with and without them. Each module checks its own promises with its `check_*` functions. [`Checked`] repeats a
+//! is the same with and without them. Each module checks its own invariants with its `check_*` functions. [`Checked`] repeats a
 //! check only when a value that the check reads may have changed.
 //!
 //! - In every log, `log_start ≤ high_watermark ≤ log_end`.
 //! - Every open transaction of committed records begins below the high watermark, so the last stable offset is not above it.
 //! - Requests wait only for logs that this broker leads, in log order, and for entries that are in the log.
-//! - No request waits for a committed entry, unless `min.insync.replicas` demands more replicas than a commit proves.
+//! - No request waits for a committed entry, unless `min.insync.replicas` is greater than the majority that a Raft commit needs.
 //! - Every unanswered partition of a waiting Produce request waits for exactly one batch, so no request waits for ever.
 //! - A partition lists only Fetch requests that still wait, and whose response is not due yet.
 //! - The uncommitted batches of idempotent producers are in the log, in order.
 //! - Everything is within its bound in `limits`: entries in memory, waiting requests, fetch sessions, producers.
-//! - The table of leaders is never older than this broker's own replicas, and names this broker for each term in which it leads.
+//! - The table of partition leaders, which answers Metadata requests, has at least the term of each local replica that knows its
+//!   leader. If this broker leads in the table's term, the table names this broker.
 
 use crate::broker::Broker;
 use crate::broker::work::Work;

@@ -3,8 +3,8 @@
 //! Without the feature `mutants`, none of them is compiled in. Only the simulator and the test binary of `cargo jepsen run --bug`
 //! enable it. Code with a deliberate bug reads `if mutant.is(Mutant::X)`, so `grep Mutant::` lists all places.
 //!
-//! Bugs 1 to 42 are the mutation catalogue of the design, mostly bugs of other systems. Bugs from 150 on bring back real bugs of
-//! Ottla, as do 46, 60, 92 and 99. The others break one rule each; some of them once survived a review.
+//! Each deliberate bug has a number. Bugs 1 to 42 mostly imitate known bugs of other systems. Bugs 46, 60, 92, 99 and those from
+//! 150 on bring back real bugs of Ottla. Each of the others breaks one rule of the broker.
 
 /// Makes [`Mutant`] from one row for each bug: a sentence, a name and a number.
 macro_rules! catalogue {

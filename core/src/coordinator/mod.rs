@@ -2,9 +2,9 @@
 //!
 //! | file | what |
 //! |---|---|
-//! | `coordinator` | the trait of each kind: how it decides, and how its records change its state |
+//! | `coordinator` | the trait that every coordinator implements: it handles requests, and replays its records |
 //! | `runtime` | loads logs, appends records, holds answers back until the commit, drops the state when the leadership is lost |
-//! | `answers` | makes the type of the answers of each kind |
+//! | `answers` | a macro that defines the enum of a coordinator's responses |
 //! | `context` | time, cluster and settings, for decisions |
 //! | `timers` | deadlines by key |
 //! | `coordinator_change` | changes of groups, for the operator's log |
@@ -12,7 +12,7 @@
 //! | `transaction` | transactions of producers |
 //! | `partition` | the partition, and so the coordinator, of a group or a transactional id |
 //! | `pattern` | regular expressions of clients |
-//! | `tally` | a small coordinator for tests and the simulator: it proves the runtime |
+//! | `tally` | a minimal coordinator with which tests and the simulator check `runtime` |
 //!
 //! The coordinators know nothing of connections, Raft or disks. They return [`Effect`]s, and the broker performs them.
 

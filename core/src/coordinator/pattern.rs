@@ -1,10 +1,11 @@
 //! [`Pattern`]: a regular expression in RE2's syntax, as Kafka's clients send it, for names of topics and transactional ids.
 //!
-//! The crate `regex` has RE2's syntax but for a few details, and like RE2 it needs linear time. [`translated`] rewrites a pattern
-//! for these details:
+//! Ottla matches patterns with the crate `regex`, which needs linear time, like RE2. Its syntax differs from RE2's in two
+//! details, so [`translated`] rewrites each pattern first:
 //!
-//! - `\Q…\E` quotes text; Java's `Pattern.quote` writes it.
-//! - In a class such as `[a[&&b]`, the characters `[`, `&`, `-` and `~` have no further meaning.
+//! - RE2 treats the text in `\Q…\E` as literal, and Java's `Pattern.quote` produces that form. The crate `regex` lacks it.
+//! - In RE2, `[`, `&&`, `--` and `~~` are not operators inside a character class, as in `[a[&&b]`. The crate `regex` would read
+//!   them as nested classes and set operations.
 //!
 //! Topic names are ASCII. So in a pattern, `\w`, `\d` and `(?i)` apply only to ASCII, and the broker refuses `\p{…}`.
 //!

@@ -16,8 +16,8 @@
 //! 4. Loading takes one slice of the log at a time. Until it is done, clients get COORDINATOR_LOAD_IN_PROGRESS.
 //! 5. Timers run only while the log accepts records. The runtime handles at most [`COORDINATOR_TIMERS_PER_ROUND`] at a time, so
 //!    that the sessions of a large group don't keep other clients waiting when they all expire.
-//! 6. A marker that ends a transaction changes the state like the records of a decision: when it is appended, and again when the
-//!    log is loaded. So it has to come through [`Runtime::append_marker`].
+//! 6. A transaction marker in the coordinator's partition changes its state, both when the marker is appended and when the log is
+//!    loaded. So the broker must append such markers through [`Runtime::append_marker`].
 //!
 //! Invariants: the coordinator answers every request exactly once. The numbers of its writes ascend, also when the broker loses
 //! and regains the leadership.

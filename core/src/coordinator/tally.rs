@@ -1,8 +1,8 @@
 //! Implements a minimal coordinator that only keeps counts. Tests and the simulator use it to check the code that runs
 //! coordinators.
 //!
-//! This coordinator, the *tally*, is as small as possible, but it depends on every guarantee of the code that runs coordinators.
-//! If a count forgets an acknowledged addition, or counts one twice, the clients notice it by the numbers that they get.
+//! This test coordinator, the *tally*, adds one to a named counter and responds with the new value. If the code that runs
+//! coordinators loses an acknowledged write, or applies one twice, the test's clients see a wrong value.
 
 use super::{Caller, Context, Coordinator, CoordinatorRecord, Decision};
 use crate::protocol::ErrorCode;

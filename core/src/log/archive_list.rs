@@ -5,9 +5,9 @@
 //! bytes.
 //! - Tag 1: the files, as in the description of a snapshot (`manifest.rs`).
 //! - Tag 2: leader epochs, each with the term u64, its first index u64 and the offset i64 of the next record.
-//! - Tag 3 is for the members of the partition.
+//! - Tag 3 is reserved for the partition's replica set. This release neither writes nor accepts it.
 //!
-//! If the list has a part with any other tag, a later release wrote it, and this release can't use it.
+//! If the list has a part with a tag other than 1 or 2, a later release wrote it, and this release can't use it.
 //!
 //! Invariant: the list of compacted files is empty if the log start offset lies in the uncompacted (*live*) part of the log.
 

@@ -4,13 +4,13 @@
 //! A compaction does no I/O itself. [`Compaction::poll`] says what the broker has to read or write next, and [`Compaction::work`]
 //! computes. That computation takes longer than clients can wait, so the server runs it outside the broker's main loop.
 //!
-//! The result of a compaction depends only on the records and on the leader's order to compact (the Compact entry), so all
-//! replicas get the same one, whatever their segments, memory and pace are. The phases are:
+//! The result of a compaction depends only on the records and on the leader's request in the log (the Compact entry). So all
+//! replicas get the same result, whatever their segment boundaries, memory and speed. The phases are:
 //! 1. *Outcomes*, if there are records of transactions: finds out which were aborted.
-//! 2. *Keys*: notes the newest offset of each key in the segments. If the keys do not fit into memory, it goes on with half of
-//!    them.
-//! 3. *Copy*: writes every batch without its replaced records. If keys are left over, phases 2 and 3 run again for them, on the
-//!    result.
+//! 2. *Keys*: notes the newest offset of each key in the segments. If the keys do not fit into memory, the compaction leaves half
+//!    of them for a later pass.
+//! 3. *Copy*: writes every batch again, without the records whose key has a newer offset. If keys are left over, phases 2 and 3
+//!    run again for them, on the result.
 //!
 //! The last pass of a compaction also removes three things. It removes tombstones whose delete horizon, set by an earlier
 //! compaction, has passed. It does the same with the markers of committed transactions that have no records left. And it removes

@@ -1,7 +1,8 @@
 //! Lists the *members* of a log: the brokers that have a replica, and which of them vote in Raft.
 //!
-//! The controller decides the members of each log, and numbers its decisions with an epoch. Such a list is always committed, so a
-//! broker may learn it from any other broker. `core/decisions/2026-12-25-the-controller-decides-the-members.md` proves the rules.
+//! The controller decides the members of each log, and gives each new list of members the next epoch. Brokers see only lists that
+//! the controller has committed, so a broker may accept a list from any other broker.
+//! `core/decisions/2026-12-25-the-controller-decides-the-members.md` shows why changes of members are safe.
 //!
 //! The encoded list of members is little-endian. It has a version byte (1), the epoch (u64), the Raft term in which the last
 //! change of voters was completed (u64), the broker whose vote is changing (`pending`, i32, -1 for none), and the number of

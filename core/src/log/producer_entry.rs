@@ -1,6 +1,6 @@
 //! Describes a batch that changes the state of its producer: a batch of records, or the marker that ends a transaction.
 //!
-//! The description has everything that the producer state needs, so that the broker parses each batch only once.
+//! A `ProducerEntry` has every field of a batch that the producer state needs, so that the broker parses each batch only once.
 //!
 //! Invariant: the batch already has its final offset, and its final position (*index*) in Raft's log.
 

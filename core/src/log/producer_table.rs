@@ -7,9 +7,9 @@
 //! Kafka expires producer ids by the broker's clock. Ottla uses the timestamps in the log, so that all replicas agree. The log's
 //! *time* is the greatest timestamp of any producer's batch so far. Each batch marks its producer as active at that time, and not
 //! at the batch's own timestamps, so that a producer of old data does not expire at once (KAFKA-9144). A producer expires when
-//! the log's time has moved on by `expiration_ms`. The table checks that in steps of a sixteenth of that time. If there are too
-//! many producers, a sixteenth of them expires, those that wrote longest ago. An expired producer may start with any sequence, as
-//! in Kafka. A producer with an open transaction never expires.
+//! the log's time has moved on by `expiration_ms`. The table looks for such producers each time the log's time advances by a
+//! sixteenth of `expiration_ms`. If a partition has too many producers, the least recently active sixteenth of them expires. An
+//! expired producer may start with any sequence, as in Kafka. A producer with an open transaction never expires.
 //!
 //! Producer ids expire by the timestamps in the log, and these can advance by days in a moment when producers import old data. A
 //! producer that expires then may still repeat a batch, and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers
@@ -22,7 +22,8 @@
 //! transactions that ended before the log start offset. Open and aborted transactions have a bound, so the leader asks
 //! [`ProducerTable::has_room`] before a new one.
 //!
-//! The table does not know which batches are committed. Its owner must apply only batches that will never be truncated.
+//! The table of producers can't undo a batch, and does not know which batches are committed. So the caller must apply only
+//! batches that will never be truncated.
 //!
 //! Invariants: no producer was last active (`heard_ms`) after the log's time (`time_ms`). The set `open` has exactly the
 //! producers with an open transaction. Aborted transactions are in the order of their markers.

@@ -1,8 +1,8 @@
 //! The state of one producer: its epoch, its transaction, and its last batches by sequence number.
 //!
 //! A batch is a duplicate if it has the same epoch and exactly the same sequence numbers as one of the producer's last batches.
-//! The first batch of a newer epoch replaces those of older epochs. This code only remembers batches that are already in the log,
-//! and rejects none.
+//! When a batch with a newer epoch arrives, the broker forgets the producer's batches of older epochs. This file only remembers
+//! batches that are already in the log; `partition::producers` decides which batches the leader rejects.
 //!
 //! A producer's transaction is open from its first transactional batch to its next marker. With transaction version 2 (KIP-890)
 //! the marker has the next epoch, so the leader then refuses late batches of the transaction that it ended.

@@ -10,15 +10,15 @@
 //! fsync never wrote, and that no later fsync will write. If a crash interrupted a truncation (see `meta_state`), the log ends at
 //! that point in any case. The scan only plans the repairs. The replica waits for them before its first append.
 //!
-//! **Complete segments.** A complete, committed segment has an index file. The scan reads that instead of the segment, as long as
-//! all earlier segments have one too and the recorded producer state includes them. The broker finds damage in such a segment
+//! **Complete segments.** A complete, committed segment has an index file. Startup reads that file instead of the segment, if all
+//! earlier segments have one too and the stored producer state covers them. So the broker finds damage in such a segment only
 //! when it reads the segment for a client or follower.
 //!
 //! **The controller's log.** In place of producer state, it has a snapshot of the cluster's metadata. The broker applies that
 //! snapshot and the later records while the scan runs, so that it never has all of them in memory.
 //!
-//! **Snapshots.** If a crash interrupted the installation of another broker's segments (see `meta_state`), the scan completes it.
-//! It reads only the copied segments, under their temporary or final names. It also checks a log during the copy.
+//! **Snapshots.** If a crash interrupted the installation of another broker's segments (see `meta_state`), the scan completes it
+//! from the copied files, under their temporary or final names. The same code validates segments while a follower copies them.
 
 mod archive;
 mod repairs;

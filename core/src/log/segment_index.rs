@@ -8,8 +8,9 @@
 //! - the rows of the sparse index, up to the end of the file: offset i64, index u64, position u64, timestamp i64, offset of the
 //!   timestamp i64, position of the mark u32 (2^32 - 1 for none), CRC of the mark u32.
 //!
-//! The index file has neither the log start offset nor the producer state. So the broker writes it only after it has stored both
-//! elsewhere. If the index file is damaged, the broker reads the segment at startup instead.
+//! Startup skips a segment that has an index file, so it misses the segment's changes to the log start offset and the producer
+//! state. The broker therefore stores both elsewhere before it writes the index file. If the index file is damaged, the broker
+//! reads the segment at startup instead.
 //!
 //! Source: Kafka's `.index`, `.timeindex` and `leader-epoch-checkpoint`.
 

@@ -17,8 +17,9 @@
 //! | u64    | u64   | i32   | u16       | i32 each       |
 //! +--------+-------+-------+-----------+----------------+
 //! ```
-//! The field `leader` is -1 if the partition has no leader. The table has the role of `LeaderAndIsr` in Kafka's metadata. The
-//! broker also takes the leader hints of KIP-951 from it.
+//! In a leader's message, the field `leader` is -1 if the partition has no leader. The table of leaders has the role of
+//! `LeaderAndIsr` in Kafka's metadata. The broker also uses it to name the current leader in Produce and Fetch responses
+//! (KIP-951).
 
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Term};
 use bytes::{Buf, BufMut, Bytes, BytesMut};

@@ -2,7 +2,7 @@
 //!
 //! The state of each partition is in its [`Partition`]. This file adds two work lists for the broker's main loop. One has the
 //! partitions that have collected batches to append. The other has the partitions where requests with acks=all wait for more
-//! replicas than a Raft commit proves.
+//! replicas after the Raft commit, because `min.insync.replicas` is greater than a majority.
 //!
 //! At startup, the broker loads its logs before it knows which topics they belong to. Until it knows that, this struct keeps only
 //! the producer state of each log.

@@ -9,19 +9,20 @@
 //! The producer state does not read the log itself. The broker reports to it every batch with a producer id, every commit and
 //! every truncation.
 //!
-//! Invariants: the deltas (the changes by uncommitted batches) are in the order of the log, between the last committed entry and
-//! the last entry. `newest` names exactly the producers that have a delta. `opening` counts the deltas that open a transaction.
+//! Invariants: each uncommitted batch has a *delta*, its change to the producer state. The deltas are in log order, after the
+//! last committed entry and not after the last entry. `newest` names exactly the producers that have a delta. `opening` counts
+//! the deltas that open a transaction.
 //!
 //! Source: KIP-98, KIP-360, KIP-890; Kafka `ProducerAppendInfo`, `ProducerStateEntry`. The leader follows these rules, as Kafka
 //! 4.3.1 does in the cases `idem-*`, `txn-produce-*` and `tv2-produce-*` of `tests/golden`:
 //!
-//! | the producer's newest entry here | its next batch | verdict |
+//! | the producer's last batch or marker in this partition | its next batch | the leader treats that batch as |
 //! |---|---|---|
 //! | none | any sequence, epoch 0 or more | new |
-//! | of a newer epoch, or the batch has none | any | INVALID_PRODUCER_EPOCH |
+//! | of a newer epoch, or the next batch has no epoch | any | INVALID_PRODUCER_EPOCH |
 //! | of an older epoch, or a marker that began the epoch | sequence 0 | new |
 //! | of an older epoch, or a marker that began the epoch | any other | OUT_OF_ORDER_SEQUENCE_NUMBER |
-//! | of the same epoch | first and last sequence of one of the last five | repeated |
+//! | of the same epoch | the same sequence numbers as one of its last five batches | duplicate |
 //! | of the same epoch | the next sequence; 0 follows 2147483647 | new |
 //! | of the same epoch | any other | OUT_OF_ORDER_SEQUENCE_NUMBER |
 //!
@@ -29,17 +30,18 @@
 //! transaction gets POLICY_VIOLATION if the partition has reached its limit of transactions, and the client then aborts. The
 //! batches that coordinators write have no sequence numbers.
 //!
-//! | the producer here | a marker | verdict |
+//! | the producer, in this partition | sender of a transaction marker | the leader treats that marker as |
 //! |---|---|---|
 //! | has a newer epoch | any | INVALID_PRODUCER_EPOCH |
 //! | had a marker of a newer coordinator | any | TRANSACTION_COORDINATOR_FENCED |
-//! | had its last marker in the same epoch, and has no open transaction | any | repeated |
-//! | had its last marker in the same epoch, and with the same time or a later one | a coordinator's | repeated |
+//! | had its last marker in the same epoch, and has no open transaction | any | duplicate |
+//! | had its last marker in the same epoch, with a timestamp not before this marker's | a coordinator | duplicate |
 //! | anything else | any | new |
 //!
 //! A coordinator sends a transaction marker again until it has an answer. So a marker may come when the producer's next
-//! transaction has begun, and it must not end that one. The epochs don't tell: with transaction version 0, all transactions of a
-//! producer have the same one. So each marker has the time when the coordinator decided the end, and these times ascend.
+//! transaction has begun, and it must not end that one. The producer epoch can't reveal such a late marker: with transaction
+//! version 0, it stays the same across transactions. So each marker carries the time of the coordinator's decision. The leader
+//! treats the marker as a duplicate unless that time is later than the previous marker's.
 
 use super::Asker;
 use crate::ids::{Index, Offset};

@@ -1,7 +1,7 @@
 //! [`Traffic`] counts the records, bytes and requests of one partition, or of all partitions, since this broker started.
 //!
-//! The broker counts this traffic while it leads the partition, or serves consumers as a follower. No decision depends on the
-//! counts. Source: Kafka `BrokerTopicMetrics`.
+//! The broker counts a partition's traffic while it leads the partition, or serves consumers as a follower. The counts are only
+//! for monitoring. Source: Kafka `BrokerTopicMetrics`.
 
 /// Counters; they only grow.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -6,8 +6,8 @@
 //! order. A leader sends its appends at once, in parallel with its own write.
 //!
 //! This file works around three habits of the Raft library, version 0.7:
-//! - Raft draws its election timeout from a thread-local generator, so two runs of one seed would differ. After every call into
-//!   raft, the group sets the timeout to a hash of (seed, group, peer, term, role, retry).
+//! - Raft draws its election timeout from a thread-local generator, so two simulator runs with the same seed would differ. After
+//!   every call into raft, the group sets the timeout to a hash of (seed, group, peer, term, role, retry).
 //! - Raft panics if a replica becomes leader while entries are not durable. So election ticks, campaigns and `TimeoutNow` wait
 //!   until all writes of the replica are durable.
 //! - A raft follower would forward proposals. So the group proposes only while it leads.

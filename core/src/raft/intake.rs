@@ -3,9 +3,9 @@
 //! Every append stays in memory until it is fsynced. Each leader sends up to 32 appends ahead. If a disk hangs or is full, 10,000
 //! partitions would need more memory than any machine has.
 //!
-//! When its followers have reached this memory limit, the broker drops further appends, and says so in its responses to Raft's
-//! heartbeats. The leader then sends no records until a later response says that there is room again. Raft then sends the missing
-//! entries.
+//! When the entries that its followers have not fsynced reach their memory limit, the broker drops further appends. It says so in
+//! its responses to Raft's heartbeats. The leader then sends no records until a later response says that there is room again.
+//! Raft then sends the missing entries.
 //!
 //! This file only counts bytes. The entries that followers have received and not fsynced take at most
 //! `APPENDS_UNSYNCED_BYTES_MAX` bytes, unless a single append is larger.

@@ -1,8 +1,8 @@
 //! Decides which followers are in sync, by Kafka's rule (`Partition.scala`, `isFollowerInSync`). A follower was last *caught up*
 //! when it last had every entry that the leader had at that time. A follower that fell out of sync must catch up first.
 //!
-//! New records arrive all the time, so the leader remembers one end of its log (the *mark*) until the follower has reached it. If
-//! the mark moved with every answer, a follower under load would never reach it, even if it keeps up.
+//! Under load, a follower never has the leader's newest record, even if it keeps up. So the leader remembers its log end at one
+//! moment (the *mark*), and moves that mark only after the follower has reached it.
 //!
 //! This file does not use the Raft library. The leader's replica passes it the responses of the followers.
 

@@ -5,9 +5,10 @@
 //! lost. So its replicas first *ask all other voters* of their group what they may have promised. Until all have answered, a
 //! replica does not vote, does not run for leader, and acknowledges nothing.
 //!
-//! Each voter answers the replica that lost its disk with its Raft term and with the end of its log in memory. The replica asks
-//! in rounds. It needs two complete rounds in a row in which no voter has restarted. Then there was a moment between the rounds
-//! at which all voters ran, and the answers of the second round cover what they had at that moment:
+//! A replica that lost its disk asks every other voter for its Raft term and its log end, including entries that are only in
+//! memory. The replica needs two complete rounds of answers in a row, during which no voter has restarted. Then all voters were
+//! running at some moment between the rounds, and the second answers cover their state at that moment. These answers limit the
+//! votes and acknowledgements that the replica can have forgotten:
 //! - *Votes.* A candidate stores its term before it asks for votes, and every candidate is one of the voters that answered. So
 //!   the lost replica voted in no term above the highest one in the answers, `T`. The replica continues in `T` as if it had voted
 //!   for itself.
@@ -17,36 +18,36 @@
 //!   the highest log end in the answers, the *floor*. A candidate whose log reaches the floor has the entry: by log matching if
 //!   its last term is that of the floor, and because its leader was elected under the same rule if its last term is later.
 //!
-//! After these questions, the replica follows the leader, and acknowledges what it has on disk. The highest log end in the
-//! answers is its *floor*. Until its own log reaches the floor, it does not run for leader, and votes only for candidates whose
-//! log reaches the floor. After that it is a normal replica again.
+//! When all voters have answered, the replica that lost its disk follows the leader, and acknowledges the entries that it has on
+//! disk. The highest log end that a voter reported is the replica's *floor*. Until its own log reaches the floor, it does not run
+//! for leader, and votes only for candidates whose log reaches the floor. After that it is a normal replica again.
 //!
 //! A replica that lost its disk must ask the other voters twice: one round of questions is not enough. Between two answers of one
 //! round, a leader may commit an entry by counting the acknowledgement of the lost disk. The entry may reach the disk of a voter
 //! that has answered already, and the leader may then lose it in a power cut.
 //!
-//! The highest log end in the answers (the *floor*) may be an entry that was never committed and that another broker lost in a
-//! power cut. So the replica keeps asking while its log is below the floor, and uses the lower of two floors. Each of them is
-//! safe.
+//! A replica that lost its disk might never reach its *floor*, the highest log end that the other voters reported. That entry may
+//! have been uncommitted, and then lost in a power cut. So the replica keeps asking while its log is below the floor. Every floor
+//! that it learns is safe, so it uses the lowest.
 //!
-//! Messages that a broker sent before a restart never arrive after those that it sent later (`net/src/peer.rs`). So no
-//! acknowledgement and no vote request from before the loss of the disk reaches a voter that has already answered the replica's
-//! questions.
+//! A broker may have sent acknowledgements or vote requests just before it lost its disk. These can't reach a voter after that
+//! voter has reported its term and log end to the restarted broker. The network layer never delivers messages from before a
+//! restart after later ones (`net/src/peer.rs`).
 //!
 //! **Replica sets that change.** If a change of the voters is under way, the replica that lost its disk asks both the old and the
 //! new voters. They answer only if they know the same replica set. When the set changes, the replica begins its questions again.
-//! A partition's replica also waits until its broker has the controller's log up to the registration of the new data folder. So
-//! it knows every replica set that it knew before the loss. If it was the only voter, no other replica can replace it, and the
-//! partition waits for an unclean election.
+//! A partition's replica also waits until its broker has replicated the controller's log up to the record that registers its new
+//! data folder. Then the replica knows every replica set that it knew before the loss. If it was the only voter, no other replica
+//! is sure to have all committed records, and the partition waits for an unclean election.
 //!
 //! **New clusters.** A broker with an empty disk can't tell whether it has lost its disk or the cluster is new. So at first its
-//! replica of the controller's log may not vote. It gets all rights (it is *born*) when all other voters answer that they know
-//! nothing either. After [`BOOTSTRAP_WAIT_MS`], a majority of such voters, itself included, is enough, if no voter knows
-//! anything. The replica stores the ids of the empty data folders that it counted. It tells exactly those brokers that they may
-//! vote, too, because they have promised nothing since.
+//! replica of the controller's log may not vote. The replica may vote (it is *born*) when all other voters answer that they have
+//! no Raft state either. After [`BOOTSTRAP_WAIT_MS`], a majority of empty voters, itself included, is enough, unless a voter has
+//! reported Raft state. The replica stores the ids of the empty data folders that it counted. It tells exactly those brokers that
+//! they may vote, too, because they can't have voted or acknowledged entries in the meantime.
 //!
 //! If two of three brokers lose their disks, neither ever votes again. The majority is lost, and the remaining voter can't know
-//! everything that the two had promised.
+//! all the votes that the two had cast and all the entries that they had acknowledged.
 
 use super::recall::{Ask, RecallMessage, Told};
 use crate::ids::{BrokerId, Index, LogId, Term};

@@ -1,7 +1,8 @@
 //! Removes unused offsets, and groups that have neither members nor offsets.
 //!
-//! An offset expires `offsets.retention.minutes` after its commit, or after a classic group lost its last member if that was later.
-//! It stays while a member subscribes to the topic, or may do so. The offsets of a deleted topic expire at once.
+//! An offset expires `offsets.retention.minutes` after its commit, or after a classic group lost its last member if that was
+//! later. It stays while a member subscribes to the topic, or while the coordinator can't tell which topics the members subscribe
+//! to. The offsets of a deleted topic expire at once.
 //!
 //! A committed offset does not expire while an open transaction has a newer offset for the same partition. The tombstone would
 //! come after that pending offset in the log, and so delete it, too.

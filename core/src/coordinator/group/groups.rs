@@ -1,8 +1,8 @@
 //! [`Groups`]: all groups whose records are in one partition of `__consumer_offsets`.
 //!
-//! The state of a group follows from its records in `__consumer_offsets`. The classic protocol needs more: members that wait for
-//! a rebalance, and the subscriptions of all members. [`Live`] has that, and a new coordinator builds it from the records of the
-//! last generation.
+//! The coordinator loads a group's state from its records in `__consumer_offsets`. A classic group also has state that is only in
+//! memory ([`Live`]): the members that wait for a rebalance, and the current subscriptions. A new coordinator initializes that
+//! state from the record of the group's last generation.
 //!
 //! The rules of the two group protocols are not in this file, but in the modules `classic` and `consumer`.
 //!

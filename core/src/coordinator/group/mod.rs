@@ -2,10 +2,10 @@
 //!
 //! | file | what |
 //! |---|---|
-//! | `groups` | [`Groups`]: all groups of one partition; takes each question to the group's protocol |
-//! | `ask` | the questions and answers |
+//! | `groups` | [`Groups`]: all groups of one partition; passes each request to the code for the group's protocol |
+//! | `ask` | the requests to the group coordinator, and its responses |
 //! | `record` | the records, as Kafka writes them |
-//! | `turn` | what a decision collects: records, answers, timers |
+//! | `turn` | collects the records, responses and timers that result from one request or timeout |
 //! | `classic` | the classic protocol: members join, the leader assigns |
 //! | `consumer` | the consumer protocol (KIP-848): the coordinator assigns |
 //! | `commit` | commits of offsets, also in transactions |

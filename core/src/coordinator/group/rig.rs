@@ -1,4 +1,4 @@
-//! [`Rig`]: the coordinator of the groups of one partition of `__consumer_offsets`, for tests.
+//! [`Rig`] runs a group coordinator in tests, for the groups of one partition of `__consumer_offsets`.
 
 use super::{Answer, Ask, Client, Groups, Question, Record};
 use crate::coordinator::rig;

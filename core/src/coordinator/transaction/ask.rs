@@ -1,4 +1,4 @@
-//! [`Ask`] and [`Answer`]: the requests that clients and this broker send to the transaction coordinator.
+//! [`Ask`] and [`Answer`]: the requests of clients and brokers to the transaction coordinator, and its responses.
 
 use super::{End, Filter, NamedPartition, Producer, TransactionVersion};
 use crate::coordinator::answers::answers;

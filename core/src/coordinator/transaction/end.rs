@@ -7,19 +7,18 @@
 //! next transaction. An EndTxn request with the previous epoch is a retry. If no transaction is open, the coordinator answers as
 //! follows:
 //!
-//! | state | abort, epoch before | abort, present epoch | commit, epoch before | commit, present epoch |
+//! | state | abort with previous epoch | abort with current epoch | commit with previous epoch | commit with current epoch |
 //! |---|---|---|---|---|
-//! | `Empty` | PRODUCER_FENCED | next epoch | PRODUCER_FENCED | CONCURRENT_TRANSACTIONS |
-//! | `CompleteAbort` | the same answer | next epoch | PRODUCER_FENCED | CONCURRENT_TRANSACTIONS |
-//! | `CompleteCommit` | INVALID_TXN_STATE | next epoch | the same answer | CONCURRENT_TRANSACTIONS |
+//! | `Empty` | PRODUCER_FENCED | success, with the next epoch | PRODUCER_FENCED | CONCURRENT_TRANSACTIONS |
+//! | `CompleteAbort` | repeats the last response | success, with the next epoch | PRODUCER_FENCED | CONCURRENT_TRANSACTIONS |
+//! | `CompleteCommit` | INVALID_TXN_STATE | success, with the next epoch | repeats the last response | CONCURRENT_TRANSACTIONS |
 //!
-//! Kafka 4.3 answers INVALID_TXN_STATE to each commit without an open transaction. After this error, a producer is of no use any
-//! more. Ottla answers differently in two cases in which the client did nothing wrong:
-//! - The coordinator has aborted the transaction, because it took too long. After PRODUCER_FENCED, Kafka Streams goes on
-//!   (KAFKA-20785).
-//! - Java's producer sometimes commits before it sends the records of the transaction: `Sender` looks for unsent records, and
-//!   then waits for the lock with which the application adds some. After CONCURRENT_TRANSACTIONS, it sends them and commits
-//!   again.
+//! Kafka 4.3 answers INVALID_TXN_STATE to each commit without an open transaction. After this error, a producer can't continue.
+//! Ottla answers differently in two cases in which the client did nothing wrong:
+//! - The coordinator has aborted the transaction, because it took too long. Ottla answers PRODUCER_FENCED, from which Kafka
+//!   Streams recovers (KAFKA-20785).
+//! - Java's producer sometimes commits before it sends the records of the transaction, because of a race between its `Sender`
+//!   thread and the application. Ottla answers CONCURRENT_TRANSACTIONS, so the producer sends the records and commits again.
 //!
 //! Producers get epochs up to [`CLIENT_EPOCH_MAX`]. After that they get a new producer id with epoch 0. One epoch is left, so
 //! that the coordinator can always fence a producer; it never gives that epoch to a client (KAFKA-19367, KAFKA-20090).

@@ -1,18 +1,19 @@
 //! Handles InitProducerId for a transactional id. The producer gets that id's producer id with the next epoch, which fences the
 //! previous producer.
 //!
-//! | the transactional id | the client names its former producer | answer |
+//! | the transactional id | producer id and epoch in the request | response |
 //! |---|---|---|
 //! | is new | any or none | a new producer id, epoch 0 |
-//! | ends a transaction | any or none | CONCURRENT_TRANSACTIONS |
-//! | has another producer | yes | PRODUCER_FENCED |
-//! | has an open transaction | none, or the present one | aborts it; CONCURRENT_TRANSACTIONS, so that the client asks again |
-//! | has an open transaction | the epoch before | PRODUCER_FENCED: the request is late, because the client has the next epoch |
-//! | else | none, or the present one | the next epoch |
-//! | else | the epoch before | the present epoch again: the client did not get the first answer |
+//! | is committing or aborting | any or none | CONCURRENT_TRANSACTIONS |
+//! | is known | another producer id, or neither the current nor the previous epoch | PRODUCER_FENCED |
+//! | has an open transaction | none, or the current ones | aborts it; CONCURRENT_TRANSACTIONS, so the client retries |
+//! | has an open transaction | the previous epoch | PRODUCER_FENCED: the request is late, because the client has the next epoch |
+//! | has no open transaction | none, or the current ones | the next epoch |
+//! | has no open transaction | the previous epoch | the current epoch again: the client did not get the first response |
 //!
 //! If a producer id has used up its epochs, the producer gets a new producer id with epoch 0. Kafka lets a fenced producer abort
-//! the transaction of its successor. In Ottla, the fenced producer gets PRODUCER_FENCED at once.
+//! the transaction of its successor by sending InitProducerId. Ottla answers PRODUCER_FENCED at once, and leaves that transaction
+//! open.
 //!
 //! The behaviour follows KIP-98, KIP-360. Tests compare with the recorded answers of a real Kafka: the cases `init-txn-*` in
 //! `tests/golden`.

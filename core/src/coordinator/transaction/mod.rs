@@ -13,21 +13,21 @@
 //! | `transactions` | [`Transactions`]: all transactional ids of one partition; their timers |
 //! | `transaction` | [`Transaction`]: the state of one transactional id |
 //! | `record` | the records, as Kafka writes them |
-//! | `version` | [`TransactionVersion`]: how a producer takes part |
-//! | `ask` | the questions and answers |
-//! | `init` | a producer starts, and fences the one before it |
-//! | `partitions` | a transaction gets partitions |
-//! | `end` | a transaction ends |
+//! | `version` | [`TransactionVersion`]: the version of the transaction protocol that a producer uses |
+//! | `ask` | the requests to the transaction coordinator, and its responses |
+//! | `init` | InitProducerId: starts a producer, and fences the previous one |
+//! | `partitions` | AddPartitionsToTxn: adds partitions to a transaction |
+//! | `end` | EndTxn: commits or aborts a transaction |
 //! | `listing` | lists and describes transactions |
 //!
 //! A transaction ends in two steps. First the coordinator writes its decision, the record `PrepareCommit` or `PrepareAbort`. When
-//! that record is committed, the client gets its response, and the broker gets [`Answer::Ending`]. Then the broker writes a
-//! marker into each partition, and reports that with [`Question::Ended`]. Until then, the client's next request gets
-//! CONCURRENT_TRANSACTIONS, and the client retries.
+//! that record is committed, the client gets its response, and the coordinator asks the broker for the markers
+//! ([`Answer::Ending`]). Second, the broker writes a marker into each partition, and reports back to the coordinator
+//! ([`Question::Ended`]). Until then, the client's next request gets CONCURRENT_TRANSACTIONS, and the client retries.
 //!
-//! There are two versions of the transaction protocol. Clients of the second one (KIP-890) add no partitions, because the
-//! partitions' leaders do it for them, and each end of a transaction gives them the next epoch. The version of the request tells
-//! them apart.
+//! Ottla supports transaction versions 0 and 2 (KIP-890). With version 2, the partition leaders add partitions to a transaction
+//! in place of the producer, and each commit or abort bumps the producer's epoch. The API version of a request shows which of the
+//! two the producer uses.
 //!
 //! Source: Kafka 4.3 `TransactionCoordinator`, `TransactionMetadata`, `TransactionStateManager`; KIP-98, 360, 890; answers of a
 //! real Kafka 4.3.1.

@@ -1,6 +1,7 @@
 //! Adds partitions to a transaction, and tells a partition leader whether the transaction includes its partitions.
 //!
-//! If one partition does not exist, no partition is added. A client adds the same partitions again after a lost answer.
+//! If one partition of a request does not exist, the coordinator adds none of them. Adding a partition twice succeeds, because a
+//! client retries after a lost response.
 //!
 //! The behaviour follows KIP-98, KIP-890. Tests compare with the recorded answers of a real Kafka: the cases `txn-add-*`,
 //! `txn-batch-*` in `tests/golden`.

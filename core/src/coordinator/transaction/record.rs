@@ -6,8 +6,8 @@
 //! ```
 //!
 //! The coordinator also reads version 0 of these records. Ottla adds two tagged fields, which Kafka skips. `last_producer_epoch`
-//! lets a client repeat InitProducerId after the coordinator has moved. `log_ids` tells a deleted partition from one that this
-//! broker does not know yet.
+//! lets a client repeat InitProducerId after the coordinator has moved. `log_ids` has Ottla's unique id of each partition in the
+//! transaction. With it, a broker can distinguish a deleted partition from a new one that is not in its metadata yet.
 
 use super::transaction::{State, Transaction};
 use super::{NamedPartition, Producer, TransactionVersion};

@@ -1,4 +1,4 @@
-//! [`Rig`]: the coordinator of the transactional ids of one partition of `__transaction_state`, for tests.
+//! [`Rig`] runs a transaction coordinator in tests, for the transactional ids of one partition of `__transaction_state`.
 
 use super::{Answer, Ask, Ending, Producer, Question, Transaction, Transactions};
 use crate::coordinator::rig;

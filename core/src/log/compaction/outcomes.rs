@@ -1,7 +1,7 @@
 //! Finds out from the transaction markers which transactions in a part of a log were committed, and which were aborted.
 //!
-//! A transaction belongs to a producer, and a producer has one at a time. So its marker ends everything that the producer wrote
-//! since the marker before. Source: KIP-98, Kafka `CleanedTransactionMetadata`.
+//! A producer has at most one open transaction. So a commit or abort marker applies to all transactional records that its
+//! producer wrote since its previous marker. Source: KIP-98, Kafka `CleanedTransactionMetadata`.
 
 use crate::ids::Offset;
 use crate::limits::COMPACTED_ABORTS_MAX;

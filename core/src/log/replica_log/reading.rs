@@ -1,7 +1,7 @@
 //! Plans reads. [`ReplicaLog::plan_read`] serves Kafka's Fetch, [`ReplicaLog::plan_catch_up`] serves a follower that lags.
 //!
-//! Both kinds of reads use the entries in memory if they can. Otherwise they name one range of one segment file. The caller reads
-//! that range, and the module `checked` validates the bytes.
+//! Reads for consumers and for lagging followers use the entries in memory if they can. Otherwise the log returns a byte range of
+//! one segment file. The caller reads that range, and the module `checked` validates the bytes.
 
 use super::ReplicaLog;
 use crate::disk::FileName;

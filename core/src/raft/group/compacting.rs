@@ -11,7 +11,8 @@
 //! If the broker crashes before it has switched to the new files, it deletes them at startup. Then it runs the compaction again.
 //!
 //! A replica does not compact while it copies its leader's log. The copy already has the leader's compacted files, and a local
-//! compaction would write files with the same names. A file's name says which of the leader's orders to compact produced it.
+//! compaction would write files with the same names. The names would collide because each contains the Raft index of the entry
+//! with which the leader requested the compaction.
 
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::{DiskAction, FileName};

@@ -9,9 +9,9 @@
 //! 3. The broker records the installation in its file of Raft state, and renames the files (see `log/meta_state.rs`). Raft's
 //!    answers wait for that as for any write.
 //!
-//! A follower copies only committed entries from its leader, so they stay valid under every leader. A later snapshot, also of
-//! another leader, continues with the segments that both have in common. The replica deletes the files of an unfinished copy
-//! after a while, and at startup.
+//! A follower copies only committed entries from its leader, so they stay valid under every leader. If a later snapshot replaces
+//! an unfinished one, even from another leader, the follower keeps the copied segments that both snapshots list. The replica
+//! deletes the files of an unfinished copy after a while, and at startup.
 //!
 //! Source: Raft section 7. The follower fetches the snapshot itself, as in KIP-630 (`FetchSnapshot`).
 

@@ -3,12 +3,13 @@
 //! The snapshot is a manifest, a list of segments. The follower copies the segments in parts, and meanwhile they are *on loan*:
 //! retention removes them from the log, but the broker deletes a file only when no loan needs it.
 //!
-//! The Raft library asks for a snapshot in the middle of sending appends and can't wait. So the group notes the request, asks the
-//! broker for the producer state, and lets raft ask again when the snapshot's list of segments is ready.
+//! The Raft library expects a snapshot at once when it asks for one, but the leader first needs the partition's producer state.
+//! So the leader only notes the request. When the producer state and the list of segments are ready, it makes the library ask
+//! again.
 //!
 //! The leader keeps the segments of a snapshot as long as the follower keeps requesting parts of them. After
-//! [`SNAPSHOT_LEASE_MS`] without a request, the leader gives up this *loan*, and starts again when the follower answers. A loan
-//! also ends with the leadership: the next leader sends its own snapshot.
+//! [`SNAPSHOT_LEASE_MS`] without a request, the leader stops keeping them, and offers a new snapshot when the follower responds
+//! again. It also stops when it loses the leadership, because the next leader sends its own snapshot.
 
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::{DiskAction, FileName};

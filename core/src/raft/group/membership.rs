@@ -1,12 +1,12 @@
 //! A replica applies changes to the members of its Raft group, and rejects messages that those changes have made obsolete.
 //!
 //! Each change of a partition's replicas or voters (its *members*) has an epoch, and each Raft message carries the sender's
-//! epoch. Messages of leaders also name the replica that they are for, by the epoch in which it began. Both travel in fields that
+//! epoch. A leader's messages also carry the epoch in which the receiving replica was added. Both epochs travel in fields that
 //! raft does not use in that kind of message, and are 0 until the members change. The rules:
-//! - A replica does not vote for a candidate with older members.
-//! - A replica ignores messages from and for an earlier replica of the same broker.
-//! - A follower *confirms* members to its leader when they are on its disk, in the answers to heartbeats.
-//! - Two replicas that see different epochs send each other their members. So elections do not need the controller.
+//! - A replica does not vote for a candidate whose list of members has an older epoch.
+//! - A broker may lose its replica of a partition and get a new one later. Replicas then ignore messages from and to the old one.
+//! - When a follower has a list of members on disk, it *confirms* that list in its responses to the leader's heartbeats.
+//! - Two replicas that see different epochs send each other their lists of members. So elections do not need the controller.
 //!
 //! Source: `core/decisions/2026-12-25-the-controller-decides-the-members.md`.
 

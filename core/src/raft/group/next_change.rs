@@ -2,13 +2,14 @@
 //! controller.
 //!
 //! The leader gives a vote to new replicas (*learners*) that have caught up. It takes the vote from replicas that move away, and
-//! from dead ones as far as `min.insync.replicas` allows. After each change, it waits until a majority of the new voters has
-//! stored the change and all earlier entries. Then it declares the change complete (it *settles* the change). If exactly half of
-//! the voters are dead, there is no leader, so any live voter asks the controller for the change.
+//! from dead ones, as long as a majority of the remaining voters still satisfies `min.insync.replicas`. After each change, it
+//! waits until a majority of the new voters has stored the change and all earlier entries. Then it declares the change complete
+//! (it *settles* the change). If exactly half of the voters are dead, there is no leader, so any live voter may ask the
+//! controller to take a dead replica's vote.
 //!
-//! Safety depends only on the rule that a change of voters is complete before the next one begins. The other rules decide how
-//! available the partition is. A broker measures the silence of other replicas in its own timer ticks, so that it does not take
-//! them for dead after its own pause.
+//! Safety depends only on the rule that a change of voters is complete before the next one begins. The choice of which replica
+//! gains or loses its vote affects only availability. A broker counts its own timer ticks to measure how long another replica has
+//! been silent. So a broker whose process was paused does not consider the others dead.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Term};

@@ -12,8 +12,9 @@
 //! - A follower that rejects an append after an entry that it had acknowledged has lost the entry. The leader takes the
 //!   acknowledgement back, counts the follower as out of sync until it has caught up, and sends the missing entries.
 //!
-//! A delayed rejection from before an acknowledgement looks as if the follower had lost the entry. That mistake only costs one
-//! extra message. Taking an acknowledgement back is always safe, because it can only delay a commit.
+//! A follower's rejection of an append may reach the leader after its later acknowledgement. The leader then wrongly assumes that
+//! the follower has lost the entry, which costs only one extra message. Discarding an acknowledgement is always safe, because
+//! that can only delay a commit.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Index};

@@ -7,16 +7,16 @@
 //! 3. The broker records the new start in its file of Raft state (the meta log).
 //! 4. Consumers see the new start, and the broker deletes the files. The next startup deletes files that a crash left behind.
 //!
-//! A compaction replaces old segments with the same steps (see `compacting`). The broker's record of the new start then also
-//! lists the compacted files.
+//! A compaction replaces old segments with the same crash-safe steps that move the log start offset (see `compacting`). In that
+//! case, the record in the meta log also lists the compacted files.
 //!
 //! When a segment is complete and committed, the replica also writes the segment's index and the producer state to files. At
 //! startup, the broker reads those instead of the segment. The replica writes them only after it has durably recorded every
 //! change of the log start offset in that segment.
 //!
-//! In the controller's log, a snapshot of the cluster's metadata takes the place of the producer state, and the leader does not
-//! move the log start. Each replica writes a snapshot whenever a segment is complete, and then deletes all segments before that
-//! one. The complete segment stays, so that a follower that is a little behind needs no snapshot.
+//! The controller's log needs no leader's decision to delete segments. Whenever a segment is complete, each replica writes a
+//! snapshot of the cluster's metadata, where a partition would write its producer state. Then the replica deletes all segments
+//! before that one. The complete segment stays, so that a follower that is a little behind needs no snapshot.
 //!
 //! The leader deletes old segments even if a follower still lacks their entries. Such a follower catches up from a snapshot.
 //!

@@ -2,14 +2,15 @@
 //! election timeout.
 //!
 //! A follower that loses the connection to its leader considers the leadership *vacant*. It starts Raft's trial election
-//! (pre-vote), and supports other candidates although it has just heard from the leader. Other replicas still ignore such
-//! requests. So a term ends only if a majority lost the leader.
-//! - The followers take turns, [`TURN_MS`] apart, in an order that differs from log to log. So they share the leaderships of the
-//!   dead broker.
+//! (pre-vote), and supports other candidates although it has just heard from the leader. Replicas that still trust the leader
+//! ignore requests for votes. So a term ends only if a majority lost the leader.
+//! - The followers ask for votes in turn, [`TURN_MS`] apart, in an order that differs from log to log. So the dead broker's
+//!   leaderships spread over the other brokers.
 //! - If two ask at the same time, one withdraws. Otherwise each would vote for itself, and both would wait for a timeout.
 //! - A follower with a write in progress asks as soon as that write is durable.
-//! - Messages of the leader do not end the vacancy: a dead process's last frames may arrive after its connection broke. They can
-//!   make a follower refuse the vote that it promised. Then that follower runs for leader itself.
+//! - Messages of the leader do not end the vacancy: a dead process's last frames may arrive after its connection broke. Such
+//!   frames can make a follower refuse its vote to a candidate that it supported in the pre-vote. Then that follower runs for
+//!   leader itself.
 //!
 //! A paused process or a dead machine closes no connection. So a follower also considers the leadership vacant when it has not
 //! heard from the leader for the shortest election timeout. In that case, any message of the leader ends the vacancy.

@@ -2,7 +2,8 @@
 //!
 //! The coordinator searches for matching topics when a member subscribes with a new regular expression, or when the cluster has
 //! new topics. It examines a few topics at a time, so that no client waits for the whole search. It writes the new matches and
-//! the group's new epoch in one batch. Otherwise, after a crash, the next coordinator would not know that the epoch is missing.
+//! the group's new epoch in one batch. Otherwise a crash could leave new matches without a new epoch, and the next coordinator
+//! would not assign the new topics.
 //!
 //! Source: Kafka `GroupMetadataManager.maybeUpdateRegularExpressions`, which searches in a thread of its own.
 

@@ -1,4 +1,4 @@
-//! [`Member`]: a group member's subscription and current assignment, as stored in its two records.
+//! [`Member`]: a group member's subscription and current assignment, as stored in two records of `__consumer_offsets`.
 
 use super::partitions::{Held, by_topic};
 use super::subscriptions::Subscription;

@@ -1,9 +1,10 @@
 //! Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup from members that use the classic protocol in a group of the consumer
 //! protocol (KIP-848).
 //!
-//! To a classic member of such a group, the coordinator acts like a group leader that assigns at once. JoinGroup gives it an
-//! epoch as its generation, and SyncGroup the partitions. When it has to give up partitions or may get others, a heartbeat tells
-//! it to join again. Its next JoinGroup names the partitions that it still has.
+//! In a group of the consumer protocol, the coordinator assigns partitions to classic members, too, and no member acts as the
+//! group leader. A classic member gets its member epoch as the generation in JoinGroup, and its partitions in SyncGroup. When it
+//! has to give up partitions or may get others, the heartbeat response tells it to rejoin. Its next JoinGroup request lists the
+//! partitions that it still owns.
 //!
 //! Source: Kafka `GroupMetadataManager.classicGroupJoinToConsumerGroup` and its neighbours.
 

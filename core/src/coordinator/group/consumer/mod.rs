@@ -8,16 +8,16 @@
 //! | `reconcile` | the member's next step: gives up partitions, gets free ones |
 //! | `target`, `assignor` | the target assignment |
 //! | `fence` | members leave or expire |
-//! | `group`, `member`, `partitions`, `subscriptions` | the state, as the records say |
-//! | `records` | the records |
-//! | `live` | the state beside the records |
+//! | `group`, `member`, `partitions`, `subscriptions` | the state that `__consumer_offsets` stores |
+//! | `records` | builds a group's records for `__consumer_offsets` |
+//! | `live` | the state that is only in memory |
 //! | `metadata` | notices changed topics |
 //! | `matching` | the topics that a regular expression matches |
 //! | `mixed`, `embedded` | members with the classic protocol in such a group, and their metadata |
 //! | `convert` | groups change their protocol |
 //! | `commits` | whether a member may commit and read offsets |
 //! | `describe` | ConsumerGroupDescribe |
-//! | `refusal` | the error and the sentence that a refused member gets |
+//! | `refusal` | the error code and message for a rejected request |
 //! | `settings` | the settings of a group |
 
 mod assignor;

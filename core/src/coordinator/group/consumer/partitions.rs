@@ -1,7 +1,7 @@
 //! Sets of partitions. [`Partitions`] is a target assignment. [`Held`] also stores the epoch at which the member got each
 //! partition.
 //!
-//! Both kinds of sets are cheap to clone. They are sorted by topic id and partition number, and have no partition twice.
+//! `Partitions` and `Held` are cheap to clone. They are sorted by topic id and partition number, and have no partition twice.
 
 use crate::ids::{TopicId, TopicPartition};
 use std::sync::Arc;

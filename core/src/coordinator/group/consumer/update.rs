@@ -5,7 +5,8 @@
 //!    `group.consumer.assignment.interval.ms`.
 //! 3. The member takes its next step towards its target.
 //!
-//! These steps run for one member at a time, at its heartbeat. Only the assignor looks at all members.
+//! The coordinator updates a group for one member at a time, when that member's heartbeat arrives. Only the assignor looks at all
+//! members.
 //!
 //! Source: Kafka `GroupMetadataManager.consumerGroupHeartbeat`.
 
