@@ -1,8 +1,9 @@
 //! Sends hostile frames to all ports of running brokers, before and after a login. `secure_attacks.py` starts this program.
 //!
-//! Standard input has the plan as JSON: the ports, and the real messages to mutate. Standard output gets the counts as JSON.
-//! An attacker sends one frame. Then it waits until the broker answers or closes the connection, or for a moment. So every counted frame
-//! has reached an open connection. Most frames cost a TLS handshake, for which Python is too slow.
+//! This program reads the brokers' ports and the valid messages to mutate from standard input, and prints counts of its attacks,
+//! both as JSON. After each hostile frame, a thread waits up to 100 ms for the broker to answer or close the connection. So every
+//! counted frame has reached an open connection. The program is in Rust because most frames need a new TLS handshake, for which
+//! Python is too slow.
 
 use bytes::Bytes;
 use ottla_core::random::Random;

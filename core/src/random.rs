@@ -1,7 +1,8 @@
-//! Generates random numbers from a seed. Callers use a numbered stream, or draw by key if the order of their draws may change.
+//! Generates random numbers from a seed. A caller takes them in sequence from a numbered stream (`Random`). If the order of its
+//! calls may change, it uses `keyed`, whose result depends only on the seed and a key.
 //!
-//! The generator reduces numbers to a range with its own code, so that an updated dependency does not change what a seed does. A
-//! new stream of random numbers gets a new stream number, and old streams keep theirs.
+//! A seed must keep producing the same random numbers. So this file maps random bits to a range itself, where a library update
+//! could change the result. A new user of random numbers takes an unused stream number, so that the other streams stay the same.
 
 use crate::protocol::Uuid;
 use rand_chacha::ChaCha8Rng;

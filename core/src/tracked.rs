@@ -1,8 +1,6 @@
-//! Counts how often a value was borrowed for writing, so that the checks of `invariants` can skip a value that stayed the same.
-//!
-//! The compiler does the bookkeeping: no code can change the value without a mutable borrow. The value must have no `Cell`.
-//!
-//! Invariant: the value is the same as long as its revision is the same.
+//! `Tracked` wraps a value and counts its mutable borrows (its *revision*). The same revision means the same value, so the checks
+//! in `invariants` can skip a value that has not changed. The value must contain no `Cell`, because a `Cell` changes without a
+//! mutable borrow.
 
 use core::ops::{Deref, DerefMut};
 

@@ -1,4 +1,5 @@
-//! A cluster of real brokers, and the questions that an operator asks it with the tools of `ottla`.
+//! Controls a cluster of real brokers under test. Uses the `ottla` command line tools to find leaders, wait for recovery, and
+//! compare the logs of replicas.
 
 use crate::Result;
 use crate::broker::{Broker, CLIENT_PORT, Down, Ending, PEER_PORT};

@@ -1,9 +1,9 @@
 //! Generates random plans from a seed. A plan is the text that lists the faults and client operations of one test round against
 //! real brokers. Ottla's simulator can run the same plans.
 //!
-//! The generator takes faults from a shuffled list that lasts over all test rounds, so every kind occurs once before any occurs
-//! twice. It generates only faults that brokers promise to survive. So a round loses one disk at most, and no clock jumps so far
-//! that records expire or are rejected.
+//! The generator picks the kinds of faults from one shuffled list for all test rounds, so every kind occurs once before any
+//! occurs twice. It generates only faults that Ottla guarantees to survive. So a round destroys at most one disk, and never moves
+//! a clock so far that records expire or are rejected.
 
 use crate::dice::Dice;
 use crate::workload;

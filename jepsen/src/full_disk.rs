@@ -1,8 +1,8 @@
 //! A hand-written test with real brokers: one broker's disk fills up with its own records, and an operator frees space.
 //!
-//! When its free disk space falls below `ottla.disk.reserve.bytes`, a broker rejects records with KAFKA_STORAGE_ERROR and still
-//! serves consumers. With no byte left, the broker waits. After an operator deletes a topic, it accepts records again, and every
-//! acknowledged record is still there.
+//! The test expects a broker with less than `ottla.disk.reserve.bytes` free to reject records with KAFKA_STORAGE_ERROR, and still
+//! serve consumers. With no byte free, the broker must keep running, although it can't create partitions. After an operator
+//! deletes a topic, the broker must accept records again, and still have every acknowledged record of the other topics.
 
 use crate::Result;
 use crate::broker::Ending;

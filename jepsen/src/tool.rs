@@ -1,4 +1,5 @@
-//! Runs other programs to their end, and puts the errors of the system into sentences.
+//! Helpers for tests with real brokers: run another program and return its output, retry an attempt, and add the failed action to
+//! an error message.
 
 use crate::Result;
 use std::fmt::Display;

@@ -5,7 +5,8 @@
 //! - Above the quota of its address, a connection waits up to [`ARRIVAL_DELAY_MS_MAX`]. If its turn has not come by then, the
 //!   broker closes it. Other addresses do not wait for it.
 //!
-//! Source: KIP-612; Kafka `ConnectionQuotas`. Kafka measures over ten seconds, so it allows ten times the burst.
+//! Source: KIP-612; Kafka `ConnectionQuotas`. Kafka averages the rate of new connections over ten seconds, and Ottla over one. So
+//! Kafka accepts a burst of connections that is ten times as large.
 
 use crate::limits::{ARRIVAL_ADDRESSES_MAX, ARRIVAL_DELAY_MS_MAX, ARRIVALS_DELAYED_MAX};
 use core::net::IpAddr;

@@ -1,11 +1,10 @@
-//! [`Event`]: something that happened to a broker, as a value. One table has each event's kind, level, fields and sentence.
+//! [`Event`]: something that happened to a broker, such as a leader change. One table in this file defines each event's kind, log
+//! level, fields and message. The log lines, the console's timeline and the manual's list of events all come from that table.
+//! This file reads no clock and writes no file.
 //!
-//! The log, the timeline and the book's table of events are all generated from this one table of events. This file reads no clock
-//! and writes no file.
-//!
-//! A field name has the same meaning in all events. `peer` is the broker that an event is about, if it is not the one that
-//! reports it. The console checks `topic` and `group` against its user's ACLs. Only the text in `detail` may name further topics
-//! or groups.
+//! A field name has the same meaning in all kinds of events. `peer` names the other broker that an event is about. The console
+//! checks the fields `topic` and `group` against its user's ACLs before it shows an event. So no other field may name a topic or
+//! a group, except for the free text in `detail`.
 
 use core::fmt;
 use slog::{Level, Logger};

@@ -1,12 +1,13 @@
 //! [`FrameBuffer`]: splits a byte stream into frames: a four-byte size, then that many bytes.
 //!
-//! The buffer does no I/O, and does not look into frames. The caller reads into [`FrameBuffer::space`] and takes frames out.
+//! The frame buffer does no I/O, and does not parse the content of frames. The caller reads from its socket into
+//! [`FrameBuffer::space`], and takes complete frames out.
 //! - The buffer of a large frame grows as bytes arrive. A size field alone allocates nothing.
-//! - Every frame is the only owner of its memory, so that the leader can write offsets into the records in place.
-//! - Frames of equal size are not copied: the buffer expects the next frame to be as large as the last one, and reads it into its
-//!   own memory.
-//! - The buffer takes at most twice the bytes that it has received, plus [`FRAME_BYTES_FIRST`] and [`READ_BYTES`]. It takes no
-//!   memory after [`FrameBuffer::rest`] between frames.
+//! - Frames share no memory, so that the leader can write offsets into the records in place.
+//! - The buffer expects each frame to be as large as the previous one, and reads it into separate memory. So frames of equal size
+//!   need no copy.
+//! - The buffer takes at most twice the bytes that it has received, plus [`FRAME_BYTES_FIRST`] and [`READ_BYTES`]. Between two
+//!   frames, the caller can free all its memory with [`FrameBuffer::rest`].
 //!
 //! ```text
 //! | 0..4 size, signed, big-endian (Kafka) or little-endian (peers) | 4..4+size the frame |

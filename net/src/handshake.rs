@@ -8,12 +8,14 @@
 //!                                             <-         verdict, proof over both hellos
 //! ```
 //!
-//! In the handshake, each broker proves that it knows the cluster's secret. An attacker can record the first proof and replay it,
-//! so that proof only keeps others from using up the places for brokers' connections. The later proofs cover random values of
-//! both sides, so a replay fails. The connecting broker proves itself first, so an attacker who connects learns nothing that
-//! helps to guess the secret. Without a secret, the broker checks addresses instead (`voter_addresses.rs`).
+//! In the handshake, each broker proves that it knows the cluster's secret. The connecting broker sends a first proof with its
+//! first message. An attacker could record and replay that proof, so it only keeps other programs from using up the limited slots
+//! for brokers' handshakes. Both brokers then send proofs over random values of both sides, which can't be replayed. The
+//! connecting broker goes first, so an attacker who connects learns nothing that helps to guess the secret. Without a secret, the
+//! broker checks IP addresses instead (`voter_addresses.rs`).
 //!
-//! A broker gives its verdict on the other side in one byte: 0 accepts the connection, and any other value is a [`Refusal`].
+//! During the handshake, the accepting broker sends its decision (the *verdict*) as one byte: 0 accepts the connection, and any
+//! other value is a [`Refusal`].
 
 use crate::frame::{FrameBuffer, SizeOrder};
 use crate::hello::{Hello, decode_frame, encode_frame};

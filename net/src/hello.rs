@@ -11,10 +11,10 @@
 //!         | from version 4 on: length u16, address of the sender | fields of later versions |
 //! ```
 //!
-//! Two brokers use the highest protocol version that both speak. A later version may add fields at the end of the hello and must
-//! not change those before. The hello of version 2 has one version number; brokers of version 2 and 3 refuse each other with a
-//! clear message. Version 4 belongs to feature level 1. When the cluster has finalized that level, a broker no longer speaks
-//! version 3.
+//! Each broker lists the protocol versions that it speaks in its first message (the *hello*), and both use the highest common
+//! one. A later version may add fields at the end of the hello, but must not change the existing ones. Version 2 had another
+//! layout, so brokers of versions 2 and 3 refuse each other with a clear message. Once the cluster has finalized feature level 1,
+//! brokers require version 4.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crc_fast::{CrcAlgorithm, Digest, checksum};

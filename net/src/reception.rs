@@ -1,7 +1,6 @@
-//! [`Reception`]: the things that all threads with client connections share to let clients in: SASL settings, credentials, quotas of
-//! new connections, and the logs of logins.
-//!
-//! A network thread uses this shared state only while a connection opens or logs in. Other requests never need it.
+//! [`Reception`]: the state that all network threads share to accept and authenticate clients. It has the SASL settings, the
+//! credentials, the quotas of new connections, and the loggers for logins. A thread uses this state only while a connection opens
+//! or logs in.
 
 mod passwords;
 

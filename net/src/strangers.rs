@@ -1,8 +1,8 @@
 //! [`Strangers`]: a bounded set of connections that have not authenticated yet. When the set is full, the broker closes the
 //! oldest.
 //!
-//! A real broker sends its first message at once. A connection that stays silent soon becomes the oldest one, and is closed
-//! first. So silent connections can't lock out a broker.
+//! Silent connections can't lock a broker out by filling the set of unauthenticated connections. A real broker sends its first
+//! message at once, while a silent connection soon becomes the oldest one and is closed first.
 
 use crate::bell::Bell;
 use core::cell::{Cell, RefCell};

@@ -1,5 +1,6 @@
-//! [`VoterAddresses`]: the IP addresses from which a broker accepts connections of other brokers when `ottla.cluster.secret` is
-//! not set. With a secret, connections from other addresses can't crowd out connections from these.
+//! [`VoterAddresses`]: the IP addresses of the cluster's brokers. Without `ottla.cluster.secret`, a broker accepts connections of
+//! other brokers only from these addresses. With a secret, handshakes from these addresses have a limit of their own, so a flood
+//! from elsewhere can't block them.
 //!
 //! A connection from an unknown address makes the broker resolve the host names of all brokers again, because a restarted
 //! container may have a new address.

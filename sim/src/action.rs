@@ -1,6 +1,5 @@
-//! The actions that a simulated client asks of its host, and their results. The client itself does no I/O.
-//!
-//! These actions treat a request as plain bytes, and do not say how the bytes travel.
+//! The actions that a simulated client asks the simulator to perform, such as sending a request, and their results. The client
+//! itself does no I/O: it passes each request as plain bytes, and does not know how they travel.
 
 use crate::check::promises::Note;
 use bytes::Bytes;

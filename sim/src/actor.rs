@@ -1,5 +1,6 @@
-//! The simulated programs that use the cluster: plain clients, idempotent and transactional producers, members of consumer groups,
-//! `read_committed` consumers, and the inspector. A host performs their actions.
+//! The simulated Kafka clients: plain clients, idempotent and transactional producers, members of consumer groups, and
+//! `read_committed` consumers. One more client, the *inspector*, reads the cluster's data for the final checks. The clients do no
+//! I/O: the simulator sends their requests.
 
 use crate::action::{Action, Outcome};
 use crate::agenda::Agenda;

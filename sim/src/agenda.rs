@@ -1,9 +1,9 @@
 //! The operations that one simulated client still has to perform, and the source of all its random numbers.
 //!
-//! A simulated client performs its operations in order, each when its time has come and the previous one has ended. An operation
-//! takes its random choices and record values from its own seed, called `dice`. A random choice of the client library depends on
-//! the run's seed, the client, a [`Purpose`] and the number of earlier choices for that purpose. So no random number depends on
-//! the time, or on the position of an operation in the test's description.
+//! A simulated client performs its scheduled operations in order, each when its time has come and the previous one has ended.
+//! Each operation has its own seed (`dice`) for its random choices and record values. The simulated client library derives its
+//! random choices from the run's seed, the client, a [`Purpose`] and a counter for that purpose. So delaying or removing one
+//! operation does not change the random choices of another operation.
 
 use crate::action::Action;
 use crate::check::history::Key;

@@ -1,9 +1,10 @@
 //! Writes and reads Kafka v2 record batches for the simulated clients. This code is separate from the broker's on purpose: a
 //! wrong reading of the format in one of them shows up as a difference.
 //!
-//! The simulated clients write one record per value, with a null key and no headers. In a compacted topic, records have one of a
-//! few keys, and some are tombstones, whose header has the value. Batches are uncompressed, except on the way to topics where the
-//! broker decompresses them. Source: Kafka protocol, record batch layout; RFC 3720 for CRC-32C.
+//! Each record of a simulated client has a number as its value, and by default no key and no headers. In a compacted topic,
+//! records have one of a few keys, and some are tombstones, which carry their number in a header. The clients compress batches
+//! only for topics in which the broker stores them uncompressed. Source: Kafka protocol, record batch layout; RFC 3720 for
+//! CRC-32C.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_core::record::{BatchHeader, Codec, compress};

@@ -1,8 +1,8 @@
 //! Collects the simulated clients and their operations from a plan (the description of a test run). Derives from them which
 //! topics may change, and which settings the brokers need.
 //!
-//! This module rejects a test with clients whose results the simulator's checks could not judge. Removing a client operation from
-//! a test never causes a rejection.
+//! The simulator rejects a test description if its checks could not judge the results of one of the clients. Removing a client
+//! operation from an accepted description never causes a rejection, so the simulator can shrink a failing test.
 
 use crate::agenda::Agenda;
 use crate::workload::TopicPlan;

@@ -1,6 +1,7 @@
 //! Defines the replication settings: those of each Raft group, and those that all replicas of a broker share.
 //!
-//! The caller supplies these settings. When it creates a Raft group, the group asserts `heartbeat_ticks < election_ticks`.
+//! The election timeout must be longer than the heartbeat interval (`heartbeat_ticks < election_ticks`). Otherwise the broker
+//! panics when it creates a Raft group.
 
 use crate::ids::BrokerId;
 use crate::log::ProducerRules;

@@ -1,8 +1,9 @@
 //! Implements [`raft::Storage`], through which the Raft library reads a log, on top of a [`ReplicaLog`].
 //!
-//! The Raft library looks only at the size and kind of committed entries. So where it can't wait for a disk read, it gets
-//! *stubs*: entries with an index and a term, but without their batch. That is safe, because the replica took all that it needs
-//! from an entry when it appended the entry. Also, no entry changes the voters (see `group/membership.rs`).
+//! The Raft library sometimes asks for entries and can't wait for a disk read. It then gets *stubs*: entries with an index and a
+//! term, but without their record batch. That is safe, because the library looks only at the size and kind of committed entries.
+//! The replica does not need the batch either: it processed the batch when it appended the entry. No entry changes the voters
+//! (see `group/membership.rs`).
 //!
 //! If a follower needs entries that are no longer in memory, the leader reads them from the disk. The storage notes the Raft
 //! library's first request in `wanted`, and answers "not yet". The library asks again when the read is complete. Snapshots work

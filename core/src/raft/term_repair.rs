@@ -1,10 +1,10 @@
 //! Repairs replicas whose Raft term is so high that no election can reach it. Runs while the broker is stopped (`ottla log
 //! repair`).
 //!
-//! Earlier releases of Ottla stored any Raft term that another program sent them. A leader epoch has 31 bits, so no leader of
-//! such a term ever wrote an entry, and the replica may forget its vote in it. The new term must be above every term in which the
-//! broker may have cast an honest vote. Such votes belong to elections after the last entry. [`TERMS_SKIPPED`] terms above that
-//! entry are half a year of failed elections, one each second. See
+//! Earlier releases of Ottla stored any Raft term that another program sent them, even one too high for a 31-bit leader epoch. No
+//! leader ever wrote an entry in such a term, so the repair may lower the term and drop its vote. The new term must stay above
+//! all real elections since the log's last entry, or the broker could vote twice in one term. So the repair sets it
+//! [`TERMS_SKIPPED`] above that entry's term: enough for half a year of failed elections, one each second. See
 //! `core/decisions/2026-12-17-impossible-terms-are-repaired-offline.md`.
 //!
 //! The repair does no I/O itself. The caller reads the requested ranges, and writes one new file with the broker's Raft state.

@@ -1,12 +1,12 @@
 //! Limits the bytes per second that leaders send to *learners*, the replicas that are catching up and do not vote (KIP-73).
 //!
-//! The leader has one append on its way to a throttled replica, and sends the next one when the response arrives. So the broker
-//! throttles by delaying these responses: it passes one on whenever the rate allows more bytes. That needs no memory for records.
-//! Requests for parts of a snapshot wait in the same queue. There is one queue for each receiving broker, and the queues take
-//! turns.
+//! A leader sends a throttled replica one append request at a time, and the next one when the response arrives. So the leader's
+//! broker throttles by holding these responses back until the rate allows more bytes. That needs no memory for records. The
+//! replica's requests for parts of a snapshot wait in the same way. Each receiving broker has one queue of waiting messages, and
+//! the queues take turns.
 //!
-//! Invariant: the throttle delays at most one message of each replica. The replica is in its broker's queue exactly while it has
-//! such a message.
+//! Invariant: the throttle holds back at most one message from each throttled replica. The queue for a receiving broker lists
+//! exactly those of its replicas that have such a message.
 
 use super::copy_message::{CopyMessage, SnapshotName};
 use crate::ids::{BrokerId, LogId};

@@ -6,21 +6,24 @@
 //!
 //! The order of the checks is part of the contract, because it decides which error a batch with two faults gets.
 //!
-//! | step | fault | error |
-//! |---|---|---|
-//! | length field below 14, magic above 2 | the bytes are no batch at all | CORRUPT_MESSAGE, with a message |
-//! | nothing, or a cut batch | no batch | INVALID_RECORD |
-//! | magic 0 or 1 | old format | INVALID_RECORD |
-//! | zstd in a request version before zstd | | UNSUPPORTED_COMPRESSION_TYPE |
-//! | bytes after the batch | a second batch: INVALID_RECORD; damaged: CORRUPT_MESSAGE; too short or cut: dropped silently | |
-//! | base offset is not 0 | | INVALID_RECORD |
-//! | batch below 61 bytes, crc | | CORRUPT_MESSAGE |
-//! | codec bits 5 to 7 | | UNKNOWN_SERVER_ERROR |
-//! | count and last offset delta disagree or are not positive | | INVALID_RECORD |
-//! | producer id without sequence | | INVALID_RECORD |
-//! | control bit | | INVALID_RECORD |
-//! | body does not decompress | | UNKNOWN_SERVER_ERROR; more than the bound: INVALID_RECORD |
-//! | records do not fill the body, or (compressed only) have other offsets than 0..n | | INVALID_RECORD |
+//! | fault of the produced batch, in the order of the checks | error for the producer |
+//! |---|---|
+//! | the length field is below 14, or the magic is not 0, 1 or 2 | CORRUPT_MESSAGE, with an error message |
+//! | the batch is missing or incomplete | INVALID_RECORD |
+//! | the batch has an old format (magic 0 or 1) | INVALID_RECORD |
+//! | the codec is zstd, and the Produce version is below 7 | UNSUPPORTED_COMPRESSION_TYPE |
+//! | a second batch follows (the broker silently drops an incomplete one) | INVALID_RECORD |
+//! | bytes with an invalid length or magic follow the batch | CORRUPT_MESSAGE |
+//! | the base offset is not 0 | INVALID_RECORD |
+//! | the batch is shorter than 61 bytes, or its CRC is wrong | CORRUPT_MESSAGE |
+//! | the codec number is unknown (5 to 7) | UNKNOWN_SERVER_ERROR |
+//! | the record count is not positive, or is not the last offset delta plus 1 | INVALID_RECORD |
+//! | the batch has a producer id, but no sequence | INVALID_RECORD |
+//! | the batch is a control batch | INVALID_RECORD |
+//! | the body does not decompress | UNKNOWN_SERVER_ERROR |
+//! | the decompressed body exceeds the size limit | INVALID_RECORD |
+//! | the body does not consist of exactly the counted records | INVALID_RECORD |
+//! | the batch is compressed, and its offset deltas are not 0, 1, 2 and so on | INVALID_RECORD |
 //!
 //! Two odd rules come from Kafka: it answers UNKNOWN_SERVER_ERROR if it can't decompress a batch, and it checks offset deltas
 //! only in compressed batches. Kafka also reports some faults of a batch before it checks that it leads the partition, and the

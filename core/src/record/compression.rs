@@ -1,10 +1,10 @@
 //! The four codecs of record batches. Output and memory are bounded, whatever size a compressed stream claims.
 //!
-//! | codec | format | what is accepted beyond it, because Kafka's own broker does |
+//! | codec | format | unusual input that Ottla accepts, because Kafka's broker does |
 //! |---|---|---|
-//! | gzip | RFC 1952 | several members; anything that is no member after the last one |
-//! | snappy | raw block, or xerial: magic `82 "SNAPPY" 00`, two i32, then blocks (i32 length, raw block) | headers among blocks |
-//! | lz4 | frame format | anything after the frame |
+//! | gzip | RFC 1952 | several gzip streams (members) in a row; other bytes after the last one |
+//! | snappy | raw block, or xerial: magic `82 "SNAPPY" 00`, two i32, then blocks (i32 length, raw block) | repeated headers |
+//! | lz4 | frame format | any bytes after the frame |
 //! | zstd | RFC 8878 | several frames |
 //!
 //! Invariants: the decompressed data never exceeds `bytes_max` by more than one read of the decoder. No memory is allocated for a

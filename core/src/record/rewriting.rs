@@ -6,8 +6,8 @@
 //! A batch with tombstones gets a *delete horizon*, the time after which they may go: attribute bit 6, and the time in the field
 //! of the base timestamp. The timestamp deltas of the records then count from there.
 //!
-//! Source: Kafka `MemoryRecords.filterTo`, `MemoryRecordsBuilder`; KAFKA-8522 for the horizon. The caller decides which records
-//! to remove.
+//! The caller decides which records to remove from a batch. Source: Kafka `MemoryRecords.filterTo`, `MemoryRecordsBuilder`;
+//! KAFKA-8522 for the time after which compaction may remove tombstones (the delete horizon).
 
 use super::batch::{BatchHeader, DELETE_HORIZON, crc_of};
 use super::compression::{compress, decompress_body};

@@ -5,11 +5,11 @@
 //!   the append.
 //! - It recompresses the body if the topic sets `compression.type` and the connection has not done that yet (`recoding`).
 //!
-//! The leader leaves all other batches as they are, and does not compute their CRC again.
+//! The leader computes the CRC of a batch again only if it changes the batch's timestamp fields or its compression.
 //!
-//! The leader first checks the size of the batch, then the key and timestamp of each record, and then that the batch fits into a
-//! segment. If one record has a timestamp error and others lack keys, the response reports timestamps. Source: observed answers
-//! of Kafka 4.3.1; KIP-32, KIP-937 (timestamp bounds), KIP-467.
+//! The leader checks a batch in this order: `max.message.bytes`, the key (on a compacted topic) and timestamp of each record, and
+//! `segment.bytes`. If a batch has both invalid timestamps and missing keys, the producer gets INVALID_TIMESTAMP. Source:
+//! observed answers of Kafka 4.3.1; KIP-32, KIP-937 (timestamp bounds), KIP-467.
 
 use super::batch::{BatchHeader, Codec, crc_of, set_max_timestamp, stamp_log_append_time};
 use super::check::{BatchFault, CheckedBatch, RecordError, timestamp_of};

@@ -1,10 +1,10 @@
 //! [`Access`]: the ACLs, SCRAM users, delegation tokens and quotas of a cluster. [`AccessEdit`] is one change of them.
 //!
-//! The state depends only on the edits and their order. ACLs, users, tokens and quotas each have their own size limit, so that
-//! one of them can't take the room of another: users who create tokens can't keep an operator from adding an ACL.
+//! The ACLs, SCRAM users, delegation tokens and quotas depend only on the applied edits and their order. Each of the four has its
+//! own size limit. So users who create many tokens can't keep an operator from adding an ACL.
 //!
-//! Invariant: for ACLs, users, tokens and quotas each, `bytes` is the total size ([`AccessEdit::bytes`]) of the edits that would
-//! rebuild them ([`Access::edits`]).
+//! Invariant: `Access` keeps four byte counts for its size limits: for ACLs, users, tokens and quotas. Each equals the total size
+//! ([`AccessEdit::bytes`]) of the edits that would rebuild that part ([`Access::edits`]).
 
 use super::{Acl, Acls, DelegationToken, Logins, QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas};
 use super::{ScramCredential, ScramMechanism};

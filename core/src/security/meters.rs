@@ -3,7 +3,8 @@
 //! Each meter stores one time: until when its clients have used up their quota. As in Kafka, a client that was idle may use the
 //! quota of a whole time window at once. After that, it waits until its average is back at the quota.
 //!
-//! Invariant: the broker keeps at most [`QUOTA_METERS_MAX`] meters, plus one for each kind of quota.
+//! Invariant: the broker measures at most [`QUOTA_METERS_MAX`] quotas of users and client ids separately. All further clients
+//! share one meter for each kind of quota.
 
 use super::QuotaKind;
 use crate::limits::QUOTA_METERS_MAX;

@@ -1,4 +1,4 @@
-//! Assignments, polls and committed offsets of a client.
+//! Performs the consumer operations of a test client: assigns partitions, polls, and commits and fetches offsets.
 //!
 //! A group coordinator that has been replaced may still answer OffsetFetch with older offsets, in Ottla as in Kafka. So a test
 //! client fetches offsets only directly after a commit of its own. That commit shows that the coordinator still reaches a

@@ -1,4 +1,4 @@
-//! Sends and transactions of a client, and their outcomes.
+//! Performs the sends and transactions of a test client, and records their outcomes.
 //!
 //! A test client records a send without an acknowledgement as `:info` (Jepsen's "outcome unknown"), whatever the error was. An
 //! earlier attempt may have reached the log. The client records a transaction as `:fail` (surely not committed) only if it never

@@ -1,6 +1,5 @@
-//! Counts how often each kind of client work succeeded during the faults, for each client library.
-//!
-//! A test run in which every send or every commit failed has no anomaly, but it proves nothing. These counts reveal such a run.
+//! Counts how often sends, commits and other client operations succeeded during the faults, for each client library. The counts
+//! reveal a test run in which every send or every commit failed: it has no anomaly, but proves nothing.
 
 use super::library::Library;
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Maps each partition to a *key*, the number that stands for the partition in the recorded client results. A topic that is
 //! deleted and created again gets other keys.
 //!
-//! Real clients know a topic only by name, so they can't tell whether a deleted topic or its successor answered them. A topic's
-//! partitions therefore have no keys (their numbers in the recorded results) from just before the deletion until every broker
-//! knows the successor. A test client trusts the offsets and records of an operation only if the keys have not changed since the
-//! client last started.
+//! Kafka clients know a topic only by name. When a test deletes and recreates a topic, they can't tell whether a record is from
+//! the old or the new one. So the test treats the topic as unknown from just before the deletion until every broker knows the new
+//! topic. A test client trusts offsets and records only if their topic has been known and unchanged since the client last
+//! started.
 
 use super::metadata::TopicId;
 use ottla_history::{Key, Offset};

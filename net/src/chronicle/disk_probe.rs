@@ -1,7 +1,6 @@
-//! [`DiskProbe`]: notices a slow or silent disk by timing one append at a time, from its issue until it is durable.
-//!
-//! The probe times only one append at a time, because timing all would cost each Produce request an entry in a map. A disk that
-//! stalls also stalls the append that is timed.
+//! [`DiskProbe`]: detects a slow or hanging disk by measuring how long an append takes to become durable. It times only one
+//! append at a time, because timing all would cost each Produce request an entry in a map. One is enough: a disk that stalls also
+//! stalls the timed append.
 
 use super::rows::Rows;
 use crate::event::Event;

@@ -1,7 +1,9 @@
-//! [`Partitions`]: makes events of the changes of leaders and replicas, with the time that a partition had no leader, and why.
+//! [`Partitions`]: reports changes of partition leaders and replicas as events for the log and the console. An election's event
+//! says how long the partition had no leader, and why.
 //!
-//! These events show only this broker's view. Every replica reports an election, and the console keeps the winner's report. A
-//! time without a leader begins when the connection to the old leader broke, or with the last message of a silent one.
+//! Each broker reports a leader election as it saw it, and the console keeps the report of the new leader. A partition counts as
+//! leaderless from the moment when the connection to the old leader broke. If the old leader fell silent instead, the time counts
+//! from its last message.
 //!
 //! Invariant: this file tracks only partitions that have a replica on this broker.
 

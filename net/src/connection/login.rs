@@ -1,10 +1,10 @@
 //! [`Login`]: runs the SASL [`Session`] of a [`Connection`], and bounds the memory of a client that has not logged in (a stranger).
 //!
-//! - The connection answers SASL messages itself, and only while the broker has none of its other requests. So the responses stay
-//!   in order.
+//! - The connection answers a SASL message itself, but only after the broker has answered the client's earlier requests. So the
+//!   responses stay in order.
 //! - A client that has not logged in may hold [`LOGIN_BYTES_OWN`] bytes of memory, plus a part of a shared pool of
-//!   [`crate::limits::LOGIN_POOL_BYTES_MAX`] bytes. Only received bytes count. A message that arrives in one piece needs no
-//!   memory from the pool, so a full pool does not keep other clients from logging in.
+//!   [`crate::limits::LOGIN_POOL_BYTES_MAX`] bytes. Only received bytes count, not the size that a frame announces. A message
+//!   that arrives in one piece needs no memory from the pool, so a full pool does not keep other clients from logging in.
 
 use super::{Connection, ConnectionFault, written_bytes};
 use crate::frame::BadSize;

@@ -1,4 +1,5 @@
-//! Lets the server connect the web console to a running broker.
+//! Gives the web console its access to a running broker: the `Gateway` for requests on behalf of a user, and the password check
+//! for logins.
 
 use super::Node;
 use crate::host::Host;

@@ -1,4 +1,5 @@
-//! Collects the metrics that belong to the thread of the broker's main loop.
+//! Answers requests for metrics at the end of a pass of the broker's main loop. Collects the values that only that loop's thread
+//! can read, such as the totals over all replicas.
 
 use super::Node;
 use crate::host::{Disk, Host};

@@ -1,7 +1,8 @@
 //! Opens and closes connections to other brokers when they join or leave the cluster.
 //!
-//! The broker's state machine says which brokers the cluster has. A new broker knows only one address: it asks which broker
-//! listens there, and connects to it. That broker accepts it as a guest, and connects back to the address in its first message.
+//! A broker connects to the brokers that its state machine lists as members of the cluster. A new broker knows only bootstrap
+//! addresses: it asks which broker listens at one of them, and connects to that broker. That broker connects back to the address
+//! in the new broker's first message, although the new broker is not a member yet.
 
 use super::{Link, Peers, Standing, dial, within};
 use crate::handshake::Stream;

@@ -1,10 +1,10 @@
 //! [`Gateway`]: lets the console of one broker act on every broker for a user who has logged in, without the user's password.
 //!
-//! A gateway connection is a third kind of connection between brokers, beside those for control messages and data. The connecting
-//! broker proves that it belongs to the cluster, as on the others, and names the console's user in a [`Visit`]. The other broker
-//! answers with an empty frame, or with its reason to refuse. From then on, the connection carries either Kafka requests, as for
-//! an ordinary client, or the console's queries (*questions*).
-//! - At most [`QUESTIONERS_MAX`] connections carry queries, one at a time. A further connection closes the oldest.
+//! A broker's web console reaches another broker over a *gateway connection*, separate from the connections for control messages
+//! and data. The connecting broker proves that it belongs to the cluster, and names the console's user in a [`Visit`]. The other
+//! broker accepts with an empty frame, or answers with its reason to refuse. The connection then carries either Kafka requests,
+//! as for an ordinary client, or the console's queries (*questions*), one at a time. A broker keeps at most [`QUESTIONERS_MAX`]
+//! connections for queries, and closes the oldest to make room.
 //!
 //! This file knows neither HTTP nor the content of the console's queries. A broker without a gateway, as in the simulator,
 //! refuses gateway connections.

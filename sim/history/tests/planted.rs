@@ -1,5 +1,5 @@
-//! Tests that the checker finds each anomaly in a history (recorded calls and results of clients). The anomaly stands alone,
-//! hides in a correct history, or comes from damage to a correct history.
+//! Tests that the checker finds each kind of anomaly in a history (recorded calls and results of clients). The tests write a
+//! small history with the anomaly, insert the anomaly into a correct history, or damage a correct history.
 
 use ottla_history::{Action, Anomaly, History, Op, Process, Step, Type, Verdict, check, generate};
 

@@ -1,8 +1,8 @@
 //! Checks the clients and operations of a plan (the text file that describes a test run). Rejects those that are impossible with
 //! a Kafka client library.
 //!
-//! A valid plan (the description of a test run) stays valid if a client's operations, or a client without operations, are
-//! removed.
+//! A valid plan (the description of a test run) stays valid when an operation is removed, or a client that has no operations. So
+//! the simulator can shrink a failing plan by removing such lines.
 
 use crate::time::{self, SECOND};
 use crate::{Acks, Client, ClientKind, Operation, OperationKind, Statement};

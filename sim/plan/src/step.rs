@@ -1,9 +1,9 @@
 //! Names the kinds of *steps* of a broker, such as a disk write or a vote. A test can then inject a fault exactly between two
 //! steps.
 //!
-//! A *step* is an output of a broker, such as a disk write or a vote. The start of the process and the end of an fsync are steps,
-//! too, but a fault can only follow them. Only the simulator can stop a broker between two steps; a real process does not show
-//! that moment.
+//! A test can inject a fault before or after each output of a broker, such as a disk write or a vote. It can also inject one
+//! after the start of the process or the end of an fsync, but not before. All these events are *steps*. Only the simulator can
+//! stop a broker exactly between two steps; tests with real brokers can't.
 
 use std::fmt;
 

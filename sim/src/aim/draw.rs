@@ -1,13 +1,13 @@
 //! Chooses a seed's *aimed* faults, which hit a broker exactly between two of its steps, such as an fsync and a vote. Together,
 //! 1,000 seeds should hit every pair of steps with a pause, a network cut and a crash.
 //!
-//! A fault can wait for a *pair*: two consecutive actions of a broker, such as an fsync and a vote. Each seed has faults for all
-//! rare pairs, although few of them will occur in its run. The seeds take turns for the frequent pairs: the more often a pair
-//! occurs, the fewer seeds wait for it. A seed's number alone decides its turn.
+//! The simulator can schedule a fault for the moment between two consecutive actions of a broker (a *pair*), such as an fsync and
+//! a vote. Every seed schedules faults for all rare pairs, although few of these occur in its run. The more frequent a pair is,
+//! the fewer seeds schedule a fault for it. The seed's number alone decides which frequent pairs it gets.
 //!
-//! `pairs.txt` says how often each kind of broker action, such as a vote, directly follows each other kind. The table only guides
-//! where seeds put their faults; a saved test does not depend on it. When the brokers or the clients change a lot, replace it
-//! with the first table of `cargo sim run --seeds 3000 --aim`.
+//! The simulator injects some faults exactly between two actions of a broker, such as an fsync and a vote. `pairs.txt` says how
+//! often each pair of actions occurs, so that more seeds try the rare pairs. Saved tests do not depend on that file. When the
+//! brokers or the clients change a lot, replace it with the first table that `cargo sim run --seeds 3000 --aim` prints.
 
 use super::{BLOWS, STEPS};
 use crate::dice::{Stream, draw};

@@ -1,7 +1,6 @@
-//! Checks that a transaction is all or nothing, across all its partitions: consumers with `read_committed` get all its records or
-//! none. They must get all if the coordinator confirmed the commit.
-//!
-//! The check runs after the consumers with `read_committed` have read everything. Source: KIP-98.
+//! Checks that a transaction is all or nothing, across all its partitions (KIP-98): consumers with `read_committed` get all its
+//! records or none. They must get all if the coordinator confirmed the commit. The check runs after these consumers have read
+//! everything.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

@@ -1,4 +1,5 @@
-//! A broken promise, as a check reports it. The run adds the time and the latest faults.
+//! `Breach`: the error that a check of the simulator returns when the cluster violates a guarantee. The simulator adds the time
+//! and the latest faults when it reports the error.
 
 /// A broken promise.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,7 +1,6 @@
-//! Checks the state that a broker reports for its logs after each pass of its main loop: leaders, commits and high watermarks.
-//! These are the checks I1, I3 to I5, I7, I8 and I14, which `watch` explains.
-//!
-//! The check compares each broker's report with the disks, with the reports of other brokers, and with its own earlier reports.
+//! Checks the leaders, commit indexes and high watermarks that a simulated broker reports after each pass of its main loop. They
+//! must agree with the disks, with the reports of other brokers, and with the broker's own earlier reports. The module `watch`
+//! lists these invariants as I1, I3 to I5, I7, I8 and I14.
 
 use super::breach::{Breach, breach};
 use super::elections::Candidacy;

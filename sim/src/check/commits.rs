@@ -1,9 +1,10 @@
-//! Checks I13: a committed offset changes only when the coordinator accepts a commit, the topic is deleted, or the offset expires
-//! in a group without members. The coordinator rejects commits from an old generation or from a removed member.
+//! Checks that a group's committed offset changes only when the coordinator accepts a commit, the topic is deleted, or the offset
+//! expires. Offsets may expire only in a group without members. The coordinator must reject commits from an old generation or
+//! from a removed member. This is the simulator's invariant I13.
 //!
-//! Each offset commit has a number, and the client sends it as the metadata of the offset. So the check finds every commit again
-//! in the log, and in the answers to OffsetFetch. It runs at the end of a simulation, over the committed records of
-//! `__consumer_offsets`.
+//! A simulated client numbers its offset commits, and sends the number as the metadata of the offset. So the simulator recognizes
+//! each commit in the answers to OffsetFetch, and in the committed records of `__consumer_offsets`. It checks those records at
+//! the end of a run.
 
 use super::breach::{Breach, breach};
 use super::group_log::Recorded;

@@ -1,12 +1,13 @@
 //! Replicas whose data folder has failed. To the other brokers, such a replica is like one on a broker that is down.
 //!
-//! The broker keeps the replica set, Raft term and vote of an offline replica in its first data folder. So the replica continues
-//! at the next start if its folder is back. If the operator gives the folder up, the replica begins again like one of a broker
-//! that lost its disk (`raft/recalls.rs`):
-//! 1. It reports the loss to the controller, until the replica set has a newer epoch. That voids its requests from before the
-//!    loss.
-//! 2. It records that its log is empty.
-//! 3. When that record is durable, it gets a new folder. In the other order, a crash would leave a log that looks damaged.
+//! When a data folder fails, its replicas go offline. The broker keeps their replica sets, Raft terms and votes in its first data
+//! folder, so they continue if the failed folder works at the next start. If the operator declares the folder lost, each replica
+//! starts empty, as after a lost disk (`raft/recalls.rs`):
+//! 1. The broker reports the loss to the controller, until the replica set has a newer epoch. The newer epoch invalidates the
+//!    requests that the replica sent before the loss.
+//! 2. The broker records that the replica's log is empty.
+//! 3. When that record is durable, the broker creates the replica's new folder. If the folder came first, a crash would leave a
+//!    log that looks damaged.
 
 use super::Replicas;
 use crate::ids::LogId;

@@ -1,5 +1,5 @@
-//! Removes replicas. The broker deletes a replica's folder when no disk operation uses it any more. It remembers the removal as
-//! long as a record of the metadata log could create the replica again.
+//! Removes replicas from this broker. The broker deletes a replica's folder when no disk operation uses it any more. The broker
+//! remembers the removal, so that replaying an older record of the metadata log does not create the replica again.
 
 use super::Replicas;
 use crate::disk::DiskAction;

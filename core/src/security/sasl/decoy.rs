@@ -1,8 +1,8 @@
 //! [`Decoys`]: invents the SCRAM salt and iterations of an unknown user, so that a stranger can't find out which users exist.
 //!
-//! An invented credential (a *decoy*) looks like one of the real ones. It depends only on a secret key, the user name, and the
-//! shapes of the real credentials. Kafka reveals which users exist: it refuses an unknown user one message earlier than a wrong
-//! password.
+//! For an unknown user, the broker invents a SCRAM credential (a *decoy*) whose iteration count and salt format match a real
+//! credential. The decoy depends only on these formats, a secret key and the user name, so repeated logins see the same one.
+//! Kafka has no decoys: it refuses an unknown user one message earlier than a wrong password, which reveals who exists.
 
 use crate::limits::SCRAM_SHAPES_MAX;
 use crate::random::keyed;

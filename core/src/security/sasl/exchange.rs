@@ -1,7 +1,5 @@
-//! [`Exchange`]: the messages of one SASL mechanism, from the client's first one to the broker's decision.
-//!
-//! An exchange sees only the SASL messages. It knows neither the Kafka requests that carry them nor earlier logins of the
-//! connection.
+//! [`Exchange`]: handles the SASL messages of one login, from the client's first message to the broker's decision. It knows
+//! neither the Kafka requests that carry these messages nor earlier logins of the connection.
 
 use super::scram_server::Challenged;
 use super::{Keyring, Method, bearer};

@@ -1,7 +1,8 @@
 //! [`ScramClient`]: the client's side of a SCRAM login, for Ottla's own tools.
 //!
-//! A hostile broker can't make the client hash for long (CVE-2026-10143), nor talk it into few iterations, which would make the
-//! password easier to guess. The broker must prove that it knows the credential.
+//! The SCRAM client refuses an iteration count outside the allowed range. With too many iterations, a hostile broker could keep
+//! the client hashing (CVE-2026-10143). With too few, it could guess the password more easily. The client also requires the
+//! broker to prove that it knows the user's credential.
 //!
 //! Source: RFC 5802, RFC 7677. As Kafka's clients, it does not normalize names and passwords.
 

@@ -1,9 +1,10 @@
 //! Looks for client operations that depend on each other in a cycle: by their writes (`G0`), or by writes and reads (`G1c`).
 //! Variants of both anomalies also use the order of one client's operations, or the order in real time.
 //!
-//! The checker names a cycle of dependencies between operations after the fewest kinds of edges that form it. Each strongly
-//! connected component of the dependency graph counts as one case. Source: Adya, "Weak Consistency" (1999), for the names;
-//! Kingsbury and Alvaro, "Elle" (2020), for the method.
+//! The checker looks for dependency cycles between client operations in stages: first without the order of each client and of
+//! real time, then with them. The first stage that finds a cycle gives the anomaly its name. Connected cycles (a strongly
+//! connected component) count as one case. Source: Adya, "Weak Consistency" (1999), for the names; Kingsbury and Alvaro, "Elle"
+//! (2020), for the method.
 
 use super::facts::Facts;
 use super::graph::{Edge, Graph, Kinds};

@@ -2,12 +2,12 @@
 //! looks for one family of anomalies, such as lost records.
 //!
 //! Ottla's checker of client results is stricter than Jepsen's in three places:
-//! - Jepsen lets all consumers skip or repeat offsets (`poll-skip`, `nonmonotonic-poll`) in a test that subscribes. Here only a
-//!   subscribed consumer may do that.
-//! - Jepsen allows every cycle of writes and reads (`G1c`) if it infers the order of writes. Here a cycle is allowed only if it
-//!   needs that order.
-//! - Here a read of an aborted record (`G1a`) counts even if the reader's own transaction failed. A `read_committed` poll never
-//!   returns aborted records.
+//! - If a test subscribes to topics, Jepsen lets all its consumers skip or repeat offsets (`poll-skip`, `nonmonotonic-poll`).
+//!   Ottla allows that only for the consumers that have subscribed.
+//! - Operations may depend on each other in a cycle of writes and reads (`G1c`). Jepsen allows all such cycles if it infers the
+//!   order of writes from offsets. Ottla allows only the cycles that would not exist without that order.
+//! - Ottla reports a read of an aborted record (`G1a`) even if the reader's own transaction failed. A `read_committed` poll must
+//!   never return aborted records.
 
 mod cycles;
 mod facts;
