@@ -1,10 +1,10 @@
 //! Simulates brokers, their disks and clocks, the network and client connections. One priority queue (the *event heap*) orders
 //! all their events by time.
 //!
-//! Events run in the order of their time, and then of their creation. All inputs of a broker at one instant form one round: the
-//! cluster passes each input to the broker, ends the round and performs the outputs in a shuffled order, because the broker must
-//! work with any order. Only appends to the same file keep theirs. A crash may end a round between two outputs. The checks of
-//! `check` follow every round.
+//! The simulated cluster runs events in the order of their time, and then of their creation. A broker handles all inputs of one
+//! instant in one pass of its main loop (a *round*). The cluster then performs the broker's outputs in a shuffled order, because
+//! the broker must work with any order. Only appends to the same file stay in order. A crash may end a round between two outputs.
+//! The checks in the module `check` run after every round.
 //!
 //! The simulated cluster knows neither the schedule of faults nor the workloads. The code that runs a test calls
 //! [`Cluster::step`] and the methods that inject faults. There is one thread, and no other clock or order, so the same calls give

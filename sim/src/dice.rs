@@ -1,4 +1,5 @@
-//! Derives all random numbers of a run from one seed. A number comes from a numbered stream, or is computed from a key.
+//! Derives all random numbers of a simulation from one seed. Each purpose, such as faults or disks, has its own numbered stream
+//! of random numbers. A number can also be computed from a key, such as a link and a message's number.
 //!
 //! The simulated delay or loss of a link's n-th message, or of a disk's n-th operation, depends only on the seed, the link or
 //! disk, and n. It never depends on a time, or on the position of a line in the plan (the description of the test). So removing

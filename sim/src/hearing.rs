@@ -1,10 +1,10 @@
-//! The last check of a healed cluster: how soon does a waiting consumer get the next record?
+//! Checks that a consumer with a waiting Fetch request gets a new record promptly. This is the last check of a simulation, after
+//! all faults have ended.
 //!
-//! The check takes one partition after the other. One consumer waits at the leader and one at a follower. A producer then writes
-//! a record with acks=all, and both consumers must get it soon after the producer's acknowledgement. The follower learns of the
-//! commit with the next heartbeat of its leader.
-//!
-//! The check reads the leader from the cluster, not from Metadata. It skips a partition that refuses the record.
+//! The simulator measures a consumer's delay for one partition after the other. One consumer waits in a Fetch at the leader, and
+//! one at a follower. A producer then writes a record with acks=all, and both consumers must get it soon after the producer's
+//! acknowledgement. The follower may take longer, because it learns of the commit with its leader's next heartbeat. The simulator
+//! finds the leader without a Metadata request, and skips a partition that refuses the record.
 
 use crate::batch;
 use crate::check::promises::Note;

@@ -1,6 +1,7 @@
 //! The leaders of partitions, as a client learns them from Metadata. The client never goes back to a smaller leader epoch.
 //!
-//! Java's client remembers the highest leader epoch by topic id, and librdkafka does so by topic name.
+//! A simulated client remembers the highest leader epoch either by topic id, like Java's client, or by topic name, like
+//! librdkafka. The difference matters when a topic is deleted and created again.
 
 use crate::check::breach::Breach;
 use crate::check::history::Key;

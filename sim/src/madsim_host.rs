@@ -1,14 +1,17 @@
 //! Runs the broker's real network layer (`ottla_net::Node` with its connections and peer links) on madsim's sockets and clock.
 //! madsim is a deterministic async runtime. The simulator's usual mode uses its own event queue instead (the *event heap*).
 //!
-//! A run on madsim has the same plan, workload, disk and checks as a usual simulation. But messages travel in TCP streams that
-//! break and reconnect, madsim's scheduler interleaves the tasks, and timers have a resolution of a millisecond. The broker runs
-//! inside its real main loop, so the checks see disks and replies, but no Raft terms. Only these checks apply: I2, I3
-//! (truncations), I8, I9 and, when a reply reaches its client, I7. These checks could not follow changing voters, so such a run
-//! leaves out the operations of `admin` clients, and those for the test coordinator (the *tally*), which has no port.
+//! A run on madsim (a deterministic async runtime) has the same plan, workload and disk as a usual simulation. It differs in
+//! these ways:
+//! - Messages travel in TCP streams that break and reconnect. madsim interleaves the tasks, and timers count milliseconds.
+//! - The broker runs inside its real main loop, so the checks see disks and replies, but no Raft terms.
+//! - The simulator checks only that replicas have equal entries (I2), truncations spare committed entries (I3), offsets have no
+//!   gaps (I8), leader epochs never go back (I9), and records are durable when an acks=all reply arrives (I7).
+//! - `admin` clients do nothing, because these checks can't follow a change of the Raft voters. Clients of the test coordinator
+//!   (the *tally*) do nothing either, because it has no port.
 //!
-//! Each run on madsim gets a new thread, because the keys of the standard library's hash maps are per thread. Source: madsim
-//! 0.2.34.
+//! Each run on madsim gets a new thread. The standard library seeds its hash maps per thread, so on a reused thread their order
+//! would depend on earlier runs. Source: madsim 0.2.34.
 
 mod broker;
 mod client;

@@ -1,9 +1,9 @@
-//! Simulates clients of the tally, a small coordinator that keeps counts to test `core/src/coordinator`. The counts must stay
-//! exact through crashes, moves and truncations.
+//! Simulates clients of the *tally*, a small coordinator that only keeps counters and exists to test `core/src/coordinator`. The
+//! counters must stay exact through crashes, coordinator moves and log truncations.
 //!
-//! The clients add to a count, read it, or wait for it, during the faults of the run. They ask the broker directly, without the
-//! network. Two checks apply: no two additions get the same count, and a request sees at least the counts that were answered
-//! before it. After the faults end, a last read must find every answered addition.
+//! While faults occur, simulated clients add to a counter of a test coordinator (the *tally*), read the counter, or wait for it.
+//! They call the broker directly, without the network. No two additions may return the same count, and no request may see less
+//! than a count that was returned before it. After the faults end, a last read must find every acknowledged addition.
 
 use crate::agenda::{Agenda, Purpose};
 use crate::check::breach::{Breach, breach};

@@ -5,12 +5,13 @@
 //! other when it starts, and goes on like a zombie until it notices. After the faults end, the producer commits one more
 //! transaction over all partitions of its first topic.
 //!
-//! With version 2 of the transaction protocol, the producer also commits an offset of its own consumer group in some
-//! transactions: the number of the transaction. It reads the offset when it starts, as programs that copy records do.
+//! With version 2 of the transaction protocol (KIP-890), some transactions also commit an offset for the producer's own consumer
+//! group. The producer uses the transaction's number as that offset, so the simulator can tell which transaction committed it.
+//! The producer reads the offset when it starts, as a consume-transform-produce application does.
 //!
-//! The producer speaks one of the two versions of the transaction protocol. With the older one, a late request may hit the next
-//! transaction, which has the same epoch. So this producer takes a new epoch after each request without a known outcome, as
-//! Java's does after failed batches.
+//! With version 1 of the transaction protocol, consecutive transactions share a producer epoch, so a late request may affect the
+//! next transaction. The simulated producer therefore gets a new epoch after each request with an unknown outcome, as Java's does
+//! after failed batches.
 //!
 //! The simulated producer does no I/O, like [`crate::client::Client`]. Source: KIP-98, KIP-890; Java's `TransactionManager`.
 

@@ -1,7 +1,7 @@
 //! Encodes the requests of the simulated clients and decodes the responses, with the broker's real codec.
 //!
-//! This module hides versions and field names from the workload. Each call names its version, so that different runs use
-//! different versions.
+//! The simulated clients need not know which fields each version of a Kafka request has. They pass a version to each function of
+//! this module, so that different runs test different versions.
 
 pub(crate) mod groups;
 pub(crate) mod transactions;

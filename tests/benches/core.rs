@@ -1,16 +1,15 @@
 //! Measures the cost of one batch inside the broker's state machine alone, without network layer and disk.
 //!
-//! `cargo bench -p ottla-tests --bench core` prints, per batch of 16 KiB, nanoseconds, allocations and allocated bytes of:
-//!
+//! `cargo bench -p ottla-tests --bench core` prints the nanoseconds, allocations and allocated bytes per batch of 16 KiB for:
 //! - decoding and checking the Produce frame (CRC, walk over the records; connection tasks do this outside the main loop);
 //! - the leader's state machine at replication factor 1 and 3, from the request to the answer with acks=all, with one batch and
 //!   with sixteen in each pass of the main loop;
 //! - a Fetch at the end of the log.
 //!
 //! The benchmark counts only the calls into the measured broker, not those into its followers or into the code that builds the
-//! requests. A payload copy would show as an allocation of at least the batch's size: the column `payload copies` is allocated
-//! bytes divided by the batch's size, rounded down. `tests/tests/zero_copy.rs` proves the same with addresses. `--budget` checks
-//! the budget of 5 microseconds per batch at replication factor 1; a slow machine may fail it.
+//! requests. The column `payload copies` is the allocated bytes divided by the batch's size, rounded down, so 0 means that the
+//! broker copied no batch. `tests/tests/zero_copy.rs` proves that by comparing addresses. `--budget` fails if a batch takes more
+//! than 5 microseconds at replication factor 1, which may happen on a slow machine.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::api;

@@ -1,11 +1,12 @@
 //! Runs brokers without network layer, disk or clock. The benchmark of the broker's state machine uses them, and so does the test
 //! that it copies no records.
 //!
-//! Every append is durable as soon as a broker asks for it, and every message between brokers arrives at once and in one piece.
-//! [`Bare::tap`] shows the outputs of a broker; [`Bare::meters`] measures the calls into one broker.
+//! The brokers of this file run under ideal conditions: every append is durable at once, and every message between brokers
+//! arrives at once and in one piece. [`Bare::tap`] shows the outputs of a broker; [`Bare::meters`] measures the calls into one
+//! broker.
 //!
-//! These brokers' fake disks do not keep the contents of files, so a disk read panics. Neither the benchmark nor the test needs
-//! one.
+//! The fake disks do not keep the contents of files, so a disk read panics. Neither the benchmark nor the zero-copy test reads
+//! from disk.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::api::{self, ClientRequest};

@@ -1,8 +1,9 @@
 //! Checks that a leader counts an entry as replicated to a voter only if that voter acknowledged it in the leader's current term.
 //!
-//! Another check (I6) ensures that the acknowledgements themselves are true. But an acknowledgement from an earlier term of the
-//! same leader may arrive late, and name entries that were truncated since. This check looks at each voter whenever a leader's
-//! commit index moves. So it also finds a wrong count that has not caused a wrong commit yet.
+//! A follower's acknowledgement may arrive late, from an earlier term of the same leader, and name entries that were truncated
+//! since. The leader must not count these entries as replicated. Whenever a leader's commit index moves, the simulator checks the
+//! leader's count for each voter. So it finds a wrong count even before that causes a wrong commit. Another check (I6) ensures
+//! that each acknowledgement was true when it was sent.
 //!
 //! Source: Raft paper figure 2 (`matchIndex`: reinitialised after election).
 

@@ -4,8 +4,8 @@
 //! A member begins at the committed offset. So that offset must not be beyond the records that members got before, or the group
 //! would never see the ones in between. At the end of a run, the last member of a group reads everything that is left.
 //!
-//! The check tracks only which ranges of offsets the members have read. Invariant: it merges ranges of a partition that touch
-//! each other.
+//! To find records that a group skipped, the simulator keeps the ranges of offsets that its members have read. Invariant: no two
+//! ranges of a partition touch, because such ranges are merged.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

@@ -1,12 +1,10 @@
 //! Checks I12: the generations of a classic group only grow, and a partition has one owner in each of them, also during a
 //! cooperative rebalance.
 //!
-//! The coordinator records each generation with its members and their assignments. The check compares these records with the
-//! members' own knowledge: the partitions that a member kept when it joined, and the assignment that it got. A member that keeps
-//! a partition is its owner in the next generation, too, until it has got another assignment.
-//!
-//! The check runs at the end of a simulation, over the committed records of `__consumer_offsets`. Source: KIP-429; Kafka
-//! `ClassicGroup`.
+//! The group coordinator writes each generation to `__consumer_offsets`, with its members and their assignments. At the end of a
+//! run, the simulator compares these committed records with the partitions that each member kept when it joined, and was then
+//! assigned. A member that keeps a partition is its owner in the next generation, too, until it has got another assignment.
+//! Source: KIP-429; Kafka `ClassicGroup`.
 
 use super::breach::{Breach, breach};
 use crate::wire::groups::{Named, assigned};

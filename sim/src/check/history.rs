@@ -4,11 +4,13 @@
 //! `duplicate`, `inconsistent-offsets`, `nonmonotonic-poll`, `poll-skip`, `realtime-order` (an acknowledged record comes before
 //! every record that was sent later), `ghost-read` (a client read a value that no client sent to this partition).
 //!
-//! Each record has a unique value, which may be in the log as often as a client sent it. Only reads and acknowledgements with
-//! acks=all fix the offset of a value, because a record acknowledged with acks=1 may be lost by definition. Offsets have no gaps
-//! from the start of the log. The start moves only if a client or retention could have moved it (`early-start`), and never back
-//! (`start-went-back`). A recreated topic is another topic. If the only replica of a partition is on a disk that may be lost (the
-//! partition is *frail*), none of its offsets is fixed.
+//! The simulator checks the records that clients read by these rules:
+//! - Each record has a unique value, which may be in the log as often as a client sent it.
+//! - A value must keep its offset once a client has read it, or has got an acknowledgement with acks=all. With acks=1 it may be
+//!   lost. So may any record of a partition whose only replica is on a disk that may be lost (a *frail* partition).
+//! - Offsets have no gaps from the log start offset on.
+//! - The log start offset moves only by DeleteRecords or retention (else `early-start`), and never back (`start-went-back`).
+//! - A recreated topic counts as another topic.
 //!
 //! The simulator checks each answer to a client at once, so a run stops at the first wrong answer. At the end of a run, the
 //! module `witness` gives the same events to the checker that also judges real clients.

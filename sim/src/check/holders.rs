@@ -1,10 +1,9 @@
 //! Checks I12 for the consumer protocol (KIP-848): only one member owns a partition at a time. The partition moves only after
 //! that member has given it up. Member epochs only grow.
 //!
-//! The coordinator records the partitions of each member: those that it has, and those that it still has to give up. The check
-//! compares these records with the members' own knowledge: the partitions that they consume, and the assignments that they got.
-//!
-//! The check runs at the end of a simulation, over the committed records of `__consumer_offsets`.
+//! The group coordinator writes to `__consumer_offsets` which partitions each member has, and which it still has to give up. At
+//! the end of a run, the simulator compares these committed records with the partitions that each member consumed and was
+//! assigned.
 
 use super::breach::{Breach, breach};
 use ottla_core::coordinator::group::Record;

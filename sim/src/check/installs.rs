@@ -1,10 +1,9 @@
 //! Tracks the installation of a snapshot: a broker replaces its log with copies of another broker's segments.
 //!
-//! The copied segments count as the broker's log from the moment when the broker has durably recorded that. This holds also after
-//! a crash, and before the files have their final names. From then on, the checks compare the broker's acknowledgements with the
-//! copies. If the record is durable before the copies are, the broker has promised too early (checks I6 and I7).
-//!
-//! `core/src/raft/group/copying.rs` defines the order of these steps.
+//! A broker that installs a snapshot copies another broker's segments, and then records the installation in its file of Raft
+//! state. Once that record is durable, the simulator treats the copies as the broker's log, even after a crash or under their
+//! temporary names. If the copies are not durable by then, the broker acknowledges entries that it could lose, which violates I6
+//! or I7. `core/src/raft/group/copying.rs` defines the order of the steps.
 
 use super::breach::Breach;
 use super::watch::Watch;

@@ -1,7 +1,8 @@
 //! Parses the logs of one broker from its simulated disk, so that the checks need not trust the broker.
 //!
 //! A segment is a sequence of plain Kafka v2 batches. Batch k of a file has the raft index `base_index + k`, and its term is the
-//! leader epoch plus 2. This *mirror* of the disk parses only batch headers, as appends reach the page cache.
+//! leader epoch plus 2. The checks keep their own view of each log (the *mirror*). The mirror parses only the header of each
+//! batch, when the batch reaches the page cache:
 //!
 //! ```text
 //! 0             8        12        16    17    21     23              27 ..

@@ -1,7 +1,7 @@
 //! Checks I11: in a committed log, each transaction has one marker. No marker follows another one of the same producer and epoch
 //! without records between them.
 //!
-//! The check reads the batches of the log, not the state of brokers. Source: KIP-98.
+//! The check of transaction markers reads the batches in the log, not the state of brokers. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use super::sequences::Produced;

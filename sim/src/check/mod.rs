@@ -4,12 +4,18 @@
 //! The checks that look inside a broker read its disk and its outputs wherever those show the fact. They do not trust what the
 //! broker says about itself.
 //!
-//! By number: I1 to I5 and I8 to I10 in `watch`, `claims` and `sequences`; I6 and I7 in `promises`; the leaders' counts in
-//! `counted`; I14 in `claims` (between brokers) and `cluster::rebuild` (against the disk); I16 in the core's `invariants` and
-//! where frames leave; I17 in `claims` and `installs`; I18, I20 and I21 in `told`; I19 and I22 in `wiped`; I12 in `generations`
-//! and `holders`, and I13 in `commits`, both over the log that `group_log` reads. I11 in `markers`; I15, compaction, in
-//! `compacted` and `run::archives`. `isolation`, `atomicity` and `zombies` check transactions from outside.
-//! `elections`, `fronts` and `marks` check the steps of elections, of retention and compaction, and of the meta log.
+//! A failed check reports the number of the violated invariant. These modules check them:
+//! - Raft's safety and the order within a log (I1 to I5, I8 to I10): `watch`, `claims`, `sequences`, `counted`, `elections`.
+//! - Votes and acknowledgements wait for the disk (I6, I7): `promises`. The saved Raft state is true: `marks`.
+//! - A transaction has one marker (I11): `markers`. Transactions as clients see them: `isolation`, `atomicity`, `zombies`.
+//! - A partition has one owner in a group (I12): `generations`, `holders`. Committed offsets (I13): `commits`. These three get
+//!   the records of `__consumer_offsets` from `group_log`.
+//! - A broker's state equals that of other brokers and that on its disk (I14): `claims`, `cluster::rebuild`.
+//! - Compaction (I15) and retention remove the right records: `compacted`, `run::archives`, `fronts`.
+//! - Memory and message sizes stay within their limits (I16): `invariants` in `core`, and `cluster::effects`.
+//! - Installing a snapshot gives the same state as replaying the log (I17): `claims`, `installs`.
+//! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
+//! - Votes and leader epochs stay safe after the loss of a disk (I19, I22): `wiped`.
 
 pub(crate) mod atomicity;
 pub(crate) mod breach;

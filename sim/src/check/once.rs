@@ -1,8 +1,8 @@
 //! Checks exactly-once delivery for each idempotent producer: consumers read each batch once, in order, with no gap. They never
 //! read a batch from an ended producer epoch, or a batch that skipped sequence numbers.
 //!
-//! The check runs at the end of a simulation, after consumers have read everything. It looks only at what clients saw. Source:
-//! KIP-98.
+//! The simulator checks exactly-once delivery at the end of a run, after consumers have read everything. It uses only the
+//! responses that clients got. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use std::collections::{BTreeMap, BTreeSet};

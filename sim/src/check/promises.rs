@@ -4,8 +4,8 @@
 //! - I6: a broker sends nothing that depends on unsynced state: no vote, no acknowledgement, no new term.
 //! - I7: when an acks=all reply leaves, a quorum of disks holds the record durably.
 //!
-//! These checks find a vote or an acknowledgement that leaves too early at once, long before a crash would turn it into lost
-//! data.
+//! If a broker sends a vote or an acknowledgement before its fsync, the simulation fails at that moment. The simulator need not
+//! wait for a crash that turns the mistake into lost data.
 
 use super::breach::{Breach, breach};
 use super::frame::{

@@ -1,8 +1,8 @@
 //! Checks I10: in a committed log, the sequence numbers of each producer have no gaps within an epoch. Producer epochs never go
 //! back, and each epoch starts at 0, except the first one in the log.
 //!
-//! The check reads batch headers, not the state of brokers. It shares no code with the broker on purpose, so that one mistake
-//! can't hide in both. Source: KIP-98.
+//! The check of sequence numbers reads the batch headers in the log, not the state of brokers. It shares no code with the broker
+//! on purpose, so that one mistake can't hide in both. Source: KIP-98.
 
 use super::breach::{Breach, breach};
 use ottla_core::ids::{Index, LogId};

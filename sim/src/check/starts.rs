@@ -1,10 +1,9 @@
 //! Checks that a broker deletes its oldest segments only if all their entries are committed. The entries need not be on every
 //! replica.
 //!
-//! This is part of the check that committed entries survive (I3). It runs when the broker has durably recorded its new log start
-//! offset, which is before the broker deletes a file. A replica that lacks the deleted entries catches up from a snapshot.
-//!
-//! `core/src/log/log_start.rs` describes the guarantee that this file checks.
+//! The simulator checks a deletion of segments as soon as the broker has durably recorded its new log start offset, before any
+//! file is deleted. A deleted entry that was not committed violates I3 (committed entries survive). A replica that lacks the
+//! deleted entries catches up from a snapshot. `core/src/log/log_start.rs` describes how the broker moves its log start offset.
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, slot};

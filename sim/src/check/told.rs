@@ -1,8 +1,11 @@
-//! Compares a broker's state and responses with everything that the cluster has committed. I14 covers a rebuilt broker, I18
-//! latest offsets, I20 the newest record, and I21 the end offsets of leader epochs.
+//! Compares a broker's state and responses with everything that the cluster has committed. The numbered invariants are:
+//! - I14: the state that a broker would rebuild from its disk equals the state that brokers had at that commit index.
+//! - I18: the latest offset in a ListOffsets response covers all records that were committed under earlier leaders.
+//! - I20: ListOffsets finds the record with the highest timestamp.
+//! - I21: OffsetForLeaderEpoch returns the true end offset of a leader epoch.
 //!
-//! A leader that commits in its own term has everything that was committed in earlier terms. Source: KIP-207 for the offsets: a
-//! new leader answers with an error until it has committed in its own term.
+//! A new leader knows which records earlier leaders committed only after it has committed an entry in its own Raft term. Until
+//! then, it must answer a request for the latest offset with an error. Source: KIP-207.
 
 use super::breach::{Breach, breach};
 use super::watch::Watch;

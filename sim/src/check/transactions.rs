@@ -1,7 +1,6 @@
 //! Tracks what the clients know about their transactions: the records, the outcome of each transaction, and the newest producer
-//! of each transactional id.
-//!
-//! The modules `isolation`, `atomicity` and `zombies` compare this knowledge with the records that consumers got.
+//! of each transactional id. The checks in `isolation`, `atomicity` and `zombies` compare that with the records that consumers
+//! got.
 
 use super::breach::{Breach, breach};
 use super::history::Key;

@@ -1,10 +1,12 @@
 //! Checks a broker that lost its disk. The broker may lose its log, but it must not vote twice in a term or go back to an older
 //! leader epoch.
 //!
-//! - I19: a broker votes once in a term, even if it loses its disk in between. After the loss, it votes only
-//!   when the other voters have told it what it may have promised.
+//! The simulator checks three numbered invariants after a broker has lost a disk or a data folder:
+//! - I19: a broker votes once in a Raft term, even if it loses its disk in between. After the loss, it votes only when it has
+//!   learned from the other voters in which terms it may have voted.
 //! - I22: a partition with one replica loses its records with the disk, but its leader epochs never go back.
-//! - I24: a replica of a lost folder tells the controller, then records that it is empty, and then gets a new folder.
+//! - I24: for each replica in a lost folder, the broker first reports the loss to the controller. Then it records that the
+//!   replica is empty, and only then creates a new folder for it.
 //!
 //! An entry may have been committed with the acknowledgement of a broker that then lost its disk. So a check that needs a
 //! majority of disks still counts the lost disk, until its broker has caught up. The check that every later leader has the entry

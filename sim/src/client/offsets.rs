@@ -1,7 +1,7 @@
 //! A client's requests about offsets: start and end of a log, its newest record, and the end of a leader epoch.
 //!
-//! From version 4 of these requests on, the client names the leader epoch that it knows, like Java's client. It gets the answer
-//! of that leader, or an error.
+//! Like Java's client, the simulated client sends the leader epoch that it knows, so a leader of another epoch answers with an
+//! error. In ListOffsets it does so from version 4 on, except when it asks for the latest offset.
 
 use super::{Client, Doing};
 use crate::action::Action;

@@ -1,7 +1,7 @@
 //! Fetch sessions, as Java's consumer keeps them: one for each broker. A request in a session names only the partitions that
 //! changed (KIP-227).
 //!
-//! Invariant: only one request at a time uses a session. If its answer is lost, the client drops the session.
+//! Invariant: a fetch session has at most one request in flight. If the response is lost, the simulated client drops the session.
 
 use crate::check::history::Key;
 use crate::wire::{FetchAnswer, FetchPart, SessionAsk};

@@ -2,8 +2,8 @@
 //! must notice the damage.
 //!
 //! The simulator never damages bytes above a log's recovery point, because a broker could not tell that from a write that a crash
-//! interrupted. It also flips no single bit in the first bytes of a batch. The CRC does not cover the offset, length and leader
-//! epoch there, and the broker checks them when it reads the batch.
+//! interrupted. It also flips bits only after the first 17 bytes of a batch. Those bytes hold the offset, length, leader epoch
+//! and magic byte, which the CRC does not cover.
 
 use super::event::Event;
 use super::{Cluster, n64};

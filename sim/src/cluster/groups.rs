@@ -1,6 +1,5 @@
-//! Checks I14 for group coordinators: a coordinator's state in memory must match its log.
-//!
-//! The check compares each coordinator with its log at regular intervals, and at the end of a simulation.
+//! Checks I14 for group coordinators: a coordinator's state in memory must match its partition of `__consumer_offsets`. The
+//! simulator compares the two at regular intervals, and at the end of a run.
 
 use super::Cluster;
 use crate::check::group_log::GroupLog;

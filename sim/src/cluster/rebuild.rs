@@ -1,7 +1,8 @@
 //! Checks I14: a broker's state in memory equals the state that a restart would rebuild from its disk.
 //!
-//! At regular intervals, the check starts a second broker from the page cache of a running one (which is what `kill -9` would
-//! leave), compares the two and drops the second one. Its outputs reach no one, so the check can't change the run.
+//! At regular intervals, the simulator starts a second broker from the files of a running one, as `kill -9` would leave them. It
+//! compares the states of the two brokers and drops the second one. The second broker's outputs are discarded, so the comparison
+//! can't change the run.
 
 use super::{Cluster, n64};
 use crate::check::breach::{Breach, breach};

@@ -1,4 +1,5 @@
-//! Events of a disk: what an operation changed, and when its next stage is due.
+//! The simulated disk reports two things: the change that an operation made to a file or folder, and the time at which an
+//! operation reaches the page cache or the disk.
 
 use ottla_core::disk::FileName;
 use ottla_core::ids::{DiskId, LogId};

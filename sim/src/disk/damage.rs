@@ -1,9 +1,9 @@
 //! Simulates a disk that returns other bytes than were written: bit rot, unreadable places, misdirected writes, and syncs that
 //! only claimed to succeed.
 //!
-//! The simulated damage is a layer on top of the file. The original bytes stay below it, so that a healed disk returns them
-//! again, and the checks keep comparing those. The caller keeps two rules: only one broker of a seed has damage, and only where
-//! that broker's own records prove that the bytes were durable.
+//! The simulated disk keeps damage as a layer on top of the file's original bytes. A repaired disk returns the original bytes
+//! again, and the checks always compare those. The caller must damage only one broker in a run, and only bytes that this broker
+//! has recorded as durable.
 
 use super::{SimDisk, index, len64};
 use bytes::{Bytes, BytesMut};

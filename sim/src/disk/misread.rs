@@ -1,9 +1,12 @@
 //! Simulates a misdirected read: the disk returns bytes from the wrong place, once. The next read returns the right bytes.
 //!
-//! The simulator chooses the wrong place so that it is hard to notice. It may be a batch with the same offset and leader epoch.
-//! It may be the same position of another file, if possible one that begins with the same offset or had this name before a
-//! rename. It may be the place of the previous read, which also begins with a complete batch, or any place of the same file. All
-//! bytes of the read come from there, or only those behind some sector or batch. Only running brokers get such reads: at startup,
+//! A misdirected read returns bytes from a wrong place, which the simulator chooses so that the broker can hardly notice:
+//! - a batch with the same offset and leader epoch;
+//! - the same position of another file, if possible one that begins with the same offset or had this name before a rename;
+//! - the place of the previous read, which also begins with a complete batch;
+//! - any place of the same file.
+//!
+//! A misdirected read is wrong as a whole, or only after some sector or batch. Only running brokers get such reads. At startup,
 //! wrong bytes above the recovery point would look like a write that a crash interrupted (see `damage`).
 
 use super::{SimDisk, index, len64};

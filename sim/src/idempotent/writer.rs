@@ -1,8 +1,8 @@
 //! Tracks the batches of a simulated idempotent producer for one partition: their sequence numbers, which are unacknowledged, and
 //! which to send next.
 //!
-//! The simulated producer's state for one partition knows neither brokers nor requests. Invariant: all batches without a known
-//! outcome are among the producer's last five.
+//! This file only tracks batches; it does not choose brokers or build requests. Invariant: every batch with an unknown outcome is
+//! among the producer's last five for its partition.
 
 use crate::agenda::Agenda;
 use crate::batch;

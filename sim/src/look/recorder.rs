@@ -8,8 +8,8 @@
 //!   partition or request.
 //! - A lost message names the fault of its network link.
 //!
-//! The recorder lists a broker's timer as an event only if the broker then does something. The timer has no cause, unless it
-//! continues the previous pass of the broker's main loop.
+//! When a broker's timer fires, the recorder lists an event only if the broker then does something. Such an event has a cause
+//! only if the previous pass of the broker's main loop asked to run again at once.
 //!
 //! The recorder of events only reads: a simulation runs the same, and has the same trace hash, with and without it.
 //! `recorder/clients.rs` records the clients' side, and `recorder/rounds.rs` the brokers' side.

@@ -1,5 +1,5 @@
-//! The simulated disk behind `ottla_net::Disk`. One task waits for the times of all operations and puts their completions into
-//! the inbox.
+//! Implements `ottla_net::Disk` with the simulated disk, for runs on madsim. One task waits until each disk operation is due, and
+//! then passes its completion to the broker's main loop.
 
 use super::world::SharedWorld;
 use futures_channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};

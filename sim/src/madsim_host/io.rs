@@ -1,7 +1,7 @@
 //! Sockets, tasks and clocks of one node for `ottla_net::Host`, over madsim.
 //!
-//! madsim's stream has no half-close: a dropped writer ends the stream when the reader is gone too, and that is enough for the
-//! broker's network layer.
+//! madsim's TCP stream can't close only one direction: it ends when both its writer and its reader are dropped. The broker's
+//! network layer does not need more.
 
 use super::disk::MadDisk;
 use super::world::SharedWorld;

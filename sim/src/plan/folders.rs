@@ -1,4 +1,4 @@
-//! Faults of further data folders, in one seed of eight.
+//! Generates faults in which a broker's additional data folder fails or is lost. One random seed in eight has such faults.
 
 use super::{SECOND, index};
 use crate::dice::{Draw, Stream, draw};

@@ -1,7 +1,7 @@
 //! Checks I15: all replicas of a compacted log have the same records at the same offsets.
 //!
-//! The files of the replicas may differ: each replica has its own segments, and compacts at its own pace. The check parses
-//! batches itself.
+//! The replicas of a compacted log may have different files, because each has its own segments and compacts at its own pace. So
+//! the simulator parses the batches and compares records, not bytes.
 
 use crate::disk::SimDisk;
 use ottla_core::disk::FileName;

@@ -1,8 +1,8 @@
 //! Checks that after all faults end, every broker learns the leader of every partition, even of those of which it has no replica.
 //!
-//! Clients do not notice a broker that knows a wrong partition leader, because they ask another broker. But a broker sends
-//! transaction markers and verification requests to the leader that it knows. This check may have to wait ten seconds until
-//! leaders announce themselves again, so only runs with `check.known_leaders` have it.
+//! If a broker has a wrong leader for a partition, clients simply ask another broker. But the broker itself would send
+//! transaction markers and verification requests to the wrong leader, so the simulator checks each broker's view. Leaders may
+//! take ten seconds to announce themselves again, so only runs with the setting `check.known_leaders` wait for this check.
 
 use super::Run;
 use crate::cluster::broker_id;

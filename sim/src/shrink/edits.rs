@@ -1,8 +1,8 @@
 //! Lists the edits that remove lines or time from a failing plan (the description of a simulation). The edits that remove the
 //! most come first.
 //!
-//! The edits that minimize a failing test know no kind of fault or operation. They find brokers, clients and topics through the
-//! typed values of each line. An edit may give a test that the simulator rejects; the search then skips that edit.
+//! The edits that minimize a failing test need no code for each kind of fault or operation. The types of a line's values tell
+//! them which brokers, clients and topics the line names. If the simulator rejects an edited test, the search skips that edit.
 
 use ottla_plan::time::SECOND;
 use ottla_plan::{Argument, Field, Plan, Setting, Statement};

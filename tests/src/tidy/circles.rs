@@ -1,7 +1,8 @@
 //! Checks that no two files of `core/src/broker/` import each other: one of the two could not be read, or changed, without the
 //! other.
 //!
-//! The check looks at `super::name` and `crate::broker::name` outside comments, literals and unit tests.
+//! A file counts as importing the module `name` if it contains `super::name` or `crate::broker::name` outside comments, literals
+//! and unit tests.
 
 use super::rust_text::{code_only, without_tests};
 use super::{Findings, Tree};

@@ -1,7 +1,7 @@
-//! Plain English: texts for users name the actor and use Kafka's words.
+//! Checks that texts for users are plain English: their sentences name the actor and use Kafka's words.
 //!
-//! The glossary of the book lists the words that we replace, beside the words to write. Texts for users are the README, the book, the newest section of
-//! the changelog and the headers of the stories; `bin/tests/manual.rs` checks the help texts.
+//! The book's glossary lists forbidden words, beside the words to write instead. This file looks for them in the README, the
+//! book, the newest section of the changelog and the headers of the stories. `bin/tests/manual.rs` checks the help texts.
 
 use super::markdown::paragraphs;
 use super::readme::{manual, marked};

@@ -1,10 +1,11 @@
 //! Checks that each module of `core` imports only from lower layers. From the lowest to the highest, the layers are: `ids time
 //! random disk limits error` ← `record config` ← `log` ← `raft` ← `partition` ← `controller` ← `coordinator` ← `api` ← `broker`.
 //!
-//! The check looks at every `crate::…` path outside comments, literals and unit tests, grouped imports included. Modules of one
-//! layer may know each other. A module that is in no layer fails the check: add it to a layer in this file.
+//! Every `crate::…` path outside comments, literals and unit tests counts as an import, also inside a grouped `use`. Modules of
+//! the same layer may import each other. Every module of `core` must be in a layer, so add a new one to a layer in this file.
 //!
-//! The package in `bin/` has fewer rules about imports: see [`BINARY_LAYERS`].
+//! In the package `bin/`, only the modules that serve the web console, and the command line above them, have layers: see
+//! [`BINARY_LAYERS`].
 
 use super::rust_text::{code_only, without_tests};
 use super::{Findings, Tree};

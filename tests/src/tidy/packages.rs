@@ -2,7 +2,7 @@
 //! and `net` on `core`. `sim` and `bin` depend on `net` and `core`. No package depends on `tests`. The simulator's runtime and
 //! the deliberate bugs never get into the broker's binary.
 //!
-//! The check reads `cargo tree --frozen`, which resolves one package alone, as `cargo build -p` does.
+//! The dependencies of each package come from `cargo tree --frozen`, which resolves that package alone, as `cargo build -p` does.
 
 use super::Findings;
 use super::tree::root;

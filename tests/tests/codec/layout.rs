@@ -1,8 +1,8 @@
 //! Writes random messages directly from the layout files, without generated code: a second, slower implementation of the same
 //! format.
 //!
-//! This second encoder writes canonical messages (tagged fields ascending and only if they differ from the default, no unknown
-//! ones), so the codec must write the same bytes again after reading them.
+//! The test's own encoder writes each message in canonical form: tagged fields ascend, none has its default value, and none is
+//! unknown. So when the broker's codec decodes such a message and encodes it again, the bytes must be the same.
 
 #[path = "../../../core/protocol/build/parse.rs"]
 #[allow(dead_code, reason = "the generator uses the rest")]
