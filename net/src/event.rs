@@ -107,7 +107,7 @@ events! {
     RepliesUnread "replies_unread" Warning Log {}
         "shutdown: the broker stopped waiting for some clients to read their last responses";
     Halted "broker_halted" Error Timeline { detail: String } "the broker can't continue: {detail}";
-    PeerGone "broker_gone" Warning Timeline { peer: i32 } "this broker lost its connection to broker {peer}";
+    PeerGone "broker_gone" Warning Timeline { peer: i32 } "the connection to broker {peer} broke";
     PeerBack "broker_back" Info Timeline { peer: i32 } "broker {peer} can be reached again";
     PeerFenced "peer_fenced" Warning Timeline { peer: i32 } "the controller fenced broker {peer}";
     PeerUnfenced "peer_unfenced" Info Timeline { peer: i32 } "the controller unfenced broker {peer}";

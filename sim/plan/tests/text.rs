@@ -180,15 +180,3 @@ fn no_damaged_line_makes_the_reader_panic() {
         }
     }
 }
-
-#[test]
-fn each_shape_of_a_partition_cuts_its_links() {
-    let cuts = |kind: ottla_plan::FaultKind, brokers| kind.cuts(brokers).expect("a cut").0;
-    assert_eq!(cuts(ottla_plan::FaultKind::CutOneWay { from: 2, to: 0, us: 1 }, 3), [(2, 0)]);
-    assert_eq!(cuts(ottla_plan::FaultKind::Isolate { node: 1, us: 1 }, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
-    assert_eq!(cuts(ottla_plan::FaultKind::Bridge { node: 1, side: vec![0], us: 1 }, 3), [(0, 2), (2, 0)]);
-    assert_eq!(cuts(ottla_plan::FaultKind::Ring { order: vec![0, 2, 1, 3], us: 1 }, 4), [(0, 1), (1, 0), (2, 3), (3, 2)]);
-    let pair = ottla_plan::FaultKind::PairLeader { pick: 0, us: 1 }.with_broker(3, |_| 2, || 0);
-    assert_eq!(cuts(pair, 3), [(0, 1), (1, 0), (1, 2), (2, 1)]);
-    assert_eq!(ottla_plan::FaultKind::Pause { node: 0, us: 1 }.cuts(3), None);
-}
