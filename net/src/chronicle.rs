@@ -366,7 +366,7 @@ pub(crate) mod tests {
         );
         assert_eq!(tells(at, 1), Vec::<String>::new());
         at.is_fenced = true;
-        assert!(tells(at, 1)[0].starts_with("WARN the controller fenced this broker"));
+        assert!(tells(at, 1)[0].starts_with("WARN the controller received no heartbeats from this broker"));
         at = Status { is_fenced: false, is_controller: true, controller: None, ..at };
         assert_eq!(
             tells(at, 1),
@@ -424,7 +424,7 @@ pub(crate) mod tests {
         chronicle.ends();
         chronicle.said_goodbye(true);
         chronicle.said_goodbye(false);
-        said(&["INFO shutdown: the broker has finished", "WARN shutdown: some clients"]);
+        said(&["INFO shutdown: the broker has finished", "WARN shutdown: the broker stopped waiting"]);
     }
 
     #[test]
