@@ -18,7 +18,8 @@ const DRILLS: [fn(&mut Drill); 21] = [
     logs::compactions,
     logs::compactions,
     logs::misreads,
-    logs::searches,
+    // These two share a place, because each reaches its state in most of its runs.
+    |drill| if drill.heal_ms % 2 == 0 { logs::searches(drill) } else { members::lost_news(drill) },
     logs::snapshots,
     logs::truncations,
     logs::truncations,

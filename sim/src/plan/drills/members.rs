@@ -39,6 +39,19 @@ pub(super) fn paused_candidates(drill: &mut Drill) {
     }
 }
 
+/// All partitions elect leaders over lossy links. The broker without a replica of a partition must still learn its leader.
+pub(super) fn lost_news(drill: &mut Drill) {
+    drill.set(Setting::NetLossPpm, 200_000, 400_000);
+    drill.set(Setting::AwaitsLeaders, 1, 1);
+    drill.set(Setting::RaftPreVote, 1, 1);
+    drill.set(Setting::RaftCheckQuorum, 0, 0);
+    drill.set(Setting::RaftTickMs, 40, 80);
+    drill.set(Setting::RaftElectionTicks, 6, 6);
+    drill.line(format_args!("topic t0 partitions=12 replicas=2"));
+    drill.writer(0, 12, "all", 300, 100);
+    drill.fault(2_500, format_args!("crash-all how=kill for=1ms"));
+}
+
 /// Partitions with two replicas must elect a leader with long timeouts and without pre-vote. Only one of the two can win.
 pub(super) fn slow_elections(drill: &mut Drill) {
     drill.set(Setting::RaftPreVote, 0, 0);
