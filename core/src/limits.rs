@@ -179,8 +179,8 @@ pub const RECALL_RETRY_MS: u64 = 250;
 /// Milliseconds after which a replica that is still behind what it may have acknowledged asks all voters again. The entry that it
 /// waits for may have been lost, unacknowledged, in another broker's power cut.
 pub const RECALL_AGAIN_MS: u64 = 5_000;
-/// Milliseconds after its start when a broker with an empty data folder assumes a new cluster without answers from all others. A
-/// majority, itself included, must know nothing, and no broker may know anything.
+/// Milliseconds after its start when a broker with an empty data folder assumes a new cluster although one controller has not
+/// answered. All others must have empty data folders, too, and they must be a majority.
 pub const BOOTSTRAP_WAIT_MS: u64 = 5_000;
 /// Settings that one resource may have at run time. Kafka knows 340 for a broker. More get INVALID_CONFIG.
 pub const CONFIG_KEYS_MAX: usize = 1000;

@@ -259,6 +259,8 @@ catalogue! {
     UnknownTopicIsDeleted = 167,
     /// A replica waits ten minutes before it compacts again after a full disk.
     CompactionRestsLong = 168,
+    /// A new cluster forms without two of its five controllers, which then wait for each other for ever.
+    TwoFoundersMissing = 169,
 }
 
 impl Mutant {

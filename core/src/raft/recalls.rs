@@ -42,9 +42,10 @@
 //!
 //! **New clusters.** A broker with an empty disk can't tell whether it has lost its disk or the cluster is new. So at first its
 //! replica of the controller's log may not vote. The replica may vote (it is *born*) when all other voters answer that they have
-//! no Raft state either. After [`BOOTSTRAP_WAIT_MS`], a majority of empty voters, itself included, is enough, unless a voter has
-//! reported Raft state. The replica stores the ids of the empty data folders that it counted. It tells exactly those brokers that
-//! they may vote, too, because they can't have voted or acknowledged entries in the meantime.
+//! no Raft state either. After [`BOOTSTRAP_WAIT_MS`], one voter may be missing, if the others are a majority and none has
+//! reported Raft state. Two missing voters would later look like two lost disks, and wait for each other for ever. The replica
+//! stores the ids of the empty data folders that it counted. It tells exactly those brokers that they may vote, too, because they
+//! can't have voted or acknowledged entries in the meantime.
 //!
 //! If two of three brokers lose their disks, neither ever votes again. The majority is lost, and the remaining voter can't know
 //! all the votes that the two had cast and all the entries that they had acknowledged.
@@ -53,6 +54,7 @@ use super::recall::{Ask, RecallMessage, Told};
 use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::limits::{BOOTSTRAP_WAIT_MS, RECALL_AGAIN_MS, RECALL_ITEMS_MAX, RECALL_RETRY_MS};
 use crate::log::{Position, Promises};
+use crate::mutant::Mutant;
 use crate::time::Instant;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -243,12 +245,12 @@ impl Recalls {
     }
 
     /// The result so far. `promises` are those of the replica on this broker.
-    pub(super) fn outcome(&mut self, log_id: LogId, promises: Promises, now: Instant) -> Outcome {
+    pub(super) fn outcome(&mut self, log_id: LogId, promises: Promises, now: Instant, mutant: Mutant) -> Outcome {
         let began_at = self.began_at;
         let Some(inquiry) = self.inquiries.get_mut(&log_id) else { return Outcome::Open };
         if promises == Promises::Unknown && log_id == LogId::CONTROLLER {
             let is_late = now >= began_at.plus_ms(BOOTSTRAP_WAIT_MS);
-            if let Some(with) = inquiry.birth(is_late) {
+            if let Some(with) = inquiry.birth(is_late, mutant) {
                 return Outcome::Birth(with);
             }
         }
@@ -275,7 +277,7 @@ impl Inquiry {
     }
 
     /// Whether the group is new, with the other voters that knew nothing.
-    fn birth(&self, is_late: bool) -> Option<Vec<(BrokerId, u64)>> {
+    fn birth(&self, is_late: bool, mutant: Mutant) -> Option<Vec<(BrokerId, u64)>> {
         let is_told = |answer: &Answer| matches!(answer.told, Told::Something { is_birth: true, .. });
         if self.answers.values().any(is_told) {
             // It names no voters that it counted itself: it relies on another replica's word, and must not pass it on.
@@ -287,8 +289,9 @@ impl Inquiry {
         let blank = self.answers.iter().filter(|(_, answer)| answer.told == Told::Nothing);
         let blank: Vec<(BrokerId, u64)> = blank.map(|(other, answer)| (*other, answer.folder)).collect();
         let voters = self.others.len() + 1;
-        let is_all = blank.len() == self.others.len();
-        (is_all || (is_late && 2 * (blank.len() + 1) > voters)).then_some(blank)
+        let missing = self.others.len() - blank.len();
+        let may_be_missing = 2 * missing < voters && (missing == 1 || mutant.is(Mutant::TwoFoundersMissing));
+        (missing == 0 || (is_late && may_be_missing)).then_some(blank)
     }
 
     /// The common result, if all other voters have answered.
@@ -338,7 +341,7 @@ mod tests {
     }
 
     fn outcome(recalls: &mut Recalls) -> Outcome {
-        recalls.outcome(GROUP, Promises::Unknown, at(1))
+        recalls.outcome(GROUP, Promises::Unknown, at(1), Mutant::None)
     }
 
     #[test]
@@ -433,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_cluster_begins_when_all_voters_or_after_a_wait_a_majority_know_nothing() {
+    fn a_new_cluster_begins_when_all_voters_or_after_a_wait_all_but_one_know_nothing() {
         let birth = |told: [Option<Told>; 2], ms| {
             let mut recalls = recalls(LogId::CONTROLLER);
             for (broker, told) in [1, 2].into_iter().zip(told) {
@@ -441,7 +444,7 @@ mod tests {
                     recalls.told(BrokerId(broker), (broker.unsigned_abs().into(), 11), LogId::CONTROLLER, 1, told);
                 }
             }
-            match recalls.outcome(LogId::CONTROLLER, Promises::Unknown, at(ms)) {
+            match recalls.outcome(LogId::CONTROLLER, Promises::Unknown, at(ms), Mutant::None) {
                 Outcome::Birth(with) => Some(with.len()),
                 Outcome::Open | Outcome::Known { .. } => None,
             }

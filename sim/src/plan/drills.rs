@@ -13,18 +13,18 @@ use crate::dice::{Draw, Stream, draw};
 use ottla_plan::{Plan, Setting};
 use std::fmt::{Arguments, Write};
 
-/// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs.
+/// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs. Two
+/// drills share a place if each reaches it in most runs.
 const DRILLS: [fn(&mut Drill); 21] = [
     logs::compactions,
     logs::compactions,
     logs::misreads,
-    // These two share a place, because each reaches its state in most of its runs.
     |drill| if drill.heal_ms % 2 == 0 { logs::searches(drill) } else { members::lost_news(drill) },
     logs::snapshots,
     logs::truncations,
     logs::truncations,
     members::slow_brokers,
-    members::paused_candidates,
+    |drill| if drill.heal_ms % 2 == 0 { members::paused_candidates(drill) } else { members::late_founders(drill) },
     members::slow_elections,
     members::slow_elections,
     members::moves,

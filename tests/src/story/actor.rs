@@ -123,6 +123,11 @@ impl Actor {
             (shape.disk.sync_us_min, shape.disk.sync_us_max) = (ms * 1000, ms * 1000);
         }
         let mut world = World::with_shape(command.number("seed", 1)?, shape);
+        for late in command.option("late").map(list).unwrap_or_default() {
+            let broker = late.parse().ok().filter(|b| (0..self.brokers).contains(b)).ok_or("no such broker")?;
+            world.kill(index(broker));
+            self.down.insert(broker);
+        }
         world.advance(5_000);
         self.world = Some(world);
         Ok(vec![format!("running brokers: {}", join(&self.reachable()))])

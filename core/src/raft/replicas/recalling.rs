@@ -133,7 +133,7 @@ impl Replicas {
             // The replica caught up while it was asking again.
             return;
         }
-        let round = match self.recalls.outcome(id, before, now.monotonic) {
+        let round = match self.recalls.outcome(id, before, now.monotonic, self.config.mutant) {
             Outcome::Open => return,
             Outcome::Birth(with) => {
                 self.recalls.end(id);

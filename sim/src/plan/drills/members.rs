@@ -39,6 +39,16 @@ pub(super) fn paused_candidates(drill: &mut Drill) {
     }
 }
 
+/// Some of five controllers can't reach the others for the first seconds of a new cluster.
+pub(super) fn late_founders(drill: &mut Drill) {
+    drill.set(Setting::Brokers, 5, 5);
+    drill.heal_ms = 8_000;
+    drill.line(format_args!("topic t0 partitions=1 replicas=3"));
+    drill.writer(0, 1, "all", 500, 100);
+    let (late, lasts) = (*drill.dice.pick(&["0", "0,1", "1,2"]), drill.dice.between(5_000, 7_500));
+    drill.fault(0, format_args!("split brokers={late} for={lasts}ms"));
+}
+
 /// All partitions elect leaders over lossy links. The broker without a replica of a partition must still learn its leader.
 pub(super) fn lost_news(drill: &mut Drill) {
     drill.set(Setting::NetLossPpm, 200_000, 400_000);
