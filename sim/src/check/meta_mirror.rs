@@ -139,10 +139,18 @@ impl MetaMirror {
             return;
         }
         let is_newest = self.parsed.last_key_value().is_none_or(|(newest, _)| *newest <= file);
+        // A checkpoint repeats the installs that are still open, and thereby ends the others.
+        let mut ended: Vec<LogId> = self.logs.keys().copied().filter(|_| is_newest && start.frames == 0).collect();
         let mut at = start;
         while let Some(record) = frame_at(salt, data, at) {
+            if matches!(record[0], 8 | 16) {
+                ended.retain(|log_id| record.get(1..9) != Some(&log_id.0.to_le_bytes()));
+            }
             self.fold(record, is_newest);
             at = Parsed { at: at.at + FRAME + record.len(), frames: at.frames + 1 };
+        }
+        for log_id in ended {
+            self.logs.entry(log_id).and_modify(|promised| promised.install = None);
         }
         self.parsed.insert(file, next);
     }
@@ -364,6 +372,17 @@ pub(crate) mod tests {
         mirror.synced(0, &data);
         let seen = mirror.log(LogId(3)).map(|p| (p.start, p.start_offset, p.mark));
         assert_eq!(seen, Some((Index(4), Offset(5), Index(9))));
+    }
+
+    #[test]
+    fn a_checkpoint_ends_the_installs_that_it_does_not_repeat() {
+        let mut mirror = MetaMirror::default();
+        let is_open = |mirror: &MetaMirror| mirror.log(LogId(3)).is_some_and(|promised| promised.install.is_some());
+        mirror.synced(0, &installing(3, 5));
+        mirror.synced(1, &installing(3, 5));
+        assert!(is_open(&mirror));
+        mirror.synced(2, &[vec![0_u8; HEADER], frame(0, 0, &vote(3, 5, 1))].concat());
+        assert!(!is_open(&mirror));
     }
 
     #[test]
