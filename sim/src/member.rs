@@ -126,6 +126,8 @@ pub(crate) struct Member {
     heard: Option<Heard>,
     /// When it last got no answer, or one that it could not use.
     troubled_at: u64,
+    /// When a broker last answered that it is not the coordinator, or not ready.
+    turned_away_at: u64,
     /// The partitions that it consumes. `None`: it does not know its position yet.
     positions: BTreeMap<Named, Option<Position>>,
     doing: Doing,
@@ -169,6 +171,7 @@ impl Member {
             consumer,
             heard: None,
             troubled_at: 0,
+            turned_away_at: 0,
             positions: BTreeMap::new(),
             doing: Doing::Nothing,
             late: None,

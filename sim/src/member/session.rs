@@ -34,11 +34,12 @@ impl Member {
         self.last_trouble = format!("{what} answered error {code}");
         match code {
             error::COORDINATOR_NOT_AVAILABLE | error::NOT_COORDINATOR => {
-                self.coordinator = None;
+                (self.coordinator, self.turned_away_at) = (None, shared.now);
                 self.back_off(10_000, 150_000);
             }
             error::COORDINATOR_LOAD_IN_PROGRESS => {
                 shared.counters.coordinators_loading += 1;
+                self.turned_away_at = shared.now;
                 self.back_off(5_000, 50_000);
             }
             error::REBALANCE_IN_PROGRESS => {
@@ -79,7 +80,9 @@ impl Member {
         // Another coordinator may have removed the member in the meantime. A member that has missed answers may have held up a
         // rebalance.
         let is_same = Some(heard.broker) == self.coordinator && heard.elections == shared.elections;
-        let is_punctual = shared.now >= self.troubled_at + self.plan.session_us + self.plan.rebalance_us;
+        // A deposed coordinator answers with an error although its successor may still commit the member's new assignment.
+        let missed_at = self.troubled_at.max(self.turned_away_at);
+        let is_punctual = shared.now >= missed_at + self.plan.session_us + self.plan.rebalance_us;
         // A clock may be a little fast.
         if !is_same || !is_punctual || silent_us >= self.plan.session_us / 100 * 99 {
             return Ok(());
@@ -87,9 +90,10 @@ impl Member {
         breach(
             "early-expiry",
             format!(
-                "A member stays in its group for {} ms after a sign of life, but broker {} forgot {self:?} after {} ms.",
+                "A member stays in its group for {} ms after a sign of life, but broker {} forgot client {} after {} ms.",
                 self.plan.session_us / 1_000,
                 heard.broker,
+                self.who,
                 silent_us / 1_000
             ),
         )
