@@ -1,6 +1,7 @@
 //! [`NodeMetrics`]: the current metric values of a running broker, from its state machine and its network layer.
 //!
-//! The network layer counts connections and bytes, and measures all times. `bin/src/metrics/` formats them for Prometheus.
+//! The network layer counts connections and bytes, and measures how long requests and disk operations take. `bin/src/metrics/`
+//! formats these figures for Prometheus.
 
 use crate::timing::Timing;
 use futures_channel::oneshot;
