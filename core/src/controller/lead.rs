@@ -128,13 +128,16 @@ impl Lead {
             founding,
             out: Vec::new(),
         };
-        // The cluster is new, or an earlier version without birth numbers made its log.
-        let begin = Command::BeginCluster(ClusterBirth(keyed(seed, &[BIRTH, term.0]).max(1)));
-        lead.propose_if_legal(begin);
-        if state.brokers().next().is_none() {
-            lead.propose_if_legal(Command::Finalize { level: lead.founding.level, voters: lead.founding.voters.clone() });
-        }
+        lead.found_cluster();
         lead
+    }
+
+    /// Gives a new cluster its birth number and its feature level. The log of an earlier version may lack only the number.
+    fn found_cluster(&mut self) {
+        self.propose_if_legal(Command::BeginCluster(ClusterBirth(keyed(self.seed, &[BIRTH, self.term.0]).max(1))));
+        if self.shadow.brokers().next().is_none() {
+            self.propose_if_legal(Command::Finalize { level: self.founding.level, voters: self.founding.voters.clone() });
+        }
     }
 
     pub(super) fn term(&self) -> Term {
@@ -257,6 +260,10 @@ impl Lead {
     /// A broker has sent a heartbeat. Registers the broker if its registration has changed. A new one becomes a learner of the
     /// controller's log.
     pub(super) fn heartbeat(&mut self, now: Instant, registration: &Registration, profile: Option<&Profile>) {
+        // Raft refuses proposals during a handover of leadership. With its first broker, a cluster would no longer count as new.
+        if self.shadow.brokers().next().is_none() {
+            self.found_cluster();
+        }
         let (id, level) = (registration.id, self.shadow.level());
         let is_welcome = match profile {
             _ if level == 0 => self.founding.voters.contains(&id),

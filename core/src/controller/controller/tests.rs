@@ -408,6 +408,20 @@ fn a_refused_proposal_is_asked_for_again() {
 }
 
 #[test]
+fn a_new_cluster_is_founded_although_raft_refused_the_first_proposals() {
+    let mut cluster = Cluster::new(0);
+    cluster.start(BrokerId(1));
+    cluster.elect(BrokerId(1));
+    let leader = cluster.leader.take();
+    cluster.collect();
+    cluster.leader = leader;
+    cluster.pass_ms(3_000);
+    cluster.settle();
+    let state = cluster.node(1).state();
+    assert_eq!((state.brokers().count(), state.birth().0 > 0), (1, true));
+}
+
+#[test]
 fn replicas_are_assigned_and_removed() {
     let mut cluster = Cluster::new(3);
     cluster.submit(2, 1, create("a"));
