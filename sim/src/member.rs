@@ -128,6 +128,8 @@ pub(crate) struct Member {
     troubled_at: u64,
     /// When a broker last answered that it is not the coordinator, or not ready.
     turned_away_at: u64,
+    /// When it sent the last request whose answer showed that its classic group was not rebalancing.
+    stable_at: u64,
     /// The partitions that it consumes. `None`: it does not know its position yet.
     positions: BTreeMap<Named, Option<Position>>,
     doing: Doing,
@@ -172,6 +174,7 @@ impl Member {
             heard: None,
             troubled_at: 0,
             turned_away_at: 0,
+            stable_at: 0,
             positions: BTreeMap::new(),
             doing: Doing::Nothing,
             late: None,

@@ -38,8 +38,8 @@ pub(crate) struct Promised {
     pub(crate) is_forgetful: bool,
     /// Whether it does not even know a bound of them.
     pub(crate) is_asking: bool,
-    /// An unfinished install of a snapshot: its number, and the base indexes of its segments.
-    pub(crate) install: Option<(u64, Vec<u64>)>,
+    /// An unfinished install of a snapshot: its number, and the base offset and base index of each of its segments.
+    pub(crate) install: Option<(u64, Vec<(Offset, Index)>)>,
     /// Truncations that the running broker has opened and not closed: the number and the first index of each.
     pub(crate) truncations: Vec<(u64, Index)>,
 }
@@ -102,7 +102,9 @@ impl MetaMirror {
 
     /// Logs whose snapshot install became durable since the last call, with the base indexes of its segments.
     pub(crate) fn take_installed(&mut self) -> Vec<(LogId, Vec<u64>)> {
-        let bases = |log_id: &LogId| self.logs.get(log_id)?.install.as_ref().map(|(_, bases)| bases.clone());
+        let bases = |log_id: &LogId| {
+            self.logs.get(log_id)?.install.as_ref().map(|(_, bases)| bases.iter().map(|base| base.1.0).collect())
+        };
         std::mem::take(&mut self.installed).into_iter().filter_map(|log_id| Some((log_id, bases(&log_id)?))).collect()
     }
 
@@ -139,8 +141,9 @@ impl MetaMirror {
             return;
         }
         let is_newest = self.parsed.last_key_value().is_none_or(|(newest, _)| *newest <= file);
-        // A checkpoint repeats the installs that are still open, and thereby ends the others.
-        let mut ended: Vec<LogId> = self.logs.keys().copied().filter(|_| is_newest && start.frames == 0).collect();
+        // A checkpoint repeats the installs that are still open, and thereby ends the others. A torn file has no frames.
+        let has_checkpoint = is_newest && start.frames == 0 && next.frames > 0;
+        let mut ended: Vec<LogId> = self.logs.keys().copied().filter(|_| has_checkpoint).collect();
         let mut at = start;
         while let Some(record) = frame_at(salt, data, at) {
             if matches!(record[0], 8 | 16) {
@@ -230,7 +233,8 @@ impl MetaMirror {
                     let bases = record
                         .get(77..77 + 32 * count)?
                         .chunks_exact(32)
-                        .map(|range| u64::from_le_bytes(range[8..16].try_into().expect("eight bytes")));
+                        .map(|range| [&range[..8], &range[8..16]].map(|field| field.try_into().expect("eight bytes")))
+                        .map(|[offset, index]| (Offset(i64::from_le_bytes(offset)), Index(u64::from_le_bytes(index))));
                     let number = long(65)?;
                     // A checkpoint repeats the record.
                     let is_news = promised.install.as_ref().is_none_or(|(open, _)| *open != number);
@@ -262,10 +266,10 @@ pub(super) fn name_to_be(promised: Option<&Promised>, file: FileName, files: &[(
     match file {
         FileName::Segment { log_id, base_offset, base_index } => {
             let is_copy = |other: &FileName| *other == FileName::Copy { log_id, base_offset, base_index };
-            let is_replaced = !bases.contains(&base_index.0) || files.iter().any(|(other, ..)| is_copy(other));
+            let is_replaced = !bases.contains(&(base_offset, base_index)) || files.iter().any(|(other, ..)| is_copy(other));
             (!is_replaced).then_some(file)
         }
-        FileName::Copy { log_id, base_offset, base_index } if bases.contains(&base_index.0) => {
+        FileName::Copy { log_id, base_offset, base_index } if bases.contains(&(base_offset, base_index)) => {
             Some(FileName::Segment { log_id, base_offset, base_index })
         }
         FileName::Copy { .. }
@@ -380,8 +384,9 @@ pub(crate) mod tests {
         let is_open = |mirror: &MetaMirror| mirror.log(LogId(3)).is_some_and(|promised| promised.install.is_some());
         mirror.synced(0, &installing(3, 5));
         mirror.synced(1, &installing(3, 5));
+        mirror.synced(2, &[0; 100]);
         assert!(is_open(&mirror));
-        mirror.synced(2, &[vec![0_u8; HEADER], frame(0, 0, &vote(3, 5, 1))].concat());
+        mirror.synced(3, &[vec![0_u8; HEADER], frame(0, 0, &vote(3, 5, 1))].concat());
         assert!(!is_open(&mirror));
     }
 

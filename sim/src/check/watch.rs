@@ -53,7 +53,9 @@ impl LogTruth {
     /// The only replica lost its disk. The leaders of past terms stay known.
     pub(super) fn forget_log(&mut self) {
         let leaders = std::mem::take(&mut self.leaders);
-        let lost_term = leaders.keys().next_back().copied();
+        // A single replica leads before its term is on disk. If it committed nothing, it never served, and may repeat the term.
+        let has_served = |term: &Term| self.committed.last().is_some_and(|(entry, _)| entry.term == *term);
+        let lost_term = leaders.keys().next_back().map(|term| if has_served(term) { *term } else { Term(term.0 - 1) });
         *self = LogTruth { leaders, lost_term, ..LogTruth::default() };
     }
 

@@ -219,6 +219,7 @@ impl Member {
                 if code != error::NONE {
                     return self.refused(shared, "Heartbeat", code);
                 }
+                self.stable_at = sent_at;
                 self.is_alive(shared, sent_at);
                 Ok(())
             }
@@ -276,6 +277,7 @@ impl Member {
         for partition in share {
             self.positions.entry(partition).or_default();
         }
+        self.stable_at = sent_at;
         self.is_alive(shared, sent_at);
         Ok(())
     }

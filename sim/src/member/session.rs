@@ -83,8 +83,10 @@ impl Member {
         // A deposed coordinator answers with an error although its successor may still commit the member's new assignment.
         let missed_at = self.troubled_at.max(self.turned_away_at);
         let is_punctual = shared.now >= missed_at + self.plan.session_us + self.plan.rebalance_us;
+        // A commit is a sign of life, but it succeeds during a rebalance, too.
+        let has_missed_rebalance = self.classic.is_some() && shared.now - self.stable_at >= self.plan.rebalance_us / 100 * 99;
         // A clock may be a little fast.
-        if !is_same || !is_punctual || silent_us >= self.plan.session_us / 100 * 99 {
+        if !is_same || !is_punctual || has_missed_rebalance || silent_us >= self.plan.session_us / 100 * 99 {
             return Ok(());
         }
         breach(
