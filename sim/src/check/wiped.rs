@@ -150,6 +150,7 @@ impl Watch {
 
 #[cfg(test)]
 mod tests {
+    use super::super::log_mirror::EntrySeen;
     use super::super::meta_mirror::tests::with_voters;
     use super::*;
 
@@ -168,6 +169,12 @@ mod tests {
         let mut watch = Watch::new(1);
         watch.nodes[0].meta = with_voters(3, &[0]);
         watch.truth.entry(LogId(3)).or_default().led(Term(5), 0);
+        watch.wiped(0);
+        assert_eq!(watch.epoch_goes_on(0, LogId(3), Term(5)), Ok(()), "it has served nothing in this epoch");
+        assert_eq!(watch.epoch_goes_on(0, LogId(3), Term(4)).expect_err("an earlier epoch").check, "I22");
+        let (term, offset) = (Term(5), ottla_core::ids::Offset(0));
+        let entry = EntrySeen { term, crc: 0, base_offset: offset, offset_end: offset, timestamp: -1, produced: None, end: 61 };
+        watch.truth.entry(LogId(3)).or_default().committed.push((entry, term));
         watch.wiped(0);
         assert_eq!(watch.epoch_goes_on(0, LogId(3), Term(6)), Ok(()));
         assert_eq!(watch.epoch_goes_on(0, LogId(3), Term(5)).expect_err("the same epoch again").check, "I22");

@@ -416,9 +416,7 @@ fn a_new_cluster_is_founded_although_raft_refused_the_first_proposals() {
     cluster.collect();
     cluster.leader = leader;
     cluster.pass_ms(3_000);
-    cluster.settle();
-    let state = cluster.node(1).state();
-    assert_eq!((state.brokers().count(), state.birth().0 > 0), (1, true));
+    assert_eq!((cluster.node(1).state().brokers().count(), cluster.node(1).state().birth().0 > 0), (1, true));
 }
 
 #[test]
