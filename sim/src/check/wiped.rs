@@ -175,6 +175,7 @@ mod tests {
         let (term, offset) = (Term(5), ottla_core::ids::Offset(0));
         let entry = EntrySeen { term, crc: 0, base_offset: offset, offset_end: offset, timestamp: -1, produced: None, end: 61 };
         watch.truth.entry(LogId(3)).or_default().committed.push((entry, term));
+        watch.nodes[0].meta = with_voters(3, &[0]);
         watch.wiped(0);
         assert_eq!(watch.epoch_goes_on(0, LogId(3), Term(6)), Ok(()));
         assert_eq!(watch.epoch_goes_on(0, LogId(3), Term(5)).expect_err("the same epoch again").check, "I22");
