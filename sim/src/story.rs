@@ -265,6 +265,11 @@ impl World {
         self.cluster.crash(broker, CrashKind::Kill, None);
     }
 
+    /// Stops a broker gracefully, as SIGTERM does. It starts again a millisecond after its end.
+    pub fn bounce(&mut self, broker: usize) {
+        self.cluster.stop(broker, 1_000);
+    }
+
     /// Makes the next fsync of a broker fail. The broker then stops and restarts by itself.
     pub fn fail_fsync(&mut self, broker: usize) {
         self.cluster.fail_next_sync(broker);

@@ -14,7 +14,7 @@ impl Actor {
             ("restart", true) => self.down.remove(&broker),
             (_, true) => return Err(format!("broker {broker} is not running")),
             ("isolate", false) => self.isolated.insert(broker),
-            ("fail-fsync", false) => false,
+            ("fail-fsync" | "bounce", false) => false,
             (_, false) => self.down.insert(broker),
         };
         let world = self.world()?;
@@ -30,6 +30,10 @@ impl Actor {
             "fail-fsync" => {
                 world.fail_fsync(index(broker));
                 format!("the next fsync of broker {broker} will fail")
+            }
+            "bounce" => {
+                world.bounce(index(broker));
+                format!("broker {broker} shuts down gracefully, and then starts again")
             }
             "wipe" => {
                 world.wipe(index(broker));
