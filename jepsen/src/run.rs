@@ -11,6 +11,7 @@ use crate::round::Round;
 use crate::tool::Doing;
 use crate::{Drawing, Result, binary, full_disk, sandbox, workload};
 use clap::Args;
+use ottla_history::{Anomaly, History};
 use ottla_plan::{Plan, Setting};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -111,7 +112,7 @@ impl Run {
         let (is_passed, last_line) = match (&failed, self.bug) {
             (None, None) => (true, format!("PASSED in {seconds} s")),
             (None, Some(bug)) => (false, format!("FAILED: bug {bug} has survived for {seconds} s")),
-            (Some((round, _)), Some(bug)) if has_anomaly(round) => {
+            (Some((round, folder)), Some(bug)) if has_anomaly(round) || has_early_anomaly(folder) => {
                 (true, format!("PASSED: bug {bug} is caught after {seconds} s"))
             }
             (Some((_, folder)), _) => {
@@ -156,6 +157,12 @@ impl Run {
         }
         Ok(None)
     }
+}
+
+/// A bug may keep the clients from their final reads. Whether the history up to there is wrong, apart from unread records.
+fn has_early_anomaly(folder: &Path) -> bool {
+    let text = std::fs::read_to_string(folder.join("unfinished.edn")).unwrap_or_default();
+    History::parse(&text).is_ok_and(|history| ottla_history::check(&history).broken().any(|it| it.anomaly != Anomaly::Unseen))
 }
 
 fn skip(reason: &str) -> ExitCode {
