@@ -70,8 +70,8 @@ pub struct Dev {
     /// Port of the first broker. The other brokers use the next ports.
     #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
-    /// Port of the first broker's web console. The other brokers use the next ports. The default is 8080. If you change --port,
-    /// or if 8080 is taken, the default is --port plus 300.
+    /// Port of the first broker's web console. The other brokers' consoles use the next ports. The default is 8080. If you change
+    /// --port, or if 8080 is taken, the default is the value of --port plus 300.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     console: Option<u16>,
     /// Turn on TLS, SCRAM logins and ACLs. `ottla dev` creates the certificates and a super user, as `ottla security init` does,

@@ -85,7 +85,7 @@ struct Ottla {
 enum Command {
     /// Run a broker.
     Serve(serve::Serve),
-    /// Run a cluster of three brokers on this machine, for tests and first steps.
+    /// Run a cluster of three brokers on this machine, to try Ottla or to test your applications.
     Dev(dev::Dev),
     /// Open the book in a browser, or print one of its pages. It needs no network.
     Docs(docs::Docs),

@@ -398,7 +398,7 @@ pub(crate) mod tests {
         let whole = Recalling { below: 0, recalled: 9, lost: 1, ..below };
         let lines = [
             "WARN partitions whose only replica was on this broker lost all their records",
-            "INFO all replicas on this broker recovered the Raft state that was lost with the broker's data",
+            "INFO this broker had lost its data; all its replicas have now recovered their Raft state from other brokers",
         ];
         assert_eq!(tells(20_002, whole), lines);
     }

@@ -102,7 +102,7 @@ events! {
          heartbeats reach the controller again";
     Unfenced "broker_unfenced" Info Both {} "the controller unfenced this broker";
     Paused "broker_paused" Warning Timeline { took_ms: u64 } "the broker's main loop did not run for {took_ms} ms";
-    Stopping "broker_stopping" Info Timeline {} "the broker hands over its leaderships and stops";
+    Stopping "broker_stopping" Info Timeline {} "shutdown: the broker has started handing over partition leadership";
     Stopped "broker_stopped" Info Both { took_ms: u64 } "shutdown: the broker has finished handing over partition leadership";
     RepliesUnread "replies_unread" Warning Log {}
         "shutdown: the broker stopped waiting for some clients to read their last responses";
@@ -127,14 +127,15 @@ events! {
     Leaderless "leaderless" Error Timeline { partitions: u64, without_leader_ms: u64 }
         "{partitions} partitions on this broker have had no known leader for up to {without_leader_ms} ms";
     LeadersKnown "leaders_known" Info Timeline {} "this broker knows the leaders of its partitions again";
-    Elections "elections" Info Log { elected_here: u64, elected_elsewhere: u64 } "partitions elected new leaders";
+    Elections "elections" Info Log { elected_here: u64, elected_elsewhere: u64 }
+        "partitions with a replica on this broker elected new leaders";
 
     IsrShrank "isr_shrank" Warning Timeline { topic: String, partition: i32, peer: i32 }
         "broker {peer} left the ISR of {topic}-{partition}";
     IsrGrew "isr_grew" Info Timeline { topic: String, partition: i32, peer: i32 }
         "broker {peer} joined the ISR of {topic}-{partition}";
     ReplicaAdded "replica_added" Info Timeline { topic: String, partition: i32, peer: i32, bytes: u64 }
-        "broker {peer} has a new replica of {topic}-{partition}, and must copy {bytes} bytes";
+        "broker {peer} has a new replica of {topic}-{partition}, and must copy {bytes} bytes from the leader";
     ReplicaCaughtUp "replica_caught_up" Info Timeline
         { topic: String, partition: i32, peer: i32, took_ms: Option<u64>, bytes_per_second: Option<u64> }
         "the replica of {topic}-{partition} on broker {peer} has caught up";
@@ -163,7 +164,7 @@ events! {
     RecordsLost "records_lost" Warning Both { partitions: u64 }
         "partitions whose only replica was on this broker lost all their records";
     StateRecovered "state_recovered" Info Both { replicas: u64 }
-        "all replicas on this broker recovered the Raft state that was lost with the broker's data";
+        "this broker had lost its data; all its replicas have now recovered their Raft state from other brokers";
 
     TopicRefused "topic_refused" Warning Both { topic: String, setting: &'static str, reason: String }
         "clients wait for topic {topic}, but the cluster has too few brokers to create it: start more brokers, or lower \
@@ -201,7 +202,7 @@ events! {
         "{who} deleted offsets of group {group} for topic {topic}";
 
     More "more" Info Timeline { count: u64, of: &'static str, peer: Option<i32> }
-        "{count} more events of kind {of} happened, too many to list one by one";
+        "the timeline omits {count} more events of kind {of}, because too many came at once";
     Dropped "events_dropped" Warning Timeline { count: u64 }
         "the broker dropped {count} events of the console's timeline, because it could not write them to disk";
 

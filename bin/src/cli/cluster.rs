@@ -21,8 +21,9 @@ Examples:
 pub enum ClusterCommand {
     /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
-    /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader. An
-    /// out-of-sync replica alone does not cause exit code 1. The code is also 1 if the user may not describe the cluster.
+    /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader. It also
+    /// exits with code 1 if your user lacks the DESCRIBE permission on the cluster. An out-of-sync replica alone does not cause
+    /// exit code 1.
     #[command(after_help = EXAMPLES)]
     Status {
         #[command(flatten)]

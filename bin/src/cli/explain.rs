@@ -9,8 +9,8 @@ use std::process::ExitCode;
 
 /// Meaning of the columns, and examples.
 pub const HELP: &str = "\
-If brokers and topics have a setting of the same name, the output has a row for each. The column BROKER SETTING names the broker
-setting from which a topic's or consumer group's setting takes its default. The column EFFECT says whether the setting changes
+The output has one row per setting, or two if a broker setting and a topic setting share a name. For a topic or group setting,
+the column BROKER SETTING names the broker setting that supplies its default. The column EFFECT says whether the setting changes
 anything in this version of Ottla. If the column CAN BE SET says \"at start\", a change needs a restart of the broker.
 
 Examples:

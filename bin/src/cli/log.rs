@@ -51,7 +51,8 @@ pub enum LogCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Repair brokers that refuse to start because a partition's Raft term (leader epoch) is impossibly high.
+    /// Repair brokers that refuse to start because a partition is "in a term that no election reaches". Such a Raft term (leader
+    /// epoch) comes from a program that posed as a broker.
     ///
     /// Stop all brokers of the cluster first. Then run this command on the data folder of every broker.
     #[command(after_help = "Example:\n  ottla log repair ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
@@ -62,8 +63,8 @@ pub enum LogCommand {
     },
     /// Mark one of a broker's data folders (log.dirs) as permanently lost, for example after a disk fails. Stop the broker first.
     ///
-    /// When you start the broker again, it copies the replicas that were in the lost folder from their leaders. A partition whose
-    /// only replica was in that folder loses all its records.
+    /// When you restart the broker, it rebuilds the lost replicas by copying them from the partitions' leaders. A partition whose
+    /// only replica was in the lost folder loses all its records.
     #[command(after_help = "Example:\n  ottla log give-up /disk1/data /disk2/data")]
     GiveUp {
         /// The first folder in the broker's log.dirs setting. The command records the loss in this folder.

@@ -65,7 +65,7 @@ pub enum Command {
     /// Show the cluster's health, move replicas, add or remove nodes, and finalize upgrades.
     #[command(subcommand, after_help = cluster::EXAMPLES)]
     Cluster(cluster::ClusterCommand),
-    /// Create the certificates, the first user and the configuration files of a cluster with TLS and ACLs.
+    /// Set up a cluster with TLS and ACLs: create its certificates, its configuration files and a super user.
     #[command(subcommand, after_help = security::EXAMPLES)]
     Security(security::SecurityCommand),
     /// Create, list and delete users, and change their passwords.

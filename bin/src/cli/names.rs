@@ -9,7 +9,7 @@ macro_rules! names {
         pub struct $type {
             #[arg(value_name = $value, help = $help)]
             name: Option<String>,
-            #[arg(long = $flag, value_name = $value, help = concat!($help, ". You can also give it without this flag"))]
+            #[arg(long = $flag, value_name = $value, help = concat!($help, ". A positional argument works too"))]
             flag: Option<String>,
         }
 

@@ -27,7 +27,8 @@ Examples:
 /// A verb of `ottla quota`.
 #[derive(Debug, clap::Subcommand)]
 pub enum QuotaCommand {
-    /// Set quotas of a user, a client id, a pair of both, or an IP address. A quota applies per broker, not to the whole cluster.
+    /// Set quotas for a user, a client id, a combination of user and client id, or an IP address. Each broker enforces a quota
+    /// separately.
     #[command(after_help = SET_EXAMPLES, mut_group("owner", |group| group.required(true)))]
     Set {
         #[command(flatten)]
@@ -52,7 +53,7 @@ pub enum QuotaCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// List all quotas, or those that name a user, a client id or an IP address.
+    /// List quotas. To list only some, select a user, a client id or an IP address.
     #[command(after_help = "Examples:\n  ottla quota list\n  ottla quota list --user alice")]
     List {
         #[command(flatten)]
@@ -95,13 +96,14 @@ macro_rules! rates {
         #[derive(Debug, clap::Args)]
         #[group(required = true, multiple = true)]
         pub struct Rates {
-            $(#[arg(long, value_name = $value, help = $help, value_parser = rate)] $option: Option<QuotaValue>,)*
+            $(#[arg(long, value_name = $value, help = concat!("Limit ", $help), value_parser = rate)]
+            $option: Option<QuotaValue>,)*
         }
 
         /// Quotas to remove.
         #[derive(Debug, clap::Args)]
         pub struct Kinds {
-            $(#[arg(long, help = concat!("Remove this quota: ", $help))] $option: bool,)*
+            $(#[arg(long, help = concat!("Remove the quota on ", $help))] $option: bool,)*
         }
 
         impl Rates {
@@ -119,11 +121,11 @@ macro_rules! rates {
 }
 
 rates! {
-    producer_byte_rate: Produce, "BYTES", "Bytes per second that producers may write";
-    consumer_byte_rate: Fetch, "BYTES", "Bytes per second that consumers may read";
-    request_percentage: RequestTime, "PERCENT", "Percent of one thread's time that requests may take";
-    controller_mutation_rate: Mutations, "PARTITIONS", "Partitions per second that clients may create or delete";
-    connection_creation_rate: Connections, "CONNECTIONS", "New connections per second; the only quota of an IP address";
+    producer_byte_rate: Produce, "BYTES", "the bytes per second that producers may write";
+    consumer_byte_rate: Fetch, "BYTES", "the bytes per second that consumers may read";
+    request_percentage: RequestTime, "PERCENT", "the time that a broker spends on requests, in percent of one thread";
+    controller_mutation_rate: Mutations, "PARTITIONS", "the partitions per second that clients may create or delete";
+    connection_creation_rate: Connections, "CONNECTIONS", "the new connections per second from an IP address";
 }
 
 impl QuotaCommand {

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// The first broker of `ottla dev`.
 const DEFAULT_SERVER: &str = "127.0.0.1:9092";
 const SERVERS_HELP: &str = "Addresses of one or more brokers, separated by commas. The tool discovers the other brokers from them. \
-    Without this option, it uses bootstrap.servers of the client's properties, if they have it [default: 127.0.0.1:9092]";
+    Without this option, the tool uses bootstrap.servers from the --command-config file, if set [default: 127.0.0.1:9092]";
 
 /// The file that the environment names.
 static CONFIG_DEFAULT: LazyLock<Option<String>> =

@@ -30,8 +30,9 @@ const REGISTRATION_PATIENCE: Duration = Duration::from_secs(10);
 pub enum TopicCommand {
     /// Create a topic.
     ///
-    /// If fewer brokers are running than the replication factor needs, the command waits up to 10 seconds for more to start. It
-    /// fails at once if you give a --replication-factor that also exceeds the number of controllers.
+    /// If the replication factor exceeds the number of running brokers, the command waits up to 10 seconds for more brokers to
+    /// start. It fails without waiting if your --replication-factor also exceeds the number of controllers, because such a
+    /// cluster is probably too small.
     #[command(
         visible_long_flag_alias = "create",
         after_help = "Examples:\n  ottla topic create orders --partitions 3\n  \

@@ -36,8 +36,8 @@ Examples:
 pub enum UserCommand {
     /// Create a user for SCRAM-SHA-256 and SCRAM-SHA-512.
     ///
-    /// The command prints a random password once. The brokers keep only a hash of it. If they check ACLs, give the user access
-    /// with `ottla acl allow` or `ottla role grant`.
+    /// The command generates a random password and prints it once; the brokers store only its hash. If the cluster uses ACLs,
+    /// give the new user access with `ottla acl allow` or `ottla role grant`.
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Credentials),
     /// Replace a user's password.
@@ -58,7 +58,7 @@ pub enum UserCommand {
         /// The user's name.
         #[arg(value_parser = user_name)]
         name: String,
-        /// Delete the user even if this command logs in as that user.
+        /// Allow deleting your own user: the one with which this command logs in to the cluster.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -77,8 +77,8 @@ pub struct Credentials {
     /// Take the password from the first line of this file; `-` is standard input. By default, the password is random.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// Write the password into this new file instead of printing it. The file has the user's client properties, for
-    /// --command-config and for Java clients. Only you can read it.
+    /// Create this client properties file with the user's name and password, instead of printing the password. Pass the file to
+    /// --command-config or to a Java client. Only you can read the file.
     #[arg(long, value_name = "FILE")]
     write_config: Option<PathBuf>,
     #[command(flatten)]

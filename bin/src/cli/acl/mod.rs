@@ -42,7 +42,8 @@ pub enum AclCommand {
     /// Deny operations on resources. A DENY overrides every ALLOW, but does not apply to super users.
     #[command(after_help = "Example:\n  ottla acl deny bob --operation read --topic sales.salaries")]
     Deny(Addition),
-    /// List ACLs. If you name resources, the command lists all ACLs that cover them, also those for a prefix or for '*'.
+    /// List ACLs. If you name a resource, such as a topic, the command lists the ACLs that apply to it, including prefixed and
+    /// wildcard ACLs.
     #[command(after_help = "Examples:\n  ottla acl list\n  ottla acl list alice\n  ottla acl list --topic orders")]
     List(Listing),
     /// Remove the matching ACLs, and print each removed ACL. The command fails if no ACL matches.
@@ -51,7 +52,8 @@ pub enum AclCommand {
     /// match. Without --host, ACLs for any host match.
     #[command(after_help = "Examples:\n  ottla acl remove alice --producer --topic orders\n  ottla acl remove bob --all")]
     Remove(Removal),
-    /// Ask a broker whether a user may do an operation, and which rule decides. The exit code is 0 if the user may, else 1.
+    /// Ask a broker whether a user may perform an operation on a resource, and which ACL or setting decides that. The exit code
+    /// is 0 if the broker allows the operation, and 1 otherwise.
     #[command(after_help = WHY_EXAMPLES)]
     Why(why::Why),
 }
@@ -74,12 +76,12 @@ pub struct Addition {
 /// ACLs to list.
 #[derive(Debug, clap::Args)]
 pub struct Listing {
-    /// Only ACLs that name this user, Group:NAME or Role:NAME.
+    /// List only the ACLs of this principal: a user's name, Group:NAME for an OAuth group, or Role:NAME.
     #[arg(value_parser = any_principal)]
     name: Option<String>,
     #[command(flatten)]
     resources: Resources,
-    /// Only ACLs that name one of these operations, separated by commas.
+    /// List only the ACLs for these operations. Separate the operations with commas.
     #[arg(long, value_delimiter = ',', value_parser = operation)]
     operation: Vec<Operation>,
     #[command(flatten)]

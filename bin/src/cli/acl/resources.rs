@@ -51,10 +51,11 @@ impl Resources {
 /// Short names for the operations of applications.
 #[derive(Debug, clap::Args)]
 pub struct Application {
-    /// The operations of a producer: WRITE, DESCRIBE and CREATE on the topics; WRITE and DESCRIBE on the transactional ids.
+    /// Select the operations that a producer needs: WRITE, DESCRIBE and CREATE on each --topic, and WRITE and DESCRIBE on each
+    /// --transactional-id.
     #[arg(long, requires = "topic", conflicts_with = "operation")]
     pub producer: bool,
-    /// The operations of a consumer: READ and DESCRIBE on the topics; READ on the groups.
+    /// Select the operations that a consumer needs: READ and DESCRIBE on each --topic, and READ on each --group.
     #[arg(long, requires = "topic", conflicts_with = "operation")]
     pub consumer: bool,
 }

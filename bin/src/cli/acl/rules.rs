@@ -14,8 +14,8 @@ const WORDING: Wording = Wording { prefixed: "--prefixed", several_topics: "repe
 pub struct Rules {
     #[command(flatten)]
     pub application: Application,
-    /// Operations, separated by commas: read, write, create, delete, alter, describe, describe-configs, alter-configs and
-    /// others, or all.
+    /// The operations that the ACLs cover, separated by commas. Examples are read, write, create, delete, alter, describe,
+    /// describe-configs and alter-configs. `all` stands for every operation.
     #[arg(long, value_delimiter = ',', value_parser = operation)]
     operation: Vec<Operation>,
     #[command(flatten)]

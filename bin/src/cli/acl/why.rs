@@ -17,10 +17,12 @@ pub struct Why {
     /// The operation, such as read, write, create or describe.
     #[arg(value_parser = operation)]
     operation: Operation,
-    /// One of topic:NAME, group:NAME, transactional-id:NAME, delegation-token:ID, user:PRINCIPAL and cluster.
+    /// The resource that the user wants to access: topic:NAME, group:NAME, transactional-id:NAME, delegation-token:ID,
+    /// user:PRINCIPAL or cluster.
     #[arg(value_parser = resource)]
     resource: (ResourceType, String),
-    /// The client's IP address. Without it, the broker does not consider ACLs with a host.
+    /// The IP address from which the user connects. Without this option, the answer ignores ACLs that apply only to a specific
+    /// host.
     #[arg(long, value_name = "IP")]
     host: Option<IpAddr>,
     /// Answer as if the user's OAuth token listed this group. Repeat the option for more groups.

@@ -63,8 +63,8 @@ pub enum BenchCommand {
     /// transaction.
     #[command(after_help = "Example:\n  ottla bench transactions --producers 16 --records 1000 --partitions 10 --seconds 5")]
     Transactions(transactions::Transactions),
-    /// Run a dummy broker that only acknowledges produce requests. Benchmark it to find the highest throughput that this machine
-    /// allows.
+    /// Run a dummy broker that only acknowledges produce requests. Its throughput is an upper bound for a real broker on this
+    /// machine.
     ///
     /// This command starts a dummy broker and prints its address. To measure it, pass that address to
     /// `ottla bench produce --bootstrap-server`. Press Ctrl-C to stop the dummy broker.

@@ -28,26 +28,26 @@ const READ_BYTES: usize = 1 << 18;
 /// The work that the server does for a produce request before it answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 enum Mode {
-    /// The server discards each produce request and acknowledges it.
+    /// The dummy broker discards each produce request and acknowledges it.
     Discard,
-    /// The server writes each produce request to the file named by --file, and acknowledges it without an fsync.
+    /// The dummy broker writes each produce request to the file named by --file, and acknowledges it without an fsync.
     PageCache,
-    /// The server writes each produce request to the file named by --file, and acknowledges it after an fsync. One fsync can
-    /// cover requests from several connections.
+    /// The dummy broker writes each produce request to the file named by --file, and acknowledges it after an fsync. One fsync
+    /// can cover requests from several connections.
     Durable,
 }
 
 /// Runs the server.
 #[derive(Debug, clap::Args)]
 pub struct Null {
-    /// Choose whether the server discards, writes or fsyncs each produce request before it acknowledges the request.
+    /// Choose whether the dummy broker discards, writes or fsyncs each produce request before it acknowledges the request.
     #[arg(long, value_enum, default_value = "discard")]
     mode: Mode,
     /// Listen on this port of localhost; 0 picks a free port.
     #[arg(long, default_value_t = 0)]
     port: u16,
-    /// The server writes the produce requests that it receives to this file, and overwrites any existing content. Required with
-    /// `--mode page-cache` and `--mode durable`.
+    /// The dummy broker writes the produce requests that it receives to this file, and overwrites any existing content. Required
+    /// with `--mode page-cache` and `--mode durable`.
     #[arg(long, value_name = "FILE", required_if_eq_any([("mode", "page-cache"), ("mode", "durable")]))]
     file: Option<PathBuf>,
     #[command(flatten)]

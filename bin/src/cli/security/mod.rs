@@ -28,11 +28,11 @@ const PORT_DEFAULT: u16 = 9092;
 /// A verb of `ottla security`.
 #[derive(Debug, clap::Subcommand)]
 pub enum SecurityCommand {
-    /// Create a certificate authority (CA), a certificate and a configuration file for each broker, and a first user.
+    /// Create a certificate authority (CA) and a super user. For each broker, create a certificate and a configuration file.
     ///
     /// With the generated configuration, brokers require TLS and a SCRAM password, and deny each operation that no ACL allows.
-    /// The first user is a super user with a random password. The command overwrites no file. Run it again with --add-broker or
-    /// --renew to create more certificates with the same CA.
+    /// The command creates a super user with a random password. It overwrites no file. Run it again with --add-broker or --renew
+    /// to create more certificates with the same CA.
     #[command(after_help = EXAMPLES)]
     Init(Init),
 }
@@ -47,14 +47,14 @@ pub struct Init {
     /// first one. Repeat the option for each broker. Without it, the cluster has three brokers on localhost.
     #[arg(long, value_name = "HOSTS", value_parser = Hosts::parse)]
     broker: Vec<Hosts>,
-    /// Port for clients; 9092 by default. Further brokers on the same host use the next ports. Each broker also listens on its
-    /// port plus 100 for other brokers, and on its port plus 200 for metrics.
+    /// Port on which a broker listens for clients; 9092 by default. If several brokers share a host, they use consecutive ports.
+    /// Each broker also listens on its client port plus 100 for other brokers, and on its client port plus 200 for metrics.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
     /// Parent folder of the brokers' data folders (log.dirs). The default is the folder `data` inside --dir.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Name of the first user.
+    /// Name of the super user that the command creates.
     #[arg(long, value_name = "NAME", default_value = USER_DEFAULT, value_parser = user_name)]
     user: String,
     /// Number of days for which the brokers' certificates are valid.
@@ -64,7 +64,8 @@ pub struct Init {
     /// the folder that `ottla security init` created earlier.
     #[arg(long, value_name = "HOSTS", value_parser = Hosts::parse, conflicts_with_all = ["broker", "user"])]
     add_broker: Option<Hosts>,
-    /// Create a new key and certificate for each broker in --dir. The command keeps the old ones in files named broker.pem.N.
+    /// Create a new key and certificate for each broker in --dir. The command keeps the old key and certificate in a numbered
+    /// backup file, broker.pem.N.
     #[arg(long, conflicts_with_all = ["broker", "user", "add_broker", "port", "data"])]
     renew: bool,
 }
