@@ -1,7 +1,7 @@
 //! [`Background`]: a low-priority thread for work that is not urgent, such as compaction.
 //!
-//! The thread has a low priority, so the broker and its other threads get a processor at once when they need one. A busy machine
-//! still gives it about a tenth of a processor. So compaction makes progress, and compacted logs do not grow without end.
+//! The background thread has a low priority, so the broker's other threads get a processor at once when they need one. Even on a
+//! busy machine, the background thread gets about a tenth of a processor. So compaction, which runs there, still makes progress.
 //!
 //! The broker starts the background thread only when there is a first task for it.
 

@@ -1,6 +1,7 @@
 //! `ottla docs`: shows the book that the build script has embedded, in a browser or as text.
 //!
-//! The server listens on loopback and has only the book's files, so it needs no login. The console serves the same files at `/docs/`.
+//! To show Ottla's manual (the book) in a browser, `ottla docs` starts an HTTP server. This server listens on loopback and
+//! serves only the book's files, so it needs no login. The console serves the same files at `/docs/`.
 
 use crate::cli::{Failed, print};
 use crate::http::embedded::BOOK;

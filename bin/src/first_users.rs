@@ -1,7 +1,8 @@
 //! The SCRAM users that `kafka-storage format --add-scram` leaves in a data folder.
 //!
-//! The file `first-users` has one user on each line, in the form of the setting `ottla.scram.first.users`. The broker adds them to
-//! those of that setting. The file has no password. Source: KIP-900.
+//! The file `first-users` lists the SCRAM users that a new cluster has from the start, one on each line, without their
+//! passwords. A line has the same form as a user in the setting `ottla.scram.first.users`. The broker creates the users of both
+//! the file and the setting. Source: KIP-900.
 
 use crate::configuration::first_user::{FirstUser, from_line, to_line};
 use crate::entropy;

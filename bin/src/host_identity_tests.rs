@@ -1,4 +1,5 @@
-//! Tests which process a broker accepts as which other broker, over real sockets on loopback.
+//! Tests how a broker decides whether a connecting process is really another broker of its cluster. The tests use real sockets
+//! on loopback.
 
 use crate::host::TokioHost;
 use crate::host_tests::{book, frames, is_closed, listener, process, run, up};

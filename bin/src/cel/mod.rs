@@ -1,12 +1,12 @@
 //! [`Filter`]: an expression in the Common Expression Language (CEL) that says whether a record matches.
 //!
-//! | file | what |
+//! | file | purpose |
 //! |---|---|
-//! | `lexer` | text to tokens |
-//! | `parser`, `tree` | tokens to a tree of bounded depth |
-//! | `value` | values, which borrow from the record, and the budget |
-//! | `operators`, `functions` | what is done with values |
-//! | `evaluation` | walks the tree for one record |
+//! | `lexer` | splits the text of a filter into tokens |
+//! | `parser`, `tree` | turn the tokens into a syntax tree of bounded depth |
+//! | `value` | defines the values that a filter computes, and limits its work on one record |
+//! | `operators`, `functions` | implement the operators and functions that a filter can use |
+//! | `evaluation` | evaluates the syntax tree for one record |
 //!
 //! A filter has at most [`TEXT_BYTES_MAX`] bytes and nests at most [`LEVELS_MAX`] levels deep, which bounds all recursion. Its
 //! evaluation has a budget of [`STEPS_MAX`] steps, and pays for each operation and allocation in advance.

@@ -1,11 +1,12 @@
 //! `ottla log`: prints, verifies and repairs the data folders of brokers.
 //!
-//! `dump` prints the batches of segments, one line or one JSON object each. `verify` checks every segment of one or more data folders, and
-//! compares the replicas of a log byte by byte. Both only read, and work while the broker runs; the last segment may then end within a batch.
-//! `repair` and `give-up` need stopped brokers.
+//! `ottla log dump` prints each batch of a segment as one line or one JSON object. `ottla log verify` checks every segment of
+//! the given data folders, and compares the replicas of a log byte by byte. Both only read, so they work while the broker runs,
+//! although the last batch may then be incomplete. `ottla log repair` (for impossibly high leader epochs) and
+//! `ottla log give-up` (for a lost data folder) need stopped brokers.
 //!
-//! The tool reads only segment files, and these do not say which batches are committed. So `verify` compares all batches that two
-//! replicas both have.
+//! `ottla log verify` can't tell which batches are committed, because segment files do not record that. So it compares every
+//! batch that two replicas both have, even an uncommitted one.
 
 mod archives;
 mod dump;

@@ -1,7 +1,7 @@
 //! [`Report`]: the data that a tool prints: tables for people, or one JSON object for programs.
 //!
-//! The JSON writer needs no library: values are numbers, texts, flags, lists of numbers or lists of pairs, and nothing nests
-//! deeper.
+//! The tools write their JSON output without a library, because it is simple. Each value is a number, a string, a boolean, a
+//! list of numbers or a list of pairs.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,7 @@
 //! `ottla produce`: writes lines of standard input to a topic, one record per line.
 //!
-//! With a transactional id, consumers with `read_committed` see all lines or none. For long input, `--transaction-records` commits from time
-//! to time.
+//! With `--transactional-id`, `ottla produce` writes all lines in one transaction, so consumers with `read_committed` see all or
+//! none. With `--transaction-records N`, it commits after every N records instead, which suits long input.
 
 mod lines;
 

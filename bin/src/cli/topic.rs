@@ -1,6 +1,7 @@
 //! `ottla topic`: creates, lists, describes, alters and deletes topics, and deletes their oldest records.
 //!
-//! Kafka's verbs work as well: `ottla topic --create --topic orders` is `ottla topic create orders`.
+//! `ottla topic` also accepts the flags of `kafka-topics`: `ottla topic --create --topic orders` does the same as
+//! `ottla topic create orders`.
 
 use super::names::TopicName;
 use super::output::{Cell, Report, Section};

@@ -1,7 +1,8 @@
 //! [`ClassicMember`]: a member of a consumer group in the protocol `classic`.
 //!
-//! All members release their partitions when a rebalance starts. The member that the coordinator chooses as the leader then
-//! assigns the partitions, see [`assign`]. The other members must support the assignor `range`, too.
+//! In the classic group protocol, all members release their partitions when a rebalance starts. The coordinator then chooses one
+//! member as the group leader, which assigns the partitions. This client has only the `range` assignor ([`assign`]), so the
+//! other members must support it too.
 //!
 //! Source: Kafka's `ConsumerCoordinator`; KIP-62 (heartbeats), KIP-394 (MEMBER_ID_REQUIRED).
 

@@ -1,7 +1,7 @@
 //! [`Link`]: a blocking connection to a broker, with the API versions of that broker.
 //!
-//! Each request or response on the link is its size as int32, then its header and its body. The link uses the newest version that
-//! both sides support, within [`versions`].
+//! Each request or response on the connection consists of its size as int32, its header and its body. For each API, the client
+//! uses the newest version that both it and the broker support. [`versions`] gives the client's range.
 
 use super::{Failure, Mistake, Security, Stream, tunnel};
 use crate::signals::Stop;

@@ -3,7 +3,8 @@
 //! A member joins, receives partitions, and keeps them until the coordinator starts a rebalance. Then the caller commits and
 //! joins again: the member releases all its partitions first. The other members of the group may use any Kafka client library.
 //!
-//! The member never sees records. Its caller decides which offsets to commit.
+//! `Member` handles only the membership in a consumer group. Its caller fetches the records, and decides which offsets to
+//! commit.
 
 use super::{Client, Committed, Failure, TopicPartition};
 use ottla_core::protocol::Text;

@@ -1,7 +1,8 @@
 //! [`Mistake`]: a reason why TLS or a login fails, and its remedy. Every tool prints these messages, and `ottla doctor` shows
 //! them in a table.
 //!
-//! A retry can't fix wrong TLS or login settings. The error messages about them never contain a password or a token.
+//! Wrong TLS or login settings cause errors that no retry can fix, so the user must change the settings. The messages for these
+//! errors never contain a password or a token.
 
 use crate::configuration::Address;
 use crate::datetime;

@@ -3,8 +3,8 @@
 //! The client finds the cluster through any bootstrap server and sends each request to the right broker. It retries while an error is
 //! retriable, up to `--patience-ms`. It works with Kafka as well as with Ottla.
 //!
-//! The client reports on standard error that it keeps retrying. Printing results and choosing exit codes is up to the tools. The
-//! client does not pipeline requests: a tool waits for each response.
+//! If a request keeps failing, the client says once on standard error that it is retrying. The calling tool prints the results
+//! and chooses the exit code. The client does not pipeline requests: it waits for each response.
 
 pub mod access;
 mod acls;

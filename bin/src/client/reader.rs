@@ -1,6 +1,7 @@
 //! [`Reader`]: fetches the records of partitions from their leaders, one leader after the other.
 //!
-//! The records of a partition come in the order of their offsets. Consumer groups and printing are up to the caller.
+//! `Reader` returns the records of a partition in the order of their offsets. It does not join a consumer group, commit offsets
+//! or print records: its caller does that.
 
 use super::{ByLeader, Client, Committed, Failure, Target, TopicPartition};
 use ottla_core::limits;

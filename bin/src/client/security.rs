@@ -1,7 +1,8 @@
 //! [`Security`]: a client's TLS and login, from the settings of a Kafka client's properties file.
 //!
-//! The settings have the names of Kafka's Java client or of librdkafka. A file with TLS or SASL settings must say `security.protocol`:
-//! without it, Kafka's clients ignore them and send in the clear.
+//! A client's properties file may use the setting names of Kafka's Java client or of librdkafka. Ottla's tools refuse a file
+//! that has TLS or SASL settings but no `security.protocol`. Kafka's clients would ignore those settings and send unencrypted
+//! data.
 
 use super::Tunnel;
 use super::encryption::Encryption;

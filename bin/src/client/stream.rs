@@ -1,4 +1,4 @@
-//! [`Stream`]: a client's socket, with or without TLS. It blocks, unless a benchmark turns that off.
+//! [`Stream`]: a client's socket, with or without TLS. Reads and writes block by default; benchmarks can make them non-blocking.
 
 use rustls::ClientConnection;
 use std::io::{self, BufReader, ErrorKind, IoSlice, Read, Write};

@@ -1,4 +1,4 @@
-//! Reads the settings of the authorizer, the audit log and the first SCRAM users.
+//! Reads the settings of the authorizer and the audit log, and the SCRAM users that a new cluster has from the start.
 
 use super::first_user;
 use super::layers::Counting;

@@ -1,4 +1,5 @@
-//! [`HttpSettings`]: the login and the TLS of the broker's HTTP listeners. [`HttpPlace`]: the address of one.
+//! [`HttpSettings`]: the users file and the TLS settings of the broker's HTTP listeners. [`HttpPlace`]: the address of one HTTP
+//! listener, or the fact that it is off.
 
 use super::layers::Counting;
 use super::own::{HTTP_TLS, HTTP_USERS_FILE, own_setting};

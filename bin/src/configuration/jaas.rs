@@ -6,8 +6,8 @@
 //!
 //! A JAAS configuration contains passwords, so neither `Debug` nor an error shows any part of the line.
 //!
-//! Source: Kafka `JaasConfig`, which reads with Java's `StreamTokenizer`. Difference: a word without quotes may have any character
-//! but blanks, quotes, `=` and `;`, and may begin with a digit.
+//! Source: Kafka's `JaasConfig`, which parses with Java's `StreamTokenizer`. Ottla accepts more: a word without quotes may begin
+//! with a digit, and may contain any character except blanks, quotes, `=` and `;`.
 
 use std::collections::BTreeMap;
 use std::fmt;

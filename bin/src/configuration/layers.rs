@@ -1,8 +1,8 @@
 //! [`Layers`]: merges the settings from the file, the environment and the command line, and validates them.
 //!
-//! A broker ignores unknown settings in files and environment variables with a warning, because Kafka's plugins and container
-//! images use such names. On the command line, and for `ottla config check`, they are errors. Settings of Kafka without effect in
-//! Ottla are legal everywhere; the log names them, so that the operator does not rely on them.
+//! A broker warns about an unknown setting in a file or an environment variable and ignores it, because Kafka's plugins and
+//! container images use such names. An unknown setting is an error on the command line and for `ottla config check`. A Kafka
+//! setting that has no effect in Ottla is never an error. The broker logs its name, so that the operator does not rely on it.
 
 use super::listener_settings::why_prefix_is_idle;
 use super::{Entry, Finding, NodeConfiguration, OWN_SETTINGS, Origin, own_setting, setting_behind_prefix};

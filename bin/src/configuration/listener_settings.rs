@@ -1,7 +1,7 @@
 //! [`ListenerSettings`]: the settings as one listener sees them: `listener.name.NAME.KEY` if that is set, and `KEY` otherwise.
 //!
-//! Source: Kafka `AbstractConfig.valuesWithPrefixOverride`. A setting of one SASL mechanism has the mechanism in its key:
-//! `plain.sasl.jaas.config`.
+//! Source: Kafka's `AbstractConfig.valuesWithPrefixOverride`. A setting for one SASL mechanism has that mechanism after the
+//! listener's prefix, as in `listener.name.NAME.plain.sasl.jaas.config`.
 
 use super::address::Listener;
 use ottla_core::config::{Setting, broker_setting};

@@ -4,8 +4,9 @@
 //! `ottla_core::config` has the names, types and defaults of Kafka's settings. This folder adds the settings of the network and
 //! storage layer: the broker's id, its addresses and its folders.
 //!
-//! The way of one setting: [`Sources`] reads it into an [`Entry`], which remembers where it was set ([`Origin`]). [`Layers`]
-//! merges the entries. [`Layers::judge`] then returns all errors at once as [`Finding`]s, or a valid [`NodeConfiguration`].
+//! The broker loads its configuration in three steps. [`Sources`] reads each setting into an [`Entry`], which remembers where it
+//! was set ([`Origin`]). [`Layers`] merges the entries. [`Layers::judge`] validates them, and returns either a
+//! [`NodeConfiguration`] or all errors at once ([`Finding`]s).
 
 mod address;
 mod authorization;

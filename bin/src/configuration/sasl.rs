@@ -1,10 +1,12 @@
-//! [`SaslSettings`]: the SASL settings of one listener. The function [`reception`] builds the settings for logins and new
-//! connections on all listeners of a broker.
+//! [`SaslSettings`]: the SASL settings of one listener. The function [`reception`] collects these settings for all listeners of
+//! a broker, together with the limits on the rate of new connections.
 //!
 //! The broker looks for a setting of a SASL mechanism under three names, in this order: `listener.name.NAME.MECHANISM.KEY`,
 //! `listener.name.NAME.KEY`, and `KEY`.
 //!
-//! Source: Kafka `SaslChannelBuilder` and `JaasContext`. Differences: no GSSAPI, so the default is SCRAM; no Java classes; no JAAS file.
+//! Source: Kafka's `SaslChannelBuilder` and `JaasContext`. Unlike Kafka, Ottla has no GSSAPI (Kerberos), so
+//! `sasl.enabled.mechanisms` defaults to the SCRAM mechanisms. Ottla also loads no Java classes, such as custom callback
+//! handlers, and reads no JAAS file.
 
 use super::own::OAUTH_GROUPS_CLAIM;
 use super::{ListenerSettings, LoginModule, NodeConfiguration, Protocol};

@@ -1,4 +1,5 @@
-//! Reads settings from TOML. Kafka's dotted names are quoted keys or nested tables.
+//! Reads a broker's settings from a TOML file. The file may write a name such as `log.dirs` as a quoted key, or as the key
+//! `dirs` in the table `log`.
 //!
 //! A TOML array becomes a comma-separated list, as in Kafka. One setting's name may be the beginning of another's, such as
 //! `log.dir` and `log.dir.failure.timeout.ms`. In TOML, `log.dir` can't be both a value and a table. So a file with both settings

@@ -1,4 +1,5 @@
-//! [`Sizes`]: the offsets of partitions, from their leaders, and the bytes of their replicas, from all brokers.
+//! [`Sizes`]: collects the sizes of partitions for the console. It asks the leaders for the start and end offsets, and each
+//! broker for the bytes that its replicas take on disk.
 
 use super::nodes::Nodes;
 use super::round::Round;

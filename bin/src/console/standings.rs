@@ -1,8 +1,8 @@
 //! [`Standings`]: the consumer groups that the console shows, and how far each has read its partitions.
 //!
-//! The console collects the facts about groups in three steps, each more expensive than the one before: [`Standings::list`],
-//! [`describe`] and [`measure`]. A handler takes the later steps only for the groups that it shows, unless it needs their results
-//! for sorting.
+//! The console collects data about consumer groups in three steps, each more expensive than the one before. It gets their names
+//! and states ([`Standings::list`]), their members and committed offsets ([`describe`]), and their lag ([`measure`]). An HTTP
+//! handler takes the last two steps only for the groups on the requested page, unless it sorts by their results.
 
 use super::round::Round;
 use super::sizes::{Sizes, sum};

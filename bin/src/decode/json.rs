@@ -1,7 +1,9 @@
-//! Reads JSON in place: checks a text, and walks the parts of an object or array as slices of it.
+//! Checks that a text is valid JSON, and iterates over the fields of an object or the elements of an array. It returns them as
+//! slices of the original text, without copying.
 //!
-//! The reader builds no tree and converts no number, so integers of any length stay as they are. It does not recurse and
-//! allocates nothing. Any bytes lead to a value or a [`Fault`], in time that is linear in their length.
+//! The JSON reader builds no tree and converts no number, so integers of any length keep all their digits. It does not recurse
+//! and allocates nothing. For any input, it returns a value or an error ([`Fault`]) in time that is linear in the input's
+//! length.
 //!
 //! Source: RFC 8259.
 

@@ -1,8 +1,8 @@
 //! Turns one fault of a plan (a text file that lists faults and their times) into its [`Effect`] on each broker process.
 //! `ottla dev` runs these processes as a local cluster.
 //!
-//! The caller decides when to inject a fault, and which broker is meant if the fault names a leader. A fault that names one
-//! client hits all clients, because the local cluster of `ottla dev` can't tell clients apart.
+//! This file does not decide when a fault happens, or which broker a fault for "the leader" hits: its caller does. A fault that
+//! names one client hits all clients, because the local cluster of `ottla dev` can't tell clients apart.
 
 use crate::trouble::{Link, Trouble};
 use ottla_plan::{End, FaultKind};

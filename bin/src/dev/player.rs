@@ -1,8 +1,9 @@
 //! [`Player`] reads a plan (a text file that lists faults and their times) for the local cluster of `ottla dev`. It injects each
 //! fault into the brokers at its time, and prints it.
 //!
-//! In `ottla dev`, the user's own applications are the clients. So the player injects only the faults of a plan file, and ignores
-//! the clients and operations there. It does not check the results.
+//! A plan file lists faults, and may also list clients and their operations for Ottla's simulator. `ottla dev` injects only the
+//! faults, because the user's own applications are its clients. It does not check whether these applications get correct
+//! results.
 
 use super::effects::{self, Effect};
 use super::{Running, describe, say};

@@ -1,9 +1,10 @@
 //! [`Links`]: symbolic links in the first data folder. They record which of the other data folders holds each log.
 //!
-//! For a log outside the first data folder, a symbolic link in the first one says where the log is. Any other directory with the
-//! log's name is left over from a move. So the broker completes a move atomically, by replacing the link. The links also tell a
-//! starting broker which logs are in a data folder that it can't read. The broker treats a log as lost if the directory `folders`
-//! no longer has a link to the log's data folder.
+//! For each log outside the first data folder of `log.dirs`, a symbolic link in that first folder points to the log's directory.
+//! The broker completes the move of a log atomically, by replacing this link; any other directory with the log's name is a
+//! leftover. The links also tell a starting broker which logs are in a data folder that it can't read. The directory `folders`
+//! has one link to each of the other data folders. If such a link is missing, the broker treats the logs of that data folder as
+//! lost.
 //!
 //! ```text
 //! <first folder>/folders/<directory.id>  ->  path of a further folder

@@ -1,9 +1,9 @@
 //! Watches the free space on the volume of the data folder.
 //!
-//! A thread asks the kernel for the free space every second, more often if space is low, and at once after many writes or a
-//! failed append. When less than the reserve is free, the broker refuses new records, so that deletions, metadata and votes still
-//! have space. It accepts records again when a quarter more than the reserve is free. If an append found no space, the thread
-//! wakes the broker ten times a second, so that it retries the append.
+//! The broker keeps a reserve of free disk space for deletions, metadata and Raft votes. It refuses new records when the free
+//! space falls below that reserve, and accepts them again at 1.25 times the reserve. A thread reads the free space every second,
+//! more often if space is low, and at once after many writes or a failed append. If an append found no space, the thread wakes
+//! the broker ten times a second to retry the append.
 
 use ottla_core::disk::Volume;
 use ottla_core::input::Input;

@@ -1,5 +1,5 @@
-//! [`Ring`]: keeps the broker's events in two files in the first data folder, one event on each line. When the newer one is full,
-//! it replaces the older one.
+//! [`Ring`]: stores the broker's events, such as elections, for the console's timeline. It writes one event per line to a file
+//! in the first data folder. When that file is full, the broker starts a new one, and keeps only the last full one.
 //!
 //! ```text
 //! <data folder>/events.jsonl     the newer lines

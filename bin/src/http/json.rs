@@ -1,5 +1,5 @@
-//! Limits the memory that the JSON body of an HTTP request can take, before a handler parses it. A parsed object takes over a
-//! hundred times the bytes of its text.
+//! Refuses an HTTP request whose JSON body has too many values, before a handler parses it. This limits memory, because a parsed
+//! object can take over a hundred times as many bytes as its text.
 
 use super::Refusal;
 use super::limits::JSON_VALUES_MAX;

@@ -1,8 +1,9 @@
 //! The broker's HTTP server, with the code that checks a request, authenticates its user and routes it to a handler.
 //!
-//! The [`Server`] accepts a request to the console on its own thread. The [`Front`] checks its origin and its login, and finds
-//! its [`Route`]. The handler runs on a pool of threads with a [`Call`], and reaches the brokers as a Kafka client through the
-//! [`Gateway`]. It returns a [`Reply`] or a [`Refusal`].
+//! A request to the web console takes these steps. The HTTP [`Server`] accepts it on the server's thread. [`Front`] checks the
+//! request's origin and login, and finds its handler ([`Route`]). The handler runs on a thread pool, receives the request as a
+//! [`Call`], and reaches the brokers as a Kafka client through the [`Gateway`]. It returns a response ([`Reply`]) or an error
+//! ([`Refusal`]).
 //!
 //! The code in `http/` has nothing about topics or groups: the handlers for them are in `console/`. The HTTP server's limits are
 //! in [`limits`].

@@ -1,4 +1,5 @@
-//! Keeps the pages of other sites away from the console: the check of `Host` against DNS rebinding, and the rules against CSRF.
+//! Stops the pages of other web sites from using the console through a user's browser. The console checks the header `Host` to
+//! prevent DNS rebinding, and other headers to prevent cross-site request forgery (CSRF).
 //!
 //! The console refuses a request that changes something unless it has the header `X-Ottla: 1`. A browser lets another site's page
 //! send this header only after a CORS preflight request, which the console never approves.

@@ -1,5 +1,5 @@
-//! [`Resources`]: the options that name the resources of ACLs, for `ottla acl` and `kafka-acls`, and the operations of producers
-//! and consumers on them.
+//! [`Resources`]: the options of `ottla acl` and `kafka-acls` that name the resources of an ACL, such as `--topic`. This file
+//! also defines which operations `--producer` and `--consumer` stand for.
 
 use ottla_core::security::{CLUSTER_NAME, Operation, ResourceType};
 

@@ -1,4 +1,4 @@
-//! Reads the CPU time of other processes on this machine from the kernel.
+//! Reads from the kernel how much CPU time the brokers on this machine have used, so that `ottla bench` can report it (`--pid`).
 
 use super::super::Failed;
 use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};

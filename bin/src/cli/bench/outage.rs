@@ -1,7 +1,8 @@
 //! `ottla bench outage`: produces one record after the other and measures the longest time without an acknowledgement.
 //!
-//! The benchmark writes to one partition after the other. When a leader fails, the producer sends a record to each partition of
-//! that leader. The outage lasts from that leader's last acknowledgement until all these partitions have accepted their records.
+//! The benchmark writes to the partitions in turn. When a leader fails, the benchmark sends one record to each partition that
+//! this broker led, and retries until all are acknowledged. It measures the outage from the failed leader's last acknowledgement
+//! until then.
 
 use super::super::output::{Cell, Report, Section};
 use super::super::{Failed, Print, Reach};

@@ -1,7 +1,8 @@
 //! Sends a benchmark's requests over one connection, either at a fixed rate or with a fixed number in flight.
 //!
-//! The benchmark encodes a request once and sends it many times; only the correlation id differs. If the load needs different
-//! requests, it encodes each one just before sending. Responses come in order, so each one belongs to the oldest open request.
+//! The benchmark encodes a request once and sends it many times; only the correlation id differs. If the requests must differ in
+//! more than that, the benchmark encodes each one just before sending it. Responses come in order, so each one belongs to the
+//! oldest unanswered request.
 
 use super::figures::Figures;
 use crate::client::Link;

@@ -5,10 +5,10 @@
 //! | offset 0  created 1700000000000  key "key0"  value "value value"  headers 2
 //! ```
 //!
-//! Ottla's own batches have no offset, and the dump shows them as `no-op`, `membership` or `command`. It shows a transaction
-//! marker as `marker commit` or `marker abort`, with the epoch of its coordinator. A compacted batch with tombstones has a delete
-//! horizon, the time after which compaction may remove them. If the file is damaged, the dump ends with an error message. The
-//! dump has all fields of Kafka's DumpLogSegments.
+//! `ottla log dump` shows all fields that Kafka's DumpLogSegments shows. It also shows Ottla's internal Raft entries, which have
+//! no offset, as `no-op`, `membership` or `command`. It shows a transaction marker as `marker commit` or `marker abort`, with
+//! the epoch of its coordinator. For a compacted batch with tombstones it shows the delete horizon, the time after which
+//! compaction may remove them. If the file is damaged, the dump ends with an error message.
 
 use super::dump_json::{batch_object, fault_object, record_object};
 use super::segments::{Batch, Segment, SegmentReader, files_of, logs_of};

@@ -1,8 +1,8 @@
 //! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is higher than elections could ever make it. Earlier
 //! releases of Ottla stored such a term if a program that posed as a broker sent it.
 //!
-//! The repair works on the data folders of stopped brokers. `core/src/raft/term_repair.rs` chooses the new terms, and this file
-//! reads and writes the files.
+//! `ottla log repair` replaces impossibly high Raft terms (leader epochs) in the data folders of stopped brokers.
+//! `core/src/raft/term_repair.rs` chooses the new terms, and this module does the reading and writing.
 
 use crate::data_folder::lock;
 use crate::disk::{FoundDisk, Layout, META, sync_folder};

@@ -10,8 +10,8 @@
 //! or `no` (also `no` if it found damage). A lagging replica is fine, and its line says so. While the cluster runs, uncommitted
 //! batches may differ. The JSON output is one object: `logs` has the result for each log, and `whole` has the overall result.
 //!
-//! The tool does not read the broker's file of Raft terms and votes (the meta log), because the broker checks that file at each
-//! start. It keeps one batch per folder in memory.
+//! `ottla log verify` does not read the broker's file of Raft terms and votes (the meta log), because the broker checks that
+//! file at each start. The tool needs little memory: it holds one batch per data folder at a time.
 
 use super::archives::{self, Archived};
 use super::segments::{Batch, LogFiles, SegmentReader, logs_of};

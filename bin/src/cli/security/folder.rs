@@ -8,8 +8,8 @@
 //! broker-N/hosts        the names in its certificate, for a renewal
 //! ```
 //!
-//! `ottla security init` never destroys an existing file: `--renew` keeps each replaced certificate as `broker.pem.N`. Only its
-//! owner may read a file that contains a secret.
+//! `ottla security init` never destroys an existing file: `--renew` keeps each replaced certificate as `broker.pem.N`. The
+//! command makes each file that contains a secret readable only by the file's owner.
 
 use super::authority::Authority;
 use crate::client::scram_login;

@@ -1,4 +1,5 @@
-//! The settings with which clients in Java, Go and Python connect to a cluster of `ottla security init`.
+//! Builds the example settings for Java, Go and Python clients that `ottla security init` prints after it has generated a
+//! cluster's files.
 
 use super::folder::{MECHANISM, SecurityFolder, client_settings};
 

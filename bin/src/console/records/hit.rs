@@ -1,7 +1,7 @@
 //! [`Hit`]: a record that matches a search in the console, with its partition and offset.
 //!
-//! A hit keeps a copy of the record's encoded bytes. So it does not keep its whole batch in memory, and a record with a million
-//! headers takes no more memory than it takes in the log.
+//! A search keeps a copy of the encoded bytes of each matching record (a `Hit`), so that it can free the record's batch. It does
+//! not decode the copy, so even a record with a million headers takes only its encoded size in memory.
 
 use ottla_core::record::{Record, Records};
 

@@ -1,8 +1,8 @@
 //! [`Pace`]: makes a search in the console sleep between short pieces of work while producers write to the same broker.
 //!
-//! A low thread priority is not enough to protect producers from a search. On a virtual machine with two cores, any thread that
-//! never slept delayed fsyncs: the p99 latency of acks=all rose from 1.3 to 6.5 ms, even when the thread yielded. With short
-//! sleeps, the latency did not rise. On a broker that fsyncs nothing, a search never sleeps.
+//! A search in the console sleeps at intervals, because a low thread priority alone does not protect producers from it. On a
+//! virtual machine with two cores, any thread that never slept delayed fsyncs, even if it yielded. The p99 latency of acks=all
+//! rose from 1.3 to 6.5 ms; with short sleeps, it did not rise. A search sleeps only if the broker has recently fsynced a file.
 
 use super::limits::{BUSY_AFTER_FSYNC, REST_FACTOR, REST_MAX, WORK_MIN};
 use crate::http::Fsyncs;

@@ -1,7 +1,8 @@
 //! [`Search`]: reads the partitions of a topic side by side, merges their matches by time, and then follows new records.
 //!
-//! The matching records of one partition keep the order of their offsets. The search sends a record when no other partition can
-//! have one that comes before it, or when too many records wait. It sends newly produced records as they arrive.
+//! A search sends the matching records of one partition in the order of their offsets. To merge partitions by time, it holds a
+//! record back until no other partition can have a match that comes before it. If the waiting records take too much memory, it
+//! sends them sooner. It sends newly produced records as they arrive.
 
 use super::cursor::Cursor;
 use super::hit::Hit;

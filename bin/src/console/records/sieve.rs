@@ -1,7 +1,9 @@
-//! [`Sieve`]: the three filters of a record search in the console. A record must pass each filter that the user has set.
+//! [`Sieve`]: the three filters of a record search in the console: an exact key, a search word and a filter expression. A record
+//! must pass each filter that the user has set.
 //!
-//! The search applies the cheap filters first, and no filter decodes a record. The exception is an internal topic: there, the
-//! search word and the filter expression see the record as JSON.
+//! A search applies the cheapest filter first: the exact key, then the search word, then the filter expression. It normally
+//! passes a record to the filters without decoding it. For an internal topic, such as `__consumer_offsets`, it decodes the
+//! record to JSON for the word and the expression.
 
 use crate::cel::{Fault, Filter, Subject};
 use crate::decode::Layout;

@@ -1,7 +1,8 @@
 //! [`Source`]: fetches the batches of one topic from the nearest replica.
 //!
-//! This broker's own replica comes first if it is in sync (KIP-392), so that a search loads no leader and no network. The leader
-//! is the second choice. This file neither parses records nor retries a fetch.
+//! A search in the console fetches from the replica on the console's own broker if that replica is in sync (KIP-392). This saves
+//! network traffic and work for the leader. Otherwise the search fetches from the leader. This file neither parses records nor
+//! retries a fetch.
 
 use crate::client::{Client, EARLIEST, Failure, Target, TopicPartition};
 use ottla_core::protocol::messages::fetch::{FetchRequest, request, response};

@@ -8,9 +8,9 @@
 //!    then on, the log is in the new folder.
 //! 4. The broker runs the queued operations in the new folder. The thread deletes the old files in `<old folder>/ottla-trash`.
 //!
-//! If the broker finds an unfinished copy of a log in the directory `future` at startup, it begins that move again. It also
-//! deletes old copies that finished moves have left behind. If the log's current data folder is offline, the broker renames such
-//! a copy instead, because it may be the last one.
+//! At startup, the broker restarts each move of a log whose unfinished copy it finds in a directory `future`. It also deletes
+//! the old copies that finished moves have left behind. But if a log is offline or lost, a leftover copy may be its only one.
+//! The broker then keeps that copy, under a name that ends in `-stray`.
 //!
 //! The behaviour follows KIP-113.
 

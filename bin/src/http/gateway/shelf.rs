@@ -1,8 +1,9 @@
 //! [`Shelf`]: caches the broker connections of the console's recent users, so that a page that polls does not connect again each
 //! time.
 //!
-//! The cache has the connections of at most [`IDLE_CALLERS_MAX`] users, and drops the oldest first. Unused connections stay for
-//! at most twice [`IDLE_MAX`]. An empty cache runs no timer.
+//! The console caches the idle broker connections of at most [`IDLE_CALLERS_MAX`] users, and closes the oldest first. A timer
+//! closes connections that have been idle for [`IDLE_MAX`], at the latest after twice that time. The timer runs only while the
+//! cache has connections.
 
 use crate::http::Caller;
 use crate::http::limits::{IDLE_CALLERS_MAX, IDLE_MAX};

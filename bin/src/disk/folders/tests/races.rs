@@ -1,5 +1,5 @@
-//! Tests the move of a log from data folder 1 to data folder 2, while the log changes, a folder fails or another move is
-//! requested at each step.
+//! Tests races during the move of a log between two data folders. At chosen steps of the move, the tests change or remove the
+//! log, fail a folder, or request another move.
 
 use super::*;
 use crate::disk::flush::{Flusher, Syncs};
