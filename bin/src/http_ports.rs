@@ -1,7 +1,7 @@
 //! [`HttpPorts`]: binds a broker's HTTP listeners, and decides what each one serves.
 //!
-//! The metrics and health pages answer even while the broker recovers its logs. The console's connections wait in the kernel
-//! until the broker runs.
+//! The metrics and health pages answer even while the broker recovers its logs. The web console does not: its connections wait
+//! in the kernel's accept queue until the broker has started.
 
 use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration};
 use crate::console::ROUTES;

@@ -1,7 +1,7 @@
 //! [`Ports`]: binds a broker's listeners, and assigns each one to the thread of the broker's main loop or to the network threads.
 //!
-//! If the network threads serve a listener, the first of them accepts its connections, and hands them to all network threads in
-//! turn.
+//! For a listener that is assigned to the network threads, the first network thread accepts all connections. It distributes
+//! them round-robin over all network threads.
 
 use crate::configuration::{Address, NodeConfiguration};
 use crate::host::TokioHost;

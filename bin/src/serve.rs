@@ -1,8 +1,8 @@
 //! `ottla serve`: runs one broker until SIGTERM.
 //!
-//! This file only puts parts together: it reads the configuration, opens the data folder, binds the ports, recovers the logs and
-//! runs the broker's main loop. If the broker can't start or continue, it prints one sentence on stderr and ends with exit code
-//! 1, or with [`EXIT_UNREGISTERED`]. `kill -9` is a supported stop.
+//! `ottla serve` reads the configuration, opens the data folder, binds the ports, recovers the logs and runs the broker's main
+//! loop. If the broker can't start or continue, it prints one sentence on stderr and exits with code 1. If an operator has
+//! unregistered the broker, the exit code is [`EXIT_UNREGISTERED`] instead. It is safe to stop the broker with `kill -9`.
 
 use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
 use crate::configuration::AUDIT_FILE;

@@ -1,4 +1,5 @@
-//! [`Listener`], [`SocketReader`] and [`SocketWriter`]: a broker's ports and streams, with TLS or without.
+//! [`Listener`] accepts a broker's TCP connections. [`SocketReader`] and [`SocketWriter`] read and write one connection, with
+//! or without TLS.
 
 use crate::slices::Slices;
 use crate::threads::NetworkThreads;

@@ -1,4 +1,5 @@
-//! `ottla user`, `acl`, `role` and `quota` change what a broker allows.
+//! Tests that the commands `ottla user`, `ottla acl`, `ottla role` and `ottla quota` change what a broker allows its clients to
+//! do.
 
 use crate::broker::{Broker, free_port, ottla};
 use std::os::unix::fs::PermissionsExt;

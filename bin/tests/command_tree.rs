@@ -1,4 +1,4 @@
-//! All commands of the program with their help texts, found by walking from `ottla --help` down.
+//! A test helper: collects all commands of `ottla` with their help texts, by running `--help` on each command and subcommand.
 
 use crate::broker::ottla;
 use std::process::Stdio;

@@ -1,4 +1,4 @@
-//! The console's API while brokers of a cluster are dead or frozen, and while replicas move.
+//! Tests the web console's API while brokers of a cluster are dead or frozen, and while replicas move.
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, free_port};

@@ -1,4 +1,4 @@
-//! The console's login: passwords, cookies and certificates.
+//! Tests the login to the web console with passwords, session cookies and client certificates.
 
 use crate::broker::http::Http;
 use crate::broker::{Broker, folder, free_port};

@@ -1,4 +1,5 @@
-//! `ottla doctor connect` against brokers with wrong settings, and against ports of other programs.
+//! Tests that `ottla doctor connect` explains why a client can't connect: a broker has wrong settings, or the port belongs to
+//! another program.
 
 use crate::broker::{self, Broker, Process, folder, free_port, ottla};
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! Runs every example of every help text, as typed, in a folder where `ottla dev` runs.
+//! Tests that the example commands in all help texts work. The test runs them against a local cluster that `ottla dev` has
+//! started.
 //!
 //! The test runs each example as the help text shows it, except for the changes in [`Place::adapt`]. That function replaces the
 //! default ports by free ones, and shortens benchmarks.

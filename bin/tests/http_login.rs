@@ -1,4 +1,4 @@
-//! The HTTP listener: its login, its TLS, and the addresses on which a broker offers it.
+//! Tests the HTTP listener for metrics: its login, its TLS, and that it binds only to loopback by default.
 
 use crate::broker::{Broker, folder, free_port};
 use crate::secured::{Secured, provider};

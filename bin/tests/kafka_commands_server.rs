@@ -1,5 +1,5 @@
-//! The commands of Kafka's quick start, by links with the names of Kafka's scripts: format a folder, start a broker in the background, use it,
-//! stop it.
+//! Tests that the commands of Kafka's quick start work: format a data folder, start a broker in the background, use it and stop
+//! it. The test calls `ottla` through links that have the names of Kafka's scripts.
 
 use crate::broker::{OTTLA, folder, free_port, without_settings};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! A broker with several listeners: clients of a listener get its advertised addresses.
+//! Tests a broker with several listeners: each client must get the advertised address of the listener that it connected to.
 
 use crate::broker::{self, Broker, free_port, ottla};
 use crate::client::Client;

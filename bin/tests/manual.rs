@@ -1,4 +1,5 @@
-//! The README and the book show commands that exist, and the help texts use the words of the glossary.
+//! Tests that each command in the README and the book exists, and that help texts avoid the words that the book's glossary
+//! forbids.
 
 use crate::command_tree::{self, Command};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! A broker whose clients are spread over network threads behaves like one with a single thread.
+//! Tests that a broker with several network threads behaves like a broker with a single thread.
 
 use crate::broker::{Broker, free_port};
 use crate::client::Client;

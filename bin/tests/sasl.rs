@@ -1,4 +1,5 @@
-//! A broker with a SASL listener: it lets in only clients with a password, and others can't exhaust it.
+//! Tests a SASL listener: the broker accepts only clients with a valid password, and connections that never log in can't
+//! exhaust its memory.
 
 use crate::broker::{Broker, free_port};
 use crate::client::{Client, framed};

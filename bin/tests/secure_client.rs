@@ -1,4 +1,5 @@
-//! Ottla's own client with TLS and SASL: against a broker, and against a server that breaks the rules.
+//! Tests TLS and SASL logins of the client in Ottla's command line tools: against a real broker, and against a hostile server
+//! that poses as one.
 
 use crate::broker::{folder, ottla};
 use crate::client::{Client, sized};

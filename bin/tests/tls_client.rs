@@ -1,4 +1,4 @@
-//! A client that speaks the protocol inside TLS, with the certificates of `fixtures/tls`.
+//! A test helper: a client that speaks Kafka's protocol over TLS, with the certificates in `fixtures/tls`.
 
 use crate::client::{Client, framed};
 use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;

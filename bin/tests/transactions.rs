@@ -1,4 +1,5 @@
-//! Transactions with Ottla's own commands: an operator finds and aborts one that keeps consumers waiting.
+//! Tests Ottla's commands for transactions. For example, an operator finds and aborts an open transaction that blocks consumers
+//! with `read_committed`.
 
 use crate::broker::{Broker, Process, ottla};
 use crate::client::Client;

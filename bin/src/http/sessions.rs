@@ -8,8 +8,8 @@
 //! it becomes invalid when the password changes or the user is deleted. No broker stores sessions. A logout only deletes the
 //! cookie in the browser.
 //!
-//! The web console demands as much proof as the listeners for Kafka clients. It accepts a password without a client certificate
-//! only if one of those listeners does. The same holds for a client certificate without a password.
+//! A login to the web console needs the same credentials as a Kafka client does. The console accepts a password alone only if
+//! some Kafka listener does, and a client certificate alone only if some Kafka listener does.
 
 use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
 use super::pool::Pool;

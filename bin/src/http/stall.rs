@@ -1,4 +1,4 @@
-//! [`Stall`]: a stream whose writes fail when the other side reads nothing for too long.
+//! [`Stall`]: adds a write timeout to an HTTP connection. A write fails when the client reads nothing for too long.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;

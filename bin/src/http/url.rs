@@ -1,6 +1,6 @@
 //! Decodes the path and the query of a URL.
 //!
-//! Source: RFC 3986 for percent signs; the URL standard of WHATWG for `+` in a query.
+//! Source: RFC 3986 for percent-encoding, such as `%20`; WHATWG's URL standard for `+` as a space in a query.
 
 /// Replaces each `%XX` by its byte. Another percent sign stays, and bytes that are no UTF-8 become U+FFFD.
 pub(super) fn decode(text: &str) -> String {

@@ -1,6 +1,7 @@
 //! [`ClientSettings`]: the settings of Kafka's Java clients, as `--command-config` and similar options give them.
 //!
-//! Each tool reads the settings it knows. All others have no effect, and the tool says so, as Kafka's clients do in their log.
+//! Each `kafka-*` tool uses only the client settings that it supports. It ignores the others and lists them in a warning, as
+//! Kafka's clients do for unused settings.
 
 use crate::cli::Failed;
 use crate::client::{CONFIG_VARIABLE, Client, Security};

@@ -1,7 +1,7 @@
 //! `kafka-producer-perf-test`: writes a number of records as fast as possible, or at a rate, and prints rates and latencies.
 //!
-//! The tool sends the same load as `ottla bench produce`: all batches have the same records. It measures the latency of each
-//! request. Kafka's tool also counts the time that a record waits in the producer.
+//! Like `ottla bench produce`, this tool puts the same records into every batch. It reports the latency of Produce requests.
+//! The latency in Kafka's tool also includes the time that a record waits in the producer's buffer.
 
 mod transactions;
 

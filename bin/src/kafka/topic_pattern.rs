@@ -1,7 +1,7 @@
 //! [`TopicPattern`]: the regular expression with which Kafka's tools choose topics.
 //!
-//! As in Kafka's `TopicFilter`: the expression describes the whole name, a comma separates alternatives, spaces and surrounding quotes have
-//! no meaning.
+//! As in Kafka's `TopicFilter`, the regular expression must match the whole topic name. A comma separates alternatives, like
+//! `|`. Spaces and surrounding quotes are ignored.
 
 use crate::cli::Failed;
 use crate::cli::consume::Topics;

@@ -1,7 +1,7 @@
 //! [`Exposition`]: writes metrics in the text format of Prometheus, version 0.0.4.
 //!
-//! In this format, each metric (a *family*) starts with its name, type and help text; its samples follow. Values are integers, or
-//! exact decimals made from integers.
+//! In Prometheus' text format, each metric (a *family*) starts with its name, type and help text; its samples follow. The
+//! broker computes each value from integers, so a decimal has no floating-point error.
 //!
 //! Source: Prometheus documentation, "Exposition formats".
 

@@ -5,7 +5,8 @@
 //! - The listener has at most [`CONNECTIONS_MAX`] connections, each for at most [`CONNECTION_MAX`]. It reads no request body.
 //! - The module sends the main loop one query at a time, and waits at most [`LOOK_MAX`] for the answer.
 //!
-//! By default, the metrics listener binds to loopback. A [`Guard`] may add TLS, and a login for all pages but those of health.
+//! By default, the metrics listener binds to loopback. The operator can turn on TLS and a login for it ([`Guard`]). The health
+//! pages never need a login.
 
 mod exposition;
 mod guard;

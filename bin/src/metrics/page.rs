@@ -5,7 +5,8 @@
 //! over all topics is a sample without the label `topic`. So a query should name a topic, or exclude `topic=""`. Also as in
 //! Kafka, each fetch counts both as `Fetch` and as `FetchConsumer`.
 //!
-//! Differences from Kafka: request times end when the answer is handed to its connection, not when it is written.
+//! Unlike in Kafka, the metrics of request time do not include writing the response to the socket. They end when the broker
+//! passes the response to the client's connection.
 
 use super::exposition::{Exposition, Kind, milliseconds, seconds};
 use ottla_core::broker::{BrokerMetrics, GroupMetrics, ReplicaMetrics};

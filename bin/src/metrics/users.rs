@@ -1,7 +1,7 @@
 //! [`HttpUsers`]: the names and passwords that an HTTP listener accepts, and the check of a request's login.
 //!
-//! The login check compares hashes of equal length, and does so for every known user, so its duration reveals neither a name nor
-//! a part of a password.
+//! To check an HTTP Basic login, the broker compares hashes of equal length, and does so for every known user. So an attacker
+//! can't learn a user name or part of a password from the response time.
 //!
 //! Source: RFC 7617 (HTTP Basic).
 

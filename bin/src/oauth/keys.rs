@@ -1,4 +1,4 @@
-//! [`Keys`]: the public keys of an OAuth server, and the signatures that they check.
+//! [`Keys`]: the public keys of an OAuth server, with which the broker verifies the signatures of tokens.
 //!
 //! The type of a key decides which signature algorithms it accepts. No key accepts an unsigned token, or one that is signed with
 //! a shared secret.

@@ -1,7 +1,8 @@
 //! Checks the tokens of OAUTHBEARER logins: signed JWTs, with the public keys of an OAuth server (a JWKS).
 //!
-//! The module `token` checks one OAuth token against the public keys in `keys`. `validator` keeps the keys fresh on a thread of
-//! its own, and `source` reads them from a file or over HTTP. The broker accepts no token that one of these keys has not signed.
+//! The module `token` checks one OAuth token against the OAuth server's public keys (`keys`). `source` reads these keys from a
+//! file or over HTTP, and `validator` refreshes them on a background thread. The broker accepts a token only if one of these
+//! keys verifies its signature.
 //!
 //! Source: KIP-768, RFC 7515, RFC 7517, RFC 7519.
 

@@ -4,9 +4,11 @@
 //! base64(header) . base64(claims) . base64(signature over the first two parts)
 //! ```
 //!
-//! A token never chooses where a key comes from: the headers `jku`, `jwk`, `x5u` and `x5c` have no effect.
+//! The broker ignores the JWT headers `jku`, `jwk`, `x5u` and `x5c`, which supply a public key or its URL. Otherwise an
+//! attacker could make the broker verify a forged token with the attacker's own key.
 //!
-//! Source: RFC 7519, RFC 8725; Kafka `BrokerJwtValidator`. Differences: a token needs no `iat`, and may name groups.
+//! Source: RFC 7519, RFC 8725; Kafka `BrokerJwtValidator`. Unlike Kafka, Ottla does not require the claim `iat` (issued at). It
+//! can also read the user's groups from a claim, for ACLs with `Group:` principals.
 
 use super::keys::{Algorithm, Keys, from_base64};
 use super::limits::{GROUPS_MAX, NAME_BYTES_MAX};

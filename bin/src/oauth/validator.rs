@@ -1,11 +1,12 @@
-//! [`Validator`]: checks the tokens of one listener against the newest keys, which a thread of its own fetches.
+//! [`Validator`]: checks the OAuth tokens of one listener against the OAuth server's public keys. A background thread keeps
+//! these keys up to date.
 //!
-//! A thread fetches the OAuth server's keys regularly, and when a token names an unknown key; that login waits for the result.
-//! Two fetches are at least [`JWKS_PAUSE_MS_MIN`] apart, unless the operator sets a shorter refresh. If a fetch fails, the old
-//! keys stay.
+//! A thread fetches the OAuth server's keys regularly. It also fetches them when a login's token names an unknown key, and that
+//! login waits for the result. Two fetches are at least [`JWKS_PAUSE_MS_MIN`] apart, unless
+//! `sasl.oauthbearer.jwks.endpoint.refresh.ms` is shorter. If a fetch fails, the old keys stay.
 //!
-//! Source: Kafka `RefreshingHttpsJwks`. Unlike Kafka, Ottla starts while the OAuth server is down, and accepts even the first
-//! login whose token is signed with a new key.
+//! Source: Kafka `RefreshingHttpsJwks`. Unlike Kafka, Ottla starts even if the OAuth server is down. And after the OAuth server
+//! rotates its keys, Ottla does not reject the first login with a new key: it fetches that key first.
 
 use super::KeySource;
 use super::keys::Keys;

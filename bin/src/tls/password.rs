@@ -1,7 +1,7 @@
 //! Decrypts the keys and certificates that a password protects in a key store.
 //!
-//! Source: RFC 8018 (PBES2 with PBKDF2, as OpenSSL 3 and Java 12 write it) and RFC 7292, appendices B and C (Triple DES and RC2, as their
-//! predecessors do).
+//! Source: RFC 8018 for PBES2 with PBKDF2, the encryption that OpenSSL 3 and Java 12 use. RFC 7292, appendices B and C, for
+//! Triple DES and RC2, which their older versions use.
 
 use super::der::{Der, OCTETS, SEQUENCE};
 use cbc::cipher::block_padding::Pkcs7;

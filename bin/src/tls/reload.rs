@@ -1,8 +1,8 @@
 //! [`Credentials`]: the present TLS configuration of a listener. A thread replaces it when a store's file changes.
 //!
-//! Only new connections use a reloaded TLS configuration. If a changed key store or trust store is invalid, the old configuration
-//! stays. The broker warns once, and only if the file is still the same at the next check, because another program may just be
-//! writing it.
+//! Only new connections use a reloaded TLS configuration. If a changed key store or trust store is invalid, the old
+//! configuration stays. Another program may still be writing that file, so the broker waits until it next polls the file. If
+//! the file has not changed again, the broker logs one warning.
 
 use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};

@@ -1,7 +1,8 @@
 //! Loads the key store and the trust store that Kafka's `ssl.*` settings name, for a broker or a client.
 //!
-//! The broker recognises PEM and PKCS#12 by the content of the file, whatever its name and `ssl.keystore.type` say. Each error
-//! message names the setting, has no full stop at its end, and never contains a password.
+//! The broker recognises PEM and PKCS#12 by the content of the file, whatever its name and `ssl.keystore.type` say. If a store
+//! can't be loaded, the error message names the `ssl.*` setting at fault. It never contains a password, and ends without a full
+//! stop.
 
 use super::certificate::{Certificate, key_bits};
 use super::password::{Locked, decrypt_key};

@@ -1,7 +1,7 @@
 //! [`TlsReader`] and [`TlsWriter`]: the two halves of a socket with TLS, on the thread that owns the socket.
 //!
-//! One system call reads or writes up to [`TLS_CHUNK_BYTES`], which holds many TLS records. A connection borrows its buffer for
-//! reading from its thread, and returns it as soon as it is empty.
+//! One system call reads or writes up to [`TLS_CHUNK_BYTES`] bytes, enough for many TLS records. Each thread has a pool of read
+//! buffers. A connection borrows one and returns it as soon as it is empty, so an idle connection holds none.
 
 use super::Credentials;
 use super::context::Context;

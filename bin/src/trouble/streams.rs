@@ -1,8 +1,8 @@
 //! [`TroubledReader`] and [`TroubledWriter`]: the two halves of a broker's TCP connection. They hold bytes back while `ottla dev`
 //! injects a network fault.
 //!
-//! TCP loses no bytes, so an injected network cut only delays them. The other end closes the connection if the cut lasts long
-//! enough.
+//! When `ottla dev` simulates a network outage, the broker delays the bytes of a connection and drops none, as TCP would. If
+//! the outage lasts long enough, the other end closes the connection.
 
 use super::{LOOK_EVERY, Link, Trouble, delay, is_in_force, troubles};
 use crate::sockets::{SocketReader, SocketWriter};

@@ -1,4 +1,4 @@
-//! The real broker as a process, for tests: alone, on loopback, gone when the test ends.
+//! A test helper: starts a single broker process on loopback, and stops it when the test ends.
 
 #![allow(dead_code, reason = "each test uses a part of it")]
 

@@ -1,8 +1,8 @@
-//! Generates Kafka's messages, API keys and error codes from the facts in `core/protocol/layouts/`.
+//! Generates the Rust code for Kafka's messages, API keys and error codes from their descriptions in `core/protocol/layouts/`.
 //!
-//! The generator reads one file per API, which a program has printed from Apache Kafka's released jars, and the table of error
-//! codes. Output goes to `OUT_DIR` and is included by `core/protocol/src/{messages,api_key,error_code}.rs`; nothing generated is
-//! checked in.
+//! The generator reads the table of error codes, and one layout file per API, which lists the fields of its messages. These
+//! files were extracted from Apache Kafka's released jars. The generator writes Rust code to `OUT_DIR`, and
+//! `core/protocol/src/{messages,api_key,error_code}.rs` include it. The generated code is not checked in.
 //!
 //! The generator does not know how to encode single values. The generated code calls `core/protocol/src/{reader,writer}.rs` for
 //! that.

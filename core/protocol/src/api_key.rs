@@ -1,4 +1,4 @@
-//! [`ApiKey`]: the number that identifies a request, and its versions in Kafka 4.3.
+//! [`ApiKey`]: the number that identifies one of Kafka's APIs, such as Produce. It also knows that API's versions in Kafka 4.3.
 //!
 //! This file lists all of Kafka's APIs. `ottla_core::api` says which of them Ottla serves.
 

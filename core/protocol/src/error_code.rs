@@ -1,7 +1,7 @@
 //! [`ErrorCode`]: the error codes that clients receive.
 //!
-//! An error code has no fixed error message: the code that returns the error writes one. For errors that close a connection, see
-//! [`super::DecodeError`].
+//! An [`ErrorCode`] has no fixed error message; each handler that returns an error writes its own message. For errors that
+//! close a connection, see [`super::DecodeError`].
 
 include!(concat!(env!("OUT_DIR"), "/error_code.rs"));
 

@@ -1,8 +1,9 @@
 //! [`Reader`]: decodes the values of a message from a frame.
 //!
-//! The reader does not copy byte fields and records: they stay slices of the received message (the *frame*). It copies strings.
-//! The reader compares every length with the rest of the frame before it allocates memory. All arrays and strings of a frame
-//! together may take [`DECODED_BYTES_MAX`]. The layouts do not recurse, so the depth is bounded.
+//! The reader copies strings, but not byte fields or records: these stay slices of the received message. Before it allocates
+//! memory for a field, it checks that the field's length fits into the rest of the message. All decoded arrays and strings of a
+//! message together may take at most [`DECODED_BYTES_MAX`] bytes. No struct of Kafka's protocol contains itself, so a client
+//! can't cause deep recursion.
 //!
 //! The reader is as lenient as Kafka: any negative length means null, any byte but 0 means true, and bytes after the body are
 //! ignored.

@@ -1,4 +1,4 @@
-//! [`Text`]: a string of a message. Cheap to clone.
+//! [`Text`]: a string field of a Kafka request or response, such as a topic name. It is cheap to clone.
 //!
 //! A `Text` owns its bytes, and does not point into the request that it came from. Otherwise a topic name in the broker's state
 //! could keep a request of 100 MiB in memory. Also, the leader writes the assigned offsets directly into the buffer of a

@@ -1,4 +1,5 @@
-//! [`Uuid`]: 16 bytes, big endian on the wire; printed as Kafka prints topic ids, base64 without padding for URLs.
+//! [`Uuid`]: an id of 16 bytes, big endian on the wire. Ottla prints it as Kafka prints topic ids: in URL-safe base64 without
+//! padding.
 
 use core::fmt;
 

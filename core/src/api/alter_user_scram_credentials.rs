@@ -1,7 +1,7 @@
 //! AlterUserScramCredentials: sets and removes the passwords of SCRAM users. A request changes each user at most once.
 //!
-//! The client sends the salted password. This broker derives the credential from it, so that the salted password never reaches a
-//! log.
+//! The client sends the salted password. The broker derives the SCRAM credential from it, and passes only that credential to
+//! the controller. So the salted password never reaches the metadata log.
 //!
 //! The behaviour follows KIP-554. Tests compare with the recorded answers of a real Kafka: the cases `scram-*` in `tests/golden`.
 

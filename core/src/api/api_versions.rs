@@ -2,10 +2,10 @@
 //!
 //! The broker answers a request of an unknown version in version 0, so that a newer client learns which versions to speak.
 //!
-//! The broker advertises three of Kafka's features ([`FEATURES`]). With `group.version`, Java's consumers use the consumer
-//! protocol (KIP-848). Kafka's tools need `metadata.version`. With `transaction.version`, Java's producers use version 2 of
-//! transactions. Kafka's other features stand for protocols that this broker does not speak, so clients fall back to the older
-//! ones.
+//! The broker advertises three of Kafka's feature flags ([`FEATURES`]). `group.version` lets Java's consumers use the consumer
+//! protocol (KIP-848). `transaction.version` lets Java's producers use version 2 of transactions. Kafka's tools need
+//! `metadata.version`. The broker leaves out Kafka's other feature flags, so that clients do not use protocols that Ottla
+//! lacks.
 //!
 //! Source: KIP-35, KIP-511 (software names, unknown versions), KIP-584 (features). Tests compare with the recorded answers of a
 //! real Kafka: the cases `api-versions-*` in `tests/golden`.

@@ -1,7 +1,7 @@
 //! Takes the record batches out of a Produce request and checks them, before the request reaches the broker's main loop.
 //!
-//! These checks run on the task of the client's connection, because the time for CRCs and decompression grows with the size of
-//! the request.
+//! The task of the client's connection checks the batches of a Produce request. CRCs and decompression take long for a large
+//! request, and would delay other clients if they ran in the broker's main loop.
 
 use super::Ask;
 use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX, PINNED_BATCH_BYTES_MIN, PINNED_FRAME_BYTES_MAX};

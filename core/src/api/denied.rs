@@ -1,5 +1,5 @@
-//! Builds the error responses for a client that lacks the ACL on the cluster which an API needs. The API's handler never sees
-//! such a request.
+//! Some APIs need an ACL on the cluster resource. This file builds the error responses for clients that lack that ACL. The
+//! API's handler never sees such a request.
 
 use super::gate::denied;
 use super::{Ask, AtOnce, ReplyTo, View};

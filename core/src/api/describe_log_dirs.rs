@@ -1,9 +1,9 @@
 //! DescribeLogDirs: the data folders of this broker, and how much disk space the replicas in each take.
 //!
-//! The size of a replica is the size of its segment files, which also contain Raft's own entries. A replica that moves also
-//! appears in its new folder, as a future replica. The broker copies files and not records, so it estimates the offset lag of a
-//! future replica from the missing bytes. The storage layer supplies the facts about the folders. As in Kafka, -1 means that the
-//! size of a volume is unknown.
+//! The size of a replica is the size of its segment files, which contain Raft's own entries as well as records. While a replica
+//! moves to another data folder, the response also lists it there, as a future replica. Such a move copies files and not
+//! records, so the broker estimates the offset lag from the bytes still to copy. As in Kafka, -1 means that the size of a
+//! volume is unknown.
 //!
 //! Source: KIP-113, KIP-827 (volume). Tests compare with the recorded answers of a real Kafka: the cases `log-dirs-*` in
 //! `tests/golden`.

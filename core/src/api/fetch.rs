@@ -1,17 +1,18 @@
 //! Fetch: decides which records of each partition a consumer gets, and when.
 //!
-//! The broker evaluates a Fetch request when it arrives, when the high watermark of one of its partitions moves, and when its
-//! `max.wait` is over. An evaluation reads nothing from disk; it plans the read of each partition. Once the answer is due, the
-//! broker does the planned reads, and it answers after the last one.
+//! The broker checks whether it can answer a Fetch request on arrival, whenever a requested partition's high watermark moves,
+//! and when `max.wait` expires. This check reads nothing from disk; it only works out what to read from each partition. Once
+//! the response is due, the broker reads those records and sends them.
 //!
 //! For an incremental Fetch request, [`super::fetch_session`] adds the partitions that the request leaves out.
 //!
 //! A consumer with `read_committed` gets the records before the last stable offset, and a list of the aborted transactions among
 //! them. The consumer skips the aborted records itself. The list has only transactions that overlap the records of this response.
 //!
-//! Source: Kafka `ReplicaManager.readFromLog`, `DelayedFetch`, `FetchRequest`; KIP-74 for the first batch, KIP-392 for followers,
-//! KIP-320 and KIP-595 for epochs, KIP-98 for transactions. One difference: a follower that is behind the requested offset
-//! answers NOT_LEADER_OR_FOLLOWER. Kafka answers OFFSET_OUT_OF_RANGE, which makes a client with old metadata reset its position.
+//! Source: Kafka `ReplicaManager.readFromLog`, `DelayedFetch`, `FetchRequest`; KIP-74 (size limits), KIP-392 (fetching from
+//! followers), KIP-320 and KIP-595 (leader epochs), KIP-98 (transactions). One difference: a follower that is behind the
+//! requested offset answers NOT_LEADER_OR_FOLLOWER. Kafka answers OFFSET_OUT_OF_RANGE, which makes a client with old metadata
+//! reset its position.
 
 use super::fetch_session::SessionUse;
 use super::{READ_COMMITTED, TopicKey, View, check_epoch};

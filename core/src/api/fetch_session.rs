@@ -1,9 +1,9 @@
 //! Fetch sessions (KIP-227): a consumer lists its partitions once, and then sends only changes. The broker answers only for
 //! partitions that have new records or other changes.
 //!
-//! A fetch session is a numbered list of partitions. For each it keeps the consumer's position and the state in the last answer.
-//! A consumer may go on with its session from another connection. Each request has the next epoch of the session, so the broker
-//! notices a lost or repeated request.
+//! A fetch session has an id and a list of partitions. For each partition, it keeps the consumer's fetch offset, and the high
+//! watermark and log start offset of the last response. A consumer may continue its session on another connection. Each request
+//! increments the session's epoch, so the broker notices a lost or repeated request.
 //!
 //! A partition with records moves to the end of its fetch session's list. Otherwise one busy partition could fill every answer
 //! and starve the others.

@@ -3,7 +3,7 @@
 //!
 //! While there is no coordinator yet, clients get COORDINATOR_NOT_AVAILABLE and ask again.
 //!
-//! Source: KIP-699 for several keys; answers of a real Kafka 4.3.1.
+//! Source: KIP-699 (several groups or transactional ids in one request), and the answers of a real Kafka 4.3.1.
 
 use super::View;
 use crate::coordinator::{group, transaction};

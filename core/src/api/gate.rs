@@ -1,15 +1,16 @@
 //! Checks the ACLs for client requests. No other code asks the authorizer.
 //!
-//! The API table in `served.rs` must list the ACL operations that each API [`Need`]s. Three places enforce these lists:
-//! `Broker::request` for the cluster, [`View::topic`] for topics, and `questions.rs` for groups and transactional ids. A
+//! For each API, the table in `served.rs` lists the ACL operations that a client needs ([`Need`]). Three places enforce these
+//! ACLs: `Broker::request` for the cluster, [`View::topic`] for topics, and `questions.rs` for groups and transactional ids. A
 //! handler that needs a further ACL check calls [`View::allow`]. A handler that lists resources calls [`View::may`], to leave
 //! out those that the client may not see.
 //!
 //! The broker caches the authorizer's decisions for each connection until the ACLs change. So the number of ACLs does not slow
-//! down a producer, and the audit log gets one line for each connection and topic, not one for each request. The broker never
-//! remembers a decision about a change, such as a deletion: the audit log gets each one.
+//! down a producer. The audit log gets one line for each connection and topic, not one for each request. Administrative
+//! changes, such as the deletion of a topic, bypass the cache, so the audit log gets each of them.
 //!
-//! Invariant: the cached decisions take at most [`DECISIONS_BYTES_MAX`] bytes.
+//! Invariant: the broker's cache of ACL decisions takes at most [`DECISIONS_BYTES_MAX`] bytes. At that limit, the broker
+//! empties the cache.
 
 use super::{View, served};
 use crate::controller::{ClusterState, Refusal};

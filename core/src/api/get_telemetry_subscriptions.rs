@@ -1,9 +1,9 @@
 //! GetTelemetrySubscriptions: a client asks which metrics it should push. The broker requests none, because it has no metrics
 //! receiver.
 //!
-//! Like a Kafka broker without a metrics receiver, Ottla does not advertise this API, so that clients do not ask, and answers
-//! clients that ask anyway. Two things differ. Kafka answers THROTTLING_QUOTA_EXCEEDED to a client that asks again within the
-//! push interval; this broker remembers no clients. And Kafka names the metrics of `client-metrics` subscriptions.
+//! Like a Kafka broker without a metrics receiver, Ottla leaves this API out of ApiVersions, but answers a client that sends it
+//! anyway. Unlike Kafka, Ottla never returns THROTTLING_QUOTA_EXCEEDED to a client that asks again within the push interval.
+//! And Ottla requests no metrics even if a `client-metrics` subscription lists some.
 //!
 //! Source: KIP-714; Kafka `ClientMetricsManager`. Tests compare with the recorded answers of a real Kafka: the cases
 //! `telemetry-subscriptions` in `tests/golden`.

@@ -1,8 +1,8 @@
 //! ListConfigResources: the resources whose settings a client can change. Version 0 lists client metrics subscriptions only
 //! (KIP-1000). From version 1 on a client names the types it wants, or none for all (KIP-1142).
 //!
-//! The answer has every topic and every live broker, but only those groups and subscriptions that have settings. The order is
-//! Kafka's: groups, subscriptions, loggers, brokers, topics.
+//! The response lists every topic and every live broker, but only those groups and client metrics subscriptions that have
+//! settings. The order is Kafka's: groups, subscriptions, broker loggers, brokers, topics.
 
 use super::View;
 use super::describe_configs::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};

@@ -1,10 +1,10 @@
 //! ListOffsets: finds the earliest and the latest offset, the record with the greatest timestamp, and the first record at or
 //! after a time.
 //!
-//! The broker looks up a time by record, not by batch. The log names the first batch that may have the record, and the broker
-//! reads the batch and searches its records. A batch may have no such record although its header says so; then the broker reads
-//! the next one. The search decompresses batches, so it runs outside the broker's main loop ([`crate::log::TimeSearch`]).
-//! Meanwhile the leader or the log start may change, so the broker checks both again.
+//! A search by timestamp returns the offset of the exact record, not the start of its batch. The broker reads the first batch
+//! whose header has a late enough timestamp, and searches its records. If none of them matches, the broker reads the next
+//! batch. The search decompresses batches, so it runs outside the broker's main loop ([`crate::log::TimeSearch`]). Afterwards
+//! the broker checks the partition's leader and log start offset again, because both may have changed.
 //!
 //! Source: Kafka `UnifiedLog.fetchOffsetByTimestamp`, KIP-79; KIP-734, KIP-1005, KIP-1023 for the special timestamps. A new
 //! leader returns a retriable error until it has committed an entry of its own epoch (KIP-207). Ottla has no tiered storage:

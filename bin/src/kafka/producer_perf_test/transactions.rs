@@ -1,8 +1,8 @@
 //! Runs `kafka-producer-perf-test` with a transactional producer. The tool sends one batch at a time, and commits whenever the
 //! transaction has lasted for the configured duration.
 //!
-//! The tool measures the latency of each batch. The time of commits lowers the throughput, but is no part of a latency. Kafka's
-//! tool measures the same way.
+//! As in Kafka's tool, the reported latencies cover only the sending of batches, not the commits of transactions. The time for
+//! commits does lower the reported throughput.
 
 use super::{Load, Part, ProducerPerfTest};
 use crate::cli::Failed;
