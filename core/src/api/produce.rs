@@ -6,7 +6,7 @@
 //! (`partition::round`). Kafka checks them last, too.
 //!
 //! The broker checks a Produce request in the same order as Kafka (`KafkaApis.handleProduceRequest`,
-//! `ReplicaManager.appendRecords`, `UnifiedLog.append`), because the client gets the error of the first one that fails.
+//! `ReplicaManager.appendRecords`, `UnifiedLog.append`), because the client gets the error of the first check that fails.
 
 use super::{TopicKey, View};
 use crate::controller::{TopicState, is_internal_topic};

@@ -1,9 +1,9 @@
 //! PushTelemetry: the metrics of a client. The broker checks the request and drops the metrics unread, because it has no receiver
 //! for them.
 //!
-//! Like a Kafka broker without a metrics receiver, Ottla does not advertise PushTelemetry (see `get_telemetry_subscriptions.rs`).
-//! Kafka makes two checks that Ottla omits. It answers INVALID_RECORD if it can't decompress the metrics. It also refuses a push
-//! that comes too early, or after the client's terminating push.
+//! Like a Kafka broker without a metrics receiver, Ottla does not advertise PushTelemetry (see
+//! `get_telemetry_subscriptions.rs`). Kafka makes two checks that Ottla omits. Kafka answers INVALID_RECORD if it can't
+//! decompress the metrics. Kafka also refuses a push that comes too early, or after the client's terminating push.
 //!
 //! Source: KIP-714; Kafka `ClientMetricsManager`. Tests compare with the recorded answers of a real Kafka: the cases
 //! `telemetry-push` in `tests/golden`.

@@ -1,6 +1,6 @@
 //! RemoveRaftVoter: removes a controller from the quorum. The broker answers when the quorum no longer needs that controller.
 //!
-//! The controller ignores the directory id in the request, because the node id alone identifies the voter.
+//! The controller ignores the directory id in a RemoveRaftVoter request, because in Ottla the node id alone identifies a voter.
 //!
 //! The behaviour follows KIP-853.
 

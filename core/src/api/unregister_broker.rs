@@ -1,7 +1,7 @@
 //! UnregisterBroker: removes a broker from the cluster permanently. That broker stops, and can rejoin only with an empty data
 //! folder.
 //!
-//! Differs from Kafka: the controller refuses while the broker has replicas or is a controller.
+//! Unlike Kafka, Ottla refuses to unregister a broker that still has replicas or is a member of the controller quorum.
 //!
 //! The behaviour follows KIP-631. Tests compare with the recorded answers of a real Kafka: the cases `unregister-unknown` in
 //! `tests/golden`.

@@ -1,5 +1,6 @@
-//! UpdateFeatures: finalizes an upgrade by raising `ottla.version`. Ottla supports only one level of each Kafka feature. The
-//! broker validates updates of those features as Kafka does, but changes nothing.
+//! UpdateFeatures: finalizes an upgrade by raising Ottla's own feature, `ottla.version`. Of each Kafka feature, such as
+//! `metadata.version`, Ottla supports only one level. The broker validates updates of Kafka's features as Kafka does, but
+//! changes nothing.
 //!
 //! Source: KIP-584, KIP-778 (kinds of upgrades), KIP-1022; Kafka `FeatureControlManager.updateFeature`. Tests compare with the
 //! recorded answers of a real Kafka: the cases `update-features-*` in `tests/golden`, and further answers of Kafka 4.3.1.

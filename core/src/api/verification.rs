@@ -1,8 +1,8 @@
 //! Decides when a partition leader must verify a transaction with the coordinator before it appends records (KIP-890).
 //!
-//! Without this verification, a late batch of a producer could open a transaction that no coordinator ends, and consumers with
-//! `read_committed` would never get past it. The version of the client's request decides who adds the partition to the
-//! transaction:
+//! The leader asks the coordinator whether the partition is part of the producer's transaction. Otherwise a late batch could
+//! open a transaction that no coordinator ends, and consumers with `read_committed` would never get past it. The version of the
+//! client's request decides who adds the partition to the transaction:
 //!
 //! | Produce version | TxnOffsetCommit version | who adds the partition to the transaction | error if it was not added |
 //! |---|---|---|---|

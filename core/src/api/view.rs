@@ -1,6 +1,7 @@
 //! A handler's view of the broker: the client, this broker's copy of the cluster metadata, and this broker's replicas.
 //!
-//! The view is read-only: handlers decide and answer, and only the broker changes its state.
+//! A request handler can only read the broker's state through this view. The handler returns a decision or a response, and the
+//! broker itself makes any change.
 
 use super::{Gate, Notes};
 use crate::config::{BrokerLayers, BrokerSettings};

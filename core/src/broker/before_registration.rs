@@ -1,9 +1,9 @@
 //! Holds client requests until the broker has registered with the controller.
 //!
-//! Right after startup a broker has not applied the controller's log. It would not know existing topics, and would answer with
-//! old settings. Kafka's broker opens its port only after it caught up. This one accepts connections at once, answers
-//! ApiVersions, and holds all other requests. The registration is a record in the controller's log, so a broker that applied it
-//! has applied everything before it.
+//! Right after startup, a broker has not applied the metadata log. It would not know existing topics, and would answer with old
+//! settings. Kafka's broker opens its port only after it has caught up. Ottla's broker accepts connections at once, answers
+//! ApiVersions, and holds all other requests until it has registered with the controller. The registration is a record in the
+//! metadata log, so a broker that has applied it also has all earlier metadata.
 //!
 //! The broker does not look into the requests that it holds, and keeps their order across all connections. It holds at most
 //! [`HELD_REQUESTS_MAX`] requests, and none after it has registered.

@@ -1,8 +1,9 @@
 //! [`ClientChanges`]: the changes of topics, settings, ACLs, users and groups that clients have made through this broker.
 //!
-//! The broker notes a change with its old value when the request arrives, and reports it when the controller or coordinator has
-//! made it. A request that times out is not reported, although it may take effect later. Unlike the audit log, this report needs
-//! no authorizer and never refuses a request. No change contains a password.
+//! The broker writes a log line for each change that a client makes, such as a new value of a topic's setting. It notes the old
+//! value when the request arrives, and logs the change when the controller or coordinator has made it. It logs nothing for a
+//! request that times out, although that request may take effect later. Unlike the audit log, these lines need no authorizer and
+//! never make the broker refuse a request. They contain no passwords.
 //!
 //! The broker tracks clients' changes only to log them. [`CLIENT_CHANGES_MAX`] limits the unanswered requests that it tracks, the
 //! changes of each request, and the finished changes that are not logged yet.

@@ -1,5 +1,5 @@
-//! Tells the connections which topics set `compression.type`. The connections recompress batches before the broker's main loop
-//! receives them.
+//! Tells the network layer which topics set `compression.type`. The network layer recompresses the produced batches of those
+//! topics before the broker's main loop receives them.
 
 use super::Broker;
 use crate::ids::TopicId;

@@ -1,8 +1,8 @@
 //! Runs the group and transaction coordinators. The broker starts a coordinator when it becomes the leader of the coordinator's
 //! partition. It then loads that partition, appends the coordinator's records, runs its timers, and returns its answers.
 //!
-//! The same code runs every kind of coordinator. Each [`Kind`] only names its internal topic, and says how its answers reach the
-//! client.
+//! The same code runs the group coordinator and the transaction coordinator. Each implements [`Kind`], which only names the
+//! coordinator's internal topic and says how its answers reach the client.
 
 use super::Broker;
 use super::local::Local;

@@ -5,10 +5,11 @@
 //! the current leaders to hand over, in a message that lists the partitions' log ids (u64 little-endian each). That message may
 //! be lost, so the broker repeats it until the election is over.
 //!
-//! Every `leader.imbalance.check.interval.seconds` each broker hands over the partitions that it leads and that prefer another
-//! broker.
+//! Every `leader.imbalance.check.interval.seconds`, each broker looks for partitions that it leads although it is not their
+//! preferred replica. It hands their leadership to the preferred replica.
 //!
-//! Source: Kafka `ReplicationControlManager.maybeBalancePartitionLeaders` (there the controller does it for all), KIP-460.
+//! Source: KIP-460; Kafka `ReplicationControlManager.maybeBalancePartitionLeaders`. In Kafka, the controller moves leaderships
+//! to the preferred replicas; in Ottla, each leader hands over its own.
 
 use super::Broker;
 use super::parking::Parked;

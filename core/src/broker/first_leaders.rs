@@ -9,8 +9,8 @@
 //! Metadata requests wait only for the first leader of a partition, and only if the partition was created after this broker
 //! registered. Deleting the topic does not end the wait early.
 //!
-//! Invariant: each waiting Metadata request is stored as a [`Work::Metadata`], and waits for a partition on this file's list of
-//! partitions without a first leader.
+//! Invariant: the broker lists the new partitions that have no leader yet. Each waiting Metadata request ([`Work::Metadata`])
+//! waits for a partition on that list.
 
 use super::Broker;
 use super::parking::{Parked, Parking};

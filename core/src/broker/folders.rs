@@ -1,8 +1,8 @@
 //! Handles multiple data folders (`log.dirs`). The broker stops the replicas in a failed folder, recreates lost replicas, and
 //! forwards the operator's requests to the storage layer.
 //!
-//! Only the storage layer knows which data folder has a log. `raft/replicas/offline.rs` explains how the broker recreates a lost
-//! replica.
+//! This file does not know which data folder holds which partition; only the storage layer does. `raft/replicas/offline.rs`
+//! explains how the broker recreates a replica that it lost with a folder.
 
 use super::Broker;
 use crate::api::{ReplyTo, View, alter_replica_log_dirs};

@@ -1,20 +1,21 @@
 //! The lag of consumer groups, for metrics: how far each committed offset is behind the end of its partition.
 //!
-//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the end offsets. To compute the
-//! lag, the coordinator's broker asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`] milliseconds.
-//! It asks about at most [`METRICS_PARTITIONS_MAX`] committed offsets. Each result ([`Measure`]) pairs the end offset with the
-//! offset that was committed when the broker asked. A newer committed offset would hide the lag of an active consumer. If a
-//! question or answer is lost, the previous result stays.
+//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the end offsets. To compute
+//! the lag, the coordinator's broker asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`]
+//! milliseconds. It asks about at most [`METRICS_PARTITIONS_MAX`] committed offsets. Each result ([`Measure`]) pairs the end
+//! offset with the offset that was committed when the broker asked. Pairing that end offset with a later commit would hide the
+//! lag of an active consumer. If a question or answer is lost, the previous result stays.
 //!
-//! The lag in time is the age of the first record that the group has not read. The leader reads that record's batch, once for
-//! each committed offset. The timestamp in the batch header is good enough, unless the offset lies within a batch that spans more
-//! than [`SPAN_MS_MAX`]. Transaction markers do not count as unread records, because a group that has read everything may have
-//! committed the offset of the last marker.
+//! A group's lag in time is the age of the first record that the group has not read. To get that record's timestamp, the leader
+//! reads its batch, once for each committed offset. The leader normally uses the timestamp in the batch header. It searches for
+//! the record itself only if the offset lies within a batch whose timestamps span more than [`SPAN_MS_MAX`]. Transaction markers
+//! do not count as unread records, because a group that has read everything may have committed the offset of the last marker.
 //!
-//! The messages about lag between coordinator and leader are little-endian. A question begins with the byte 0. For each offset
-//! follow the log id (u64), the committed offset (i64), and a byte that is 1 if the coordinator needs the timestamp. An answer
-//! begins with the byte 1. For each offset follow the log id (u64), the committed offset (i64), the high watermark (i64) and a
-//! timestamp (i64). The timestamp is -1 for none, or `i64::MAX` if the group has read all records.
+//! To measure lag, the coordinator's broker sends a question to a partition leader, which answers. Both messages are
+//! little-endian. A question is the byte 0, then one entry for each committed offset. The entry has the log id (u64), the
+//! committed offset (i64), and a byte that is 1 if the coordinator needs the timestamp. An answer is the byte 1, then entries
+//! with log id (u64), committed offset (i64), high watermark (i64) and timestamp (i64). The timestamp is that of the first
+//! unread record, -1 for none, or `i64::MAX` if the group has read all records.
 
 use super::Broker;
 use crate::coordinator::group::{Groups, belongs_to};

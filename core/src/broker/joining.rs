@@ -6,11 +6,11 @@
 //! replica without a vote. When a peer's answer lists the new broker as a replica, the new broker creates its copy of that log.
 //!
 //! The messages for joining a cluster are little-endian, and begin with a byte for their kind:
-//! - 0, the question: the id of the sender's data folder (u64).
-//! - 1, the answer: the active controller (i32, -1 if unknown) and the members of its log. Then, for each broker, its id (i32),
-//!   the length of its address (u16), and the address.
-//! - 2: the broker with this data folder (u64) is unregistered.
-//! - 3: the cluster is at feature level 0, where no broker can join.
+//! - 0 asks a peer for the active controller. It carries the id of the sender's data folder (u64).
+//! - 1 answers with the active controller (i32, -1 if unknown) and the replicas of the metadata log. Then, for each broker, it
+//!   has the id (i32), the length of the address (u16), and the address.
+//! - 2 refuses, because the asking broker was unregistered. It repeats the id of that broker's data folder (u64).
+//! - 3 refuses, because the feature `ottla.version` is at level 0, where no broker can join.
 
 use super::Broker;
 use crate::error::Fatal;

@@ -1,8 +1,8 @@
 //! Applies changes of a partition's replica set to this broker's replica, and removes replicas that are no longer assigned to
 //! this broker.
 //!
-//! The controller decides each change of a replica set, and this file only applies it. `raft/group/membership.rs` has the rules
-//! for a replica that stays in the set.
+//! The controller decides which brokers have a replica of a partition, and this file only applies that decision. If this broker
+//! keeps its replica, the Raft code handles the change: see `raft/group/membership.rs`.
 
 use super::notices::listed;
 use super::{Broker, ReplicaChange};

@@ -8,8 +8,8 @@
 //! the number of waiting requests: it passes on at most [`crate::limits::REQUESTS_IN_FLIGHT_MAX`] requests of a connection at a
 //! time.
 //!
-//! Source: Kafka's `DelayedOperationPurgatory`. Kafka keeps lists of requests to wake by key; here each partition keeps the
-//! numbers of the fetches that wait for it.
+//! Source: Kafka's `DelayedOperationPurgatory`. Kafka finds the requests to wake through watcher lists. In Ottla, each partition
+//! lists the Fetch requests that wait for its records.
 
 use crate::api::ReplyTo;
 use crate::ids::ConnectionId;

@@ -1,6 +1,7 @@
 //! Passes each message from another broker to the module that handles it.
 //!
-//! This file does not interpret the messages. Raft's own messages never get here: the replication code takes them out first.
+//! This file only routes messages between brokers, and does not interpret them. Raft's messages never reach it, because the
+//! replication code handles them first.
 
 use super::Broker;
 use crate::ids::BrokerId;

@@ -1,7 +1,7 @@
 //! [`ReplicaNews`]: changes of leaders, in-sync replicas and replica sets, for the broker's log lines and the console's timeline.
 //!
-//! The broker's state machine writes no log lines and formats no text. The server takes these changes after each pass of the main
-//! loop, and adds names and durations.
+//! The broker's state machine only collects changes of leaders and replicas, and writes no log lines. The server takes the
+//! changes after each pass of the main loop, adds names and durations, and logs them.
 //!
 //! Invariant: at most [`REPLICA_NEWS_MAX`] changes wait for the server to take them.
 

@@ -1,9 +1,9 @@
 //! Decides which learners (replicas that are catching up) to throttle, based on Kafka's settings (KIP-73). `raft/throttle.rs`
 //! enforces the rates.
 //!
-//! Leaders enforce both of Kafka's replication rates, the leader's and the follower's. If several leaders send to the same
-//! broker, each takes an equal part of that broker's `follower.replication.throttled.rate`. While Ottla's balancer is on, the
-//! balancer's rate applies to new replicas that have no other throttle.
+//! In Ottla, leaders push records to followers, so the leader enforces both `leader.replication.throttled.rate` and
+//! `follower.replication.throttled.rate`. If several leaders send to the same broker, they share that broker's follower rate
+//! equally. While Ottla's partition balancer is on, new replicas without either throttle copy at the balancer's configured rate.
 
 use super::{Balancer, Broker};
 use crate::config::TopicSettings;

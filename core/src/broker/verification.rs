@@ -8,8 +8,8 @@
 //! Requests of one producer for the same partition stay in order: the leader asks the coordinator only about the first one, and
 //! the others wait for it. If the first one is refused, so are the others that wait, because the client sends all of them again.
 //!
-//! A transaction marker ends the transaction that the coordinator has confirmed. So after a marker, the leader asks the
-//! coordinator again about the requests that still wait.
+//! The coordinator's confirmation holds for one transaction only, and a transaction marker ends that transaction. So after the
+//! leader appends a producer's marker, it asks the coordinator again about that producer's waiting requests.
 //!
 //! Invariants: each partition queues the requests that wait for the verification of a transaction, in the order of their arrival.
 //! For each request, the leader awaits at most one answer from the transaction coordinator. The batches of all waiting requests

@@ -5,8 +5,9 @@
 //! the moment when it appends the marker.
 //!
 //! Invariant: the group coordinator learns of a transaction marker if and only if the marker is appended to its
-//! `__consumer_offsets` partition. So the broker first appends the partition's pending batches, which brings the producer state
-//! up to date. It then passes the marker to the coordinator only if that state accepts the marker.
+//! `__consumer_offsets` partition. The partition may refuse a marker, depending on its producer state. So the broker first
+//! appends all pending batches, which updates that state, and checks the marker against it. Only an accepted marker reaches the
+//! coordinator.
 
 use super::Broker;
 use super::told::Told;

@@ -1,4 +1,5 @@
-//! Finds a broker setting by its name. The compiler builds a hash table of the names, because a start looks up hundreds of them.
+//! Finds a broker setting by its name, in a hash table that is built at compile time. The table speeds up startup, when the
+//! broker looks up hundreds of names.
 //!
 //! Invariant: the hash table of setting names always has a free slot, so the search for an unknown name ends.
 

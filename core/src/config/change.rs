@@ -4,9 +4,10 @@
 //! If one key of a change is invalid, the broker refuses the whole change. Values are stored in the form that [`Setting::check`]
 //! returns. This code does not check the client's ACLs or whether the topic exists, and does not put the values into effect.
 //!
-//! Kafka can change listeners and their security at run time. This broker can't, so it refuses such changes instead of storing a
-//! secret without effect. It also refuses changes of settings that it reads at startup only. In the `match` setting of a client
-//! metrics subscription, such as `client_id=a.*`, it validates the key but not the regular expression.
+//! Kafka can change listeners and their security at run time. Ottla can't, so it refuses such changes; otherwise it would store
+//! secrets, such as keystore passwords, that it never uses. It also refuses changes of settings that it reads at startup only.
+//! In the `match` setting of a client metrics subscription, such as `client_id=a.*`, it validates the key but not the regular
+//! expression.
 //!
 //! Source: Kafka `ConfigurationControlManager`, `ConfigAdminManager`, `DynamicBrokerConfig.validateConfigs`,
 //! `ControllerConfigurationValidator`, `ClientMetricsConfigs`, `GroupConfig`. Tests compare with the recorded answers of a real

@@ -1,8 +1,8 @@
 //! Kafka's settings. One table per kind of resource defines type, default, valid range and documentation.
 //!
-//! Validation, DescribeConfigs and the parsed values all use these tables. They have every setting that Kafka lists, and say
-//! which ones have an effect in Ottla. This module knows nothing of topics or requests: the caller passes overrides as names and
-//! values.
+//! The tables of settings list every setting that Kafka has, and say which ones have an effect in Ottla. The broker uses them to
+//! validate values, to parse them, and to answer DescribeConfigs. This module knows nothing of topics or requests: the caller
+//! passes overrides as names and values.
 //!
 //! A setting takes its value from the first of these places that has one: the topic's override; the dynamic setting of this
 //! broker; the dynamic setting of all brokers; this broker's file; the default.

@@ -1,7 +1,7 @@
 //! Kafka's settings of groups, of throttles and of client metrics subscriptions, in the order in which a Kafka broker lists them.
 //!
-//! The broker describes and stores these settings, so that Kafka's tools work. It accepts no client metrics, so the settings of
-//! metrics subscriptions have no effect.
+//! The broker describes and stores the settings of groups, throttles and client metrics subscriptions, so that Kafka's tools
+//! work. The settings of subscriptions have no effect, because the broker collects no client metrics.
 //!
 //! Source: DescribeConfigs of Apache Kafka 4.3.1.
 

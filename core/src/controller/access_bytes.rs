@@ -1,8 +1,8 @@
 //! Encodes and decodes ACLs, credentials, tokens and quotas: in metadata records, in metadata snapshots, and in requests to the
 //! controller.
 //!
-//! The format encodes texts, lists and options as `command.rs` does. A *blob* is a list of bytes. An enum is one byte with
-//! Kafka's number:
+//! ACLs, credentials, tokens and quotas have the binary format below. Texts, lists and options are encoded as in metadata records
+//! (`command.rs`). A *blob* is a list of bytes. An enum, such as an ACL operation, is one byte with its code in Kafka's protocol:
 //! ```text
 //! edit:   u8 1 add ACL (acl), 2 remove ACL (acl),
 //!         3 credential (user text, mechanism, option (iterations i32, salt blob, stored key blob, server key blob)),

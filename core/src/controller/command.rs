@@ -37,7 +37,7 @@
 //! From level 2 on:
 //! kind 21 EditAccess      edits list (see `access_bytes.rs`), incarnation u64, number u64
 //! ```
-//! No command has the kind 14 or 15. These numbers are free for new commands.
+//! The kind numbers 14 and 15 are unused, so a new command (metadata record) may take them.
 //!
 //! Each command (metadata record) carries a Raft term and a proposal number, by which the active controller recognises its own
 //! commands when they are committed. Every broker ignores a command of an unknown version or kind. So a later release of Ottla

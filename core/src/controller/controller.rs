@@ -1,13 +1,14 @@
 //! The part of the controller that runs on each broker. It sends client requests and heartbeats to the active controller. While
 //! this broker is the active controller, [`Lead`] makes the decisions.
 //!
-//! The controller does no I/O: time is an argument, and the broker fetches the controller's outputs with [`Controller::poll`].
-//! The controller repeats a request until its deadline, because messages may be lost and leaders change ([`Questions`]). It
-//! answers a client only after this broker has applied the change: the client's next request here then sees it.
+//! This per-broker part of the controller does no I/O: time is an argument, and the broker fetches its outputs with
+//! [`Controller::poll`]. It resends each request to the active controller until the request's deadline, because messages may be
+//! lost and leaders change ([`Questions`]). It answers a client only after this broker has applied the change, so the client's
+//! next request to this broker sees the change.
 //!
 //! A broker that lacks the first records of the metadata log begins with a snapshot of the metadata. The snapshot comes from its
-//! own disk at a start ([`RecoveredState`]), or from the leader ([`Controller::restore`]). The controller reports the same
-//! changes as if it had applied those records.
+//! own disk at startup ([`RecoveredState`]), or from the active controller ([`Controller::restore`]). The broker then learns of
+//! the snapshot's topics and other changes as if it had applied the missing records.
 //!
 //! Invariants: the index of the last applied record (`applied`) never goes back. The controller answers each request exactly
 //! once. It gives out each producer id at most once: blocks of ids do not overlap, and a restarted broker gets a new block.

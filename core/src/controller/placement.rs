@@ -1,10 +1,10 @@
 //! Chooses the brokers for the replicas of a new partition.
 //!
-//! Among the brokers with free disk space, the choice depends only on the partition's log id, which grows by one with every new
-//! partition of the cluster. So the brokers get leaders in turn, and the next topic continues where the last one ended. Each time
-//! all brokers have had a turn, the followers shift by one more broker. So when a broker fails, its load spreads over the others.
+//! The controller places new partitions round-robin on the brokers with free disk space. The partition's log id, a cluster-wide
+//! counter of partitions, selects the preferred leader, so each topic continues where the previous one ended. After each full
+//! round of brokers, the followers' distance from the leader shifts by one, so a failed broker's load spreads over the others.
 //! Two replicas share a rack only if there are too few racks. A broker with a full disk gets a replica only if there are too few
-//! others, and a cordoned one never.
+//! others. A cordoned broker gets none.
 //!
 //! A client may also assign the replicas itself. This file validates such assignments.
 //!

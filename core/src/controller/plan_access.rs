@@ -1,7 +1,9 @@
-//! Plans a change of ACLs, SCRAM users, delegation tokens or quotas. The change succeeds or fails as a whole.
+//! The controller turns a change of ACLs, SCRAM users, delegation tokens or quotas into a metadata record. The change succeeds
+//! or fails as a whole.
 //!
-//! The handlers in `api/` have authorized and validated the edits. The active controller checks the limits, and evaluates the
-//! filters of DeleteAcls: another broker may not know the newest ACLs yet.
+//! The broker that received the request has already authorized and validated it, in `api/`. The active controller checks that
+//! the ACLs, users, tokens and quotas stay within their size limits. It also evaluates the filters of DeleteAcls, because
+//! another broker may not know the newest ACLs yet.
 
 use super::command::{Command, RequestId};
 use super::plan_cluster::not_finalized;

@@ -1,8 +1,8 @@
-//! Plans AlterPartitionReassignments: sets the target replicas of each partition, or refuses it. `assignment.rs` says how
-//! replicas then move.
+//! The controller decides AlterPartitionReassignments: for each partition, it sets the target replicas or returns an error.
+//! `assignment.rs` says how replicas then move.
 //!
-//! A reassignment that only reorders the same brokers takes effect at once. At feature level 0, the controller accepts no other
-//! reassignment.
+//! A reassignment that only reorders a partition's replicas takes effect at once. Moving replicas to other brokers needs level 1
+//! or higher of the feature `ottla.version`.
 //!
 //! Source: Kafka `ReplicationControlManager.alterPartitionReassignments`, KIP-455, KIP-860. Tests compare with the recorded
 //! answers of a real Kafka: the cases `reassign-*` in `tests/golden`. A repeated reassignment succeeds, because the partition

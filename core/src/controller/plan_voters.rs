@@ -3,8 +3,9 @@
 //!
 //! Each change of a partition's replicas or voters gets a new epoch. A replica that asks to change the Raft voters names the
 //! epoch that it knows, and the controller ignores the request if that epoch is stale. The controller sends no response: the
-//! replica sees the change in the metadata, or asks again. Each change adds or removes one voter, and the next change waits until
-//! the leader has confirmed (*settled*) it. So the old and the new majority always have a voter in common.
+//! replica sees the change in the metadata, or asks again. Each change adds or removes one voter. The controller accepts no
+//! further change until the partition's leader has confirmed (*settled*) the previous one. So the old and the new majority
+//! always have a voter in common.
 //!
 //! An encoded request has the log id (u64), the epoch (u64), and a byte for its kind. The kinds are 1 promote and 2 demote, each
 //! with a broker id (i32); 3 settle, with a Raft term (u64); 4 unclean election; 5 replica lost; 6 replica recovered.

@@ -1,9 +1,8 @@
 //! The trait that each kind of coordinator implements, so that the [`super::Runtime`] can host it.
 //!
-//! A coordinator's state follows from the records of its partition, and from nothing else: only [`Coordinator::replay`] changes
-//! it, both live and when a new leader loads the log. Requests that wait inside the coordinator, such as a member that waits for
-//! a rebalance, and timers are not part of the state. [`Coordinator::Live`] keeps them, and the broker drops it when it loses the
-//! leadership.
+//! A coordinator's state follows only from the records of its partition. [`Coordinator::replay`] alone changes that state, both
+//! for new records and when a new leader loads the log. Timers and waiting requests, such as a JoinGroup during a rebalance, are
+//! kept apart, in [`Coordinator::Live`]. The broker drops them when it stops leading the partition.
 
 use super::{Context, CoordinatorChange};
 use crate::protocol::ErrorCode;

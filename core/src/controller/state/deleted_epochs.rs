@@ -1,9 +1,11 @@
 //! Remembers the leader epochs of deleted topics by name, so that a recreated topic starts with a higher leader epoch.
 //!
-//! Clients keep the highest leader epoch of a partition and ignore Metadata with a smaller one. librdkafka does so by name
-//! (confluentinc/librdkafka#4898): a recreated topic that began at epoch 0, as in Kafka, would stop its producers for good.
+//! Clients remember the highest leader epoch of a partition, and ignore Metadata with a lower one. librdkafka remembers it by
+//! topic name, even after the topic is deleted (confluentinc/librdkafka#4898). If a recreated topic began at epoch 0, as it does
+//! in Kafka, librdkafka's producers would stop for good.
 //!
-//! When a client deletes a topic, `epochs.rs` finds the highest leader epoch that the topic may have had.
+//! The controller does not know a deleted topic's exact leader epochs, so it remembers an upper bound, which `epochs.rs`
+//! computes.
 //!
 //! Invariants: the controller remembers at most [`DELETED_NAMES_REMEMBERED`] deleted topics. `forgotten_epoch_max` is at least as
 //! high as the leader epoch of each topic that it has forgotten.

@@ -1,4 +1,4 @@
-//! [`ByTopic`] maps the names of a group's topics to values, in the order of the names.
+//! [`ByTopic`] is a small map whose keys are topic names, in sorted order. It holds a group's committed offsets for each topic.
 //!
 //! `ByTopic` is a sorted vector, to save memory: most groups read one topic, and a coordinator may have 100,000 groups. A
 //! `BTreeMap` would allocate room for eleven topics at once, a quarter of a group's memory. A look-up costs O(log n), and adding

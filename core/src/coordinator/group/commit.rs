@@ -1,4 +1,4 @@
-//! OffsetCommit and TxnOffsetCommit: the coordinator checks the member, then writes one record for each offset.
+//! OffsetCommit and TxnOffsetCommit: the coordinator checks that the member may commit, then writes one record for each offset.
 //!
 //! This file does not decide whether a member may commit. The code of the group's protocol, classic or consumer, does that.
 //!

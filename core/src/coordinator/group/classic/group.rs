@@ -4,9 +4,11 @@
 //! one state to the next.
 //!
 //! Invariants of a classic group:
-//! - `ready` counts the members that are ready, and `supporters` counts the members that support each protocol.
-//! - `instances` has every static member.
-//! - The group's leader, if it has one, is a member. A pending member id belongs to no member yet.
+//! - `ready` counts the members that have sent the JoinGroup or SyncGroup that the current step of a rebalance waits for.
+//! - `supporters` counts, for each protocol, the members that support it.
+//! - `instances` maps the `group.instance.id` of every static member to its member id.
+//! - The group's leader, if it has one, is a member.
+//! - `pending` has only member ids that the coordinator gave out with MEMBER_ID_REQUIRED, and that have not joined yet.
 //! - No method takes more than O(log n) time for n members, unless it says so.
 
 use super::member::Member;

@@ -1,9 +1,10 @@
 //! [`ClassicGroups`]: the groups of the classic protocol that have members, or that clients are joining.
 //!
-//! The broker drops this in-memory state when it stops being the coordinator. A group without members exists only as its record
-//! in `__consumer_offsets`.
+//! The broker keeps classic groups with members in memory, and drops them when it stops being their coordinator. A group without
+//! members exists only as its record in `__consumer_offsets`.
 //!
-//! Invariant: the list of waiting clients has exactly the JoinGroup and SyncGroup requests that wait at some member.
+//! Invariant: the coordinator's list of waiting clients has one entry for each unanswered JoinGroup or SyncGroup request of a
+//! member, and no other entries.
 
 use super::super::Turn;
 use super::super::groups::Timer;

@@ -22,7 +22,8 @@
 //! | `snapshot` | the group as the record says, and as DescribeGroups shows it |
 //!
 //! The coordinator writes each generation of a group to `__consumer_offsets` as soon as the group's leader has assigned the
-//! partitions. A new coordinator continues from that record. Members that were already in a later generation join again.
+//! partitions. After a failover, the new coordinator continues from the last generation written. If members had already entered
+//! a later generation, they must join again.
 //!
 //! Source: Kafka `GroupMetadataManager`, `ClassicGroup`; KIP-134, 345, 389, 394, 559, 814; answers of a real Kafka 4.3.1.
 

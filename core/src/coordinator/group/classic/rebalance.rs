@@ -10,7 +10,8 @@
 //! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members, and
 //! again as long as more arrive, but no longer than the rebalance timeout.
 //!
-//! A rebalance of n members costs O(n log n) altogether: each of its three steps looks at all members once.
+//! A rebalance of n members costs O(n log n) altogether. The coordinator visits every member three times: when the rebalance
+//! begins, when the joining ends, and when it sends the assignments.
 
 use super::super::Turn;
 use super::group::{ClassicGroup, Phase, State};

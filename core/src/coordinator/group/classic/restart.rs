@@ -1,7 +1,9 @@
-//! A static member joins again without its member id: its process was restarted (KIP-345).
+//! Handles the JoinGroup of a static member whose process has restarted (KIP-345). Such a request has a known
+//! `group.instance.id` and no member id.
 //!
-//! The restarted static member gets a new member id, and the old one is fenced. If the group is stable, the member keeps its
-//! assignment, and the group does not rebalance unless its elected protocol changes.
+//! The restarted static member gets a new member id, and its old id is fenced. If the group is stable, the member keeps its
+//! assignment. The group then rebalances only if the restart changes which protocol (for consumers, which assignor) the members
+//! select.
 
 use super::group::{ClassicGroup, State};
 use super::member::Member;

@@ -1,9 +1,10 @@
 //! Converts a running group between the classic protocol and the consumer protocol (KIP-848), if
 //! `group.consumer.migration.policy` allows it.
 //!
-//! - Upgrade: a consumer joins a group of the classic protocol with the consumer protocol. The other members keep their
-//!   partitions, and stay with the classic protocol: see `mixed`.
-//! - Downgrade: the last member with the consumer protocol leaves. The others join again, and one of them assigns.
+//! - Upgrade: the coordinator converts a classic group when a member joins that uses the consumer protocol (KIP-848). The
+//!   other members keep their partitions, and keep using the classic protocol: see `mixed`.
+//! - Downgrade: the coordinator converts the group back when the last KIP-848 member leaves. The classic members join again,
+//!   and their group leader assigns the partitions.
 //!
 //! An empty group needs no conversion: the next member that joins decides whether it uses the classic or the consumer protocol.
 //!

@@ -1,7 +1,7 @@
 //! The coordinator removes a member that leaves the group, or whose session timeout or rebalance timeout expires.
 //!
-//! The partitions of a removed member are free at once. The group gets a new epoch, and the next heartbeat of a member makes a
-//! new assignment.
+//! The coordinator can give a removed member's partitions to other members at once, without waiting for a revocation. It raises
+//! the group epoch, and computes a new target assignment at the next heartbeat of any member.
 
 use super::group::ConsumerGroup;
 use super::member::{LEAVES_FOR_A_WHILE, Member, Progress};

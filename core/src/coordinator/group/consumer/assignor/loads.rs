@@ -2,8 +2,8 @@
 //! the one with the fewest partitions.
 //!
 //! The assignor keeps the members with equal subscriptions in one list, sorted by their number of partitions. To find the least
-//! loaded subscriber of a topic, it compares only the first member of each list. So a thousand topics for thousands of members
-//! cost no more than one topic with as many partitions.
+//! loaded subscriber of a topic, it compares only the first member of each list. So the search stays fast when thousands of
+//! members subscribe to the same thousand topics.
 //!
 //! If two members have equally many partitions, the assignor chooses the one that comes first in its list of members.
 

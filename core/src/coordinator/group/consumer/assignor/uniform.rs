@@ -3,8 +3,9 @@
 //!
 //! 1. Each member keeps the partitions that it has.
 //! 2. Partitions without a member go to the subscriber with the fewest partitions.
-//! 3. A member with two partitions more than another subscriber of a topic gives one of that topic away.
-//! 4. Members swap partitions for ones with replicas in their racks.
+//! 3. If a member has at least two partitions more than another member, the assignor moves one partition to that other member.
+//!    The other member must subscribe to the partition's topic.
+//! 4. The assignor swaps partitions between members, so that more members read from a replica in their own rack.
 //!
 //! If all members have the same subscription, the `uniform` assignor gives them partition counts that differ by at most one. With
 //! different subscriptions, that can be impossible. The assignor then stops when no single move improves the balance, or after
