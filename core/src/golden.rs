@@ -1,5 +1,5 @@
-//! Tests compare messages between brokers with `tests/golden/peer-messages.txt`. That file keeps every message format
-//! permanently.
+//! Lets tests check that this release still reads the messages that brokers of earlier releases send to each other.
+//! `tests/golden/peer-messages.txt` keeps a sample of every message format that was ever used.
 
 use bytes::Bytes;
 

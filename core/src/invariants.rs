@@ -5,15 +5,15 @@
 //! check only when a value that the check reads may have changed.
 //!
 //! - In every log, `log_start ≤ high_watermark ≤ log_end`.
-//! - Every open transaction of committed records begins below the high watermark, so the last stable offset is not above it.
+//! - The last stable offset is at most the high watermark: each open transaction in the committed part of a log begins below it.
 //! - Requests wait only for logs that this broker leads, in log order, and for entries that are in the log.
 //! - No request waits for a committed entry, unless `min.insync.replicas` is greater than the majority that a Raft commit needs.
 //! - Every unanswered partition of a waiting Produce request waits for exactly one batch, so no request waits for ever.
-//! - A partition lists only Fetch requests that still wait, and whose response is not due yet.
+//! - A partition's list of waiting Fetch requests has none that is already answered, or whose response is due.
 //! - The uncommitted batches of idempotent producers are in the log, in order.
 //! - Everything is within its bound in `limits`: entries in memory, waiting requests, fetch sessions, producers.
-//! - The table of partition leaders, which answers Metadata requests, has at least the term of each local replica that knows its
-//!   leader. If this broker leads in the table's term, the table names this broker.
+//! - The table of partition leaders, which answers Metadata requests, is not behind this broker's replicas. If a replica knows
+//!   its leader, the table has at least that replica's Raft term. If this broker leads in the table's term, the table names it.
 
 use crate::broker::Broker;
 use crate::broker::work::Work;

@@ -1,7 +1,8 @@
 //! Deliberate bugs that test the simulator. If the simulator misses one, its checks have a gap.
 //!
-//! Without the feature `mutants`, none of them is compiled in. Only the simulator and the test binary of `cargo jepsen run --bug`
-//! enable it. Code with a deliberate bug reads `if mutant.is(Mutant::X)`, so `grep Mutant::` lists all places.
+//! The deliberate bugs are compiled in only with the Cargo feature `mutants`. Only the simulator and the test binary of
+//! `cargo jepsen run --bug` enable that feature. Code with a deliberate bug reads `if mutant.is(Mutant::X)`, so `grep Mutant::`
+//! lists all places.
 //!
 //! Each deliberate bug has a number. Bugs 1 to 42 mostly imitate known bugs of other systems. Bugs 46, 60, 92, 99 and those from
 //! 150 on bring back real bugs of Ottla. Each of the others breaks one rule of the broker.

@@ -1,9 +1,10 @@
 //! Defines everything that a broker asks its *host* to do. The host is the server or simulator that does the network and disk
 //! I/O.
 //!
-//! The server or simulator may perform the broker's outputs in any order, in parallel or late. Only two orders matter: appends to
-//! one file, and replies of one connection, which sorts them by request number. If an output depends on another one, the broker
-//! holds it back until that one is complete. The simulator shuffles outputs to prove it.
+//! The server or simulator may perform the broker's outputs in any order, in parallel or late. There are two exceptions: it must
+//! keep the order of the appends to one file, and send each connection's responses in request order. If an output depends on
+//! another one, the broker holds it back until that one is complete. The simulator shuffles outputs to check that the broker
+//! relies on no other order.
 
 use crate::disk::{DiskOp, FolderOrder};
 use crate::error::Fatal;

@@ -19,8 +19,9 @@
 //! 6. A transaction marker in the coordinator's partition changes its state, both when the marker is appended and when the log is
 //!    loaded. So the broker must append such markers through [`Runtime::append_marker`].
 //!
-//! Invariants: the coordinator answers every request exactly once. The numbers of its writes ascend, also when the broker loses
-//! and regains the leadership.
+//! Invariants: the coordinator answers every request exactly once. Each append to its log gets a higher number than the one
+//! before, even after the broker loses and regains the leadership. So the late result of an old append can't be mistaken for that
+//! of a new one.
 //!
 //! Source: Kafka `CoordinatorRuntime`. After a failed write, Kafka rolls the coordinator's state back. Ottla loads it from the
 //! log again, which is simpler and rarely needed.

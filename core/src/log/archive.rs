@@ -4,8 +4,9 @@
 //! A file of the archive is a sequence of plain Kafka batches. Its sparse index has one row for about every [`ROW_BYTES`] bytes.
 //! Each row knows where its last batch ends, so a read from an offset in a gap finds the next batch.
 //!
-//! The batches of a compacted file have no positions (*indexes*) in Raft's log. Instead, the file's `base_index` is the index of
-//! the entry that ordered its compaction. Together with the base offset, it identifies the file among all files of the log.
+//! The batches of a compacted file have no positions (*indexes*) in Raft's log. The file's `base_index` is instead the index of
+//! the Compact entry with which the leader requested the compaction. That index and the base offset together identify the file
+//! within its log.
 //!
 //! Invariants: the files of an archive, and the rows of their sparse indexes, are sorted by offset and do not overlap:
 //! `row.offset < row.end <= next row.offset`.

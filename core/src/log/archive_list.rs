@@ -5,9 +5,8 @@
 //! bytes.
 //! - Tag 1: the files, as in the description of a snapshot (`manifest.rs`).
 //! - Tag 2: leader epochs, each with the term u64, its first index u64 and the offset i64 of the next record.
-//! - Tag 3 is reserved for the partition's replica set. This release neither writes nor accepts it.
-//!
-//! If the list has a part with a tag other than 1 or 2, a later release wrote it, and this release can't use it.
+//! - Tag 3 is reserved for the partition's replica set. This release does not write it, and refuses a list with any tag other
+//!   than 1 or 2.
 //!
 //! Invariant: the list of compacted files is empty if the log start offset lies in the uncompacted (*live*) part of the log.
 

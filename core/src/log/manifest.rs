@@ -1,10 +1,10 @@
 //! A *manifest* describes a snapshot: the segments that a lagging follower copies from its leader. It lists those segments, and
 //! holds the state that the follower can't read from them.
 //!
-//! A manifest lists only committed entries, so their bytes never change. The leader copies nothing to make a snapshot, and the
-//! follower fetches the segments at its own pace. A hash over all earlier entries identifies each listed segment, so the follower
-//! copies a segment only once, even if two manifests list it. The follower rebuilds everything else, such as leader epochs and
-//! the sparse index, from the segments.
+//! A manifest lists the segments that a lagging follower copies from its leader. It covers only committed entries, whose bytes
+//! never change. So the leader needs no separate copy of them, and the follower fetches them at its own pace. A hash over all
+//! earlier entries identifies each listed segment, so the follower copies a segment only once, even if two manifests list it. The
+//! follower rebuilds everything else, such as leader epochs and the sparse index, from the segments.
 //!
 //! An encoded manifest is little-endian, and has these parts:
 //! - the version (u32): 1, or 2 for a log with a compacted part;

@@ -9,8 +9,9 @@
 //! members (u16). Each member has its broker id (i32), the epoch in which it joined (`since`, u64), the id of its broker's first
 //! data folder (u64), and a byte that is 1 for a voter.
 //!
-//! Invariants: members are sorted by broker id. The broker whose vote is changing (`pending`) is a member, and at least one other
-//! member votes. No member has joined after the current epoch.
+//! Invariants: the members of a log (the brokers with a replica) are sorted by broker id. A broker that is gaining or losing its
+//! Raft vote (`pending`) is a member, and at least one other member votes. The epoch in which a member joined is at most the
+//! epoch of the list.
 
 use crate::ids::{BrokerId, Term};
 use bytes::{Buf, BufMut};

@@ -4,11 +4,13 @@
 //! A *truncation* removes entries that the leader does not have (Raft section 5.3). The broker first writes the record
 //! `TruncationOpened` to the meta log, and changes no segment until that is durable. A second record (`TruncationClosed`) follows
 //! when the files are truncated. Until that is durable, the replica acknowledges nothing that it appended after the truncation.
-//! So startup can repeat an open truncation, because it only drops unacknowledged entries. It must never repeat a closed one.
+//! So after a crash between the two records, the broker can safely truncate again: that drops only unacknowledged entries. After
+//! `TruncationClosed`, it must never repeat the truncation.
 //!
-//! An *install* replaces a log by a copy from another broker. The meta log records its beginning and its end as for a truncation,
-//! and numbers both in one sequence. The first record lists the copied files, which are already durable under temporary names. At
-//! startup, the broker repeats an install that has not ended.
+//! An *install* replaces a log by a copy from another broker. The broker writes one record to its file of Raft state (the meta
+//! log) when an install begins, and one when it ends. Installs and truncations take their numbers from the same counter. The
+//! first record lists the copied files, which are already durable under temporary names. At startup, the broker repeats an
+//! install that has not ended.
 
 use super::archive_list::ArchiveList;
 use super::log_start::LogStart;

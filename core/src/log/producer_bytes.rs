@@ -13,8 +13,8 @@
 //! aborted:   producer i64, first offset i64, offset of the marker i64, last stable offset i64
 //! ```
 //!
-//! Version 1 of the format had no transactions and no lengths. After the log's time came the producers, each as id, epoch, time,
-//! number of batches, and the batches.
+//! Version 1 of the encoded producer state had no transactions and no length fields. The producers directly followed the log's
+//! greatest timestamp. Each had its id, its epoch, the time of its last entry, the number of its batches, and the batches.
 
 use super::producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 use super::producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, TransactionEnd};

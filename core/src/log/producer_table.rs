@@ -1,8 +1,9 @@
-//! The producer state of a partition, as in Kafka's `ProducerStateManager`: the last batches of each producer with an id, for
-//! idempotent writes, and the transactions of the partition.
+//! The producer state of a partition, as in Kafka's `ProducerStateManager`. It has the last batches of each idempotent producer,
+//! to detect duplicates, and the partition's open and aborted transactions.
 //!
-//! The producer state follows from the batches of the log up to some point. It is the same on every replica, whether it was kept
-//! up to date or rebuilt from the segments. Only the list of aborted transactions begins at each replica's own log start.
+//! The broker computes the producer state only from the batches in the log. So all replicas have the same state at the same
+//! offset, whether they updated it batch by batch or rebuilt it from the segments. The exception is the list of aborted
+//! transactions, which begins at each replica's own log start offset.
 //!
 //! Kafka expires producer ids by the broker's clock. Ottla uses the timestamps in the log, so that all replicas agree. The log's
 //! *time* is the greatest timestamp of any producer's batch so far. Each batch marks its producer as active at that time, and not
@@ -15,18 +16,19 @@
 //! producer that expires then may still repeat a batch, and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers
 //! that wrote last never expire by time.
 //!
-//! A client can push the log's time, by which producer ids expire, ahead by at most `message.timestamp.after.max.ms` (an hour by
-//! default). Transaction markers carry a broker's time, which no setting limits. So they do not advance the log's time.
+//! Producer ids expire by the greatest timestamp in the log (the log's time). A client can set that time into the future by at
+//! most `message.timestamp.after.max.ms` (an hour by default). Transaction markers carry a broker's time, which no setting
+//! limits. So markers do not advance the log's time.
 //!
 //! Consumers with `read_committed` need the list of *aborted transactions* among the records that they read. The table forgets
-//! transactions that ended before the log start offset. Open and aborted transactions have a bound, so the leader asks
-//! [`ProducerTable::has_room`] before a new one.
+//! transactions that ended before the log start offset. The number of open and aborted transactions is limited, so the leader
+//! calls [`ProducerTable::has_room`] before it lets a producer open another.
 //!
 //! The table of producers can't undo a batch, and does not know which batches are committed. So the caller must apply only
 //! batches that will never be truncated.
 //!
-//! Invariants: no producer was last active (`heard_ms`) after the log's time (`time_ms`). The set `open` has exactly the
-//! producers with an open transaction. Aborted transactions are in the order of their markers.
+//! Invariants: the time of a producer's last activity (`heard_ms`) is at most the greatest timestamp in the log (`time_ms`). The
+//! set `open` has exactly the producers with an open transaction. Aborted transactions are in the order of their markers.
 
 use super::producer_entry::{EntryKind, ProducerEntry};
 use super::producer_window::{ProducerStatus, ProducerWindow};

@@ -1,8 +1,8 @@
 //! Tracks whether a replica remembers its *promises*: the votes that it cast and the entries that it acknowledged.
 //!
 //! Raft is safe only while no voter forgets its votes or its acknowledgements. A broker that lost its disk has forgotten both.
-//! `raft/recalls.rs` says how its replicas find out what they may have promised. The broker writes the result ([`Promises`]) to
-//! its file of Raft state, so that a crash does not undo it.
+//! Its replicas ask the other voters which votes and acknowledgements they may have given (see `raft/recalls.rs`). The broker
+//! stores the result ([`Promises`]) in its file of Raft state, so that it survives a crash.
 
 use crate::ids::{Index, Term};
 

@@ -6,16 +6,16 @@
 //! - Above the recovery point, a crash has interrupted writes that the broker never acknowledged (a *torn tail*). The scan
 //!   truncates them and everything after them.
 //!
-//! The scan reads the entries above the recovery point directly from the disk. The page cache might show entries that a failed
-//! fsync never wrote, and that no later fsync will write. If a crash interrupted a truncation (see `meta_state`), the log ends at
-//! that point in any case. The scan only plans the repairs. The replica waits for them before its first append.
+//! At startup, the scan reads the entries above the recovery point directly from the disk. The page cache might show entries that
+//! a failed fsync never wrote, and that no later fsync will write. If a crash interrupted a truncation (see `meta_state`), the
+//! log ends where that truncation begins. The scan changes no file: it plans repairs, which run before the first append.
 //!
 //! **Complete segments.** A complete, committed segment has an index file. Startup reads that file instead of the segment, if all
 //! earlier segments have one too and the stored producer state covers them. So the broker finds damage in such a segment only
 //! when it reads the segment for a client or follower.
 //!
-//! **The controller's log.** In place of producer state, it has a snapshot of the cluster's metadata. The broker applies that
-//! snapshot and the later records while the scan runs, so that it never has all of them in memory.
+//! **The controller's log.** This log stores a snapshot of the cluster's metadata where a partition stores its producer state. At
+//! startup, the broker applies that snapshot, and then each record as it reads it, so that it never has all records in memory.
 //!
 //! **Snapshots.** If a crash interrupted the installation of another broker's segments (see `meta_state`), the scan completes it
 //! from the copied files, under their temporary or final names. The same code validates segments while a follower copies them.

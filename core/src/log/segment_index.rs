@@ -6,11 +6,12 @@
 //!   end offset i64, last index u64, time of the Compact entry with which the segment begins i64 (-1 for none; not in version 2);
 //! - terms that begin in the segment: count u32, then for each term u64, index u64, offset i64;
 //! - the rows of the sparse index, up to the end of the file: offset i64, index u64, position u64, timestamp i64, offset of the
-//!   timestamp i64, position of the mark u32 (2^32 - 1 for none), CRC of the mark u32.
+//!   timestamp i64, position of the mark u32 (2^32 - 1 for none), CRC of the mark u32. The *mark* is the row's first batch that
+//!   is not a Raft no-op. With it, the broker notices when the disk returns bytes from the wrong place.
 //!
-//! Startup skips a segment that has an index file, so it misses the segment's changes to the log start offset and the producer
-//! state. The broker therefore stores both elsewhere before it writes the index file. If the index file is damaged, the broker
-//! reads the segment at startup instead.
+//! At startup, the broker does not read a segment that has an index file. So it does not see how that segment's entries changed
+//! the log start offset and the producer state. The broker therefore stores both elsewhere before it writes the index file. If
+//! the index file is damaged, the broker reads the segment at startup instead.
 //!
 //! Source: Kafka's `.index`, `.timeindex` and `leader-epoch-checkpoint`.
 

@@ -6,9 +6,9 @@
 //!
 //! If an idempotent producer sends a batch again, the duplicate waits for the acknowledgement of the original batch.
 //!
-//! Invariants: each queue of waiting batches is in the order of the log, and only a duplicate has the same position as another
-//! batch. Each waiting request leaves its queue exactly once. Kafka's `DelayedProduce` needs watch lists for this task; here the
-//! order of the log makes a queue enough.
+//! Invariants: batches wait for their acknowledgement in queues, in the order of the log. Only a producer's retry (a duplicate)
+//! has the same log position as another batch. Each waiting request leaves its queue exactly once. Kafka's `DelayedProduce` needs
+//! watch lists to find the requests that are complete. Here they complete in the order of the log, so a queue is enough.
 
 use super::Asker;
 use crate::ids::{Index, Offset, Term};

@@ -1,8 +1,8 @@
 //! [`Asker`] identifies the client request or coordinator that waits for an append or a disk read, so that the broker can deliver
 //! the result.
 //!
-//! A client's request waits as in Kafka's purgatory (it is *parked*). A coordinator waits for the append of its own records, or
-//! for a read of the partition that it loads.
+//! Two kinds of callers wait for an append or a disk read. A client's request waits as in Kafka's purgatory (it is *parked*). A
+//! coordinator waits while the broker appends its records, or reads its partition to load its state.
 //!
 //! An `Asker` is only an id. If its request or coordinator is gone when the result arrives, the broker drops the result.
 

@@ -10,8 +10,8 @@
 //! every truncation.
 //!
 //! Invariants: each uncommitted batch has a *delta*, its change to the producer state. The deltas are in log order, after the
-//! last committed entry and not after the last entry. `newest` names exactly the producers that have a delta. `opening` counts
-//! the deltas that open a transaction.
+//! last committed entry and not after the last entry. The field `newest` has exactly the producers that have a delta. The field
+//! `opening` counts the deltas that open a transaction.
 //!
 //! Source: KIP-98, KIP-360, KIP-890; Kafka `ProducerAppendInfo`, `ProducerStateEntry`. The leader follows these rules, as Kafka
 //! 4.3.1 does in the cases `idem-*`, `txn-produce-*` and `tv2-produce-*` of `tests/golden`:

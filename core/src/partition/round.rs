@@ -1,8 +1,9 @@
 //! The leader sorts the batches of one Raft proposal into new batches, duplicates and rejected batches.
 //!
 //! The leader checks sequence numbers when it hands batches to Raft, not when a request arrives, because only then is their order
-//! in the log known. It checks each batch against the ones before it, also within one proposal. It remembers a new batch with the
-//! position that the batch will get. A duplicate waits for the original batch, and is answered with that batch's offset.
+//! in the log known. It checks each batch against the ones before it, also among those that it hands to Raft together. It adds
+//! each new batch to the producer state at once, with the position that the batch will get in the log. A duplicate waits for the
+//! original batch, and is answered with that batch's offset.
 //!
 //! Source: Kafka `UnifiedLog.analyzeAndValidateProducerState`; the rules are in `partition::producers`.
 

@@ -1,8 +1,10 @@
-//! A broker compacts one log at a time, because compactions share its disk and memory. A compaction pauses for as long as it
-//! waited for the disk. Its computation needs no pause, because it runs on a low-priority thread.
+//! A broker compacts one log at a time, because compactions share its disk and memory. After each disk operation, a compaction
+//! pauses for as long as the operation took, to leave the disk to clients. It does not pause after computing, because it computes
+//! on a low-priority thread.
 //!
-//! A compaction needs as much free disk space as its result takes. When space runs out, it stops and deletes its new files,
-//! because metadata, votes and deletions need the rest. The next one begins after [`ROOM_PAUSE_MS`].
+//! A compaction needs as much free disk space as its result takes. When the disk fills up, the compaction stops and deletes its
+//! new files. The broker needs the remaining space to write metadata and Raft votes, and to record deletions. The next compaction
+//! begins after [`ROOM_PAUSE_MS`].
 //!
 //! This file only schedules compactions, and knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
 

@@ -1,7 +1,7 @@
 //! Numbers the disk operations of the replication layer, and remembers which part of that layer waits for each.
 //!
-//! The operations get ascending numbers, so a simple queue is enough to find the code that waits for each. Its front is the
-//! oldest open operation.
+//! Disk operations get ascending numbers. So a queue in that order is enough to find the code that waits for a completed
+//! operation. The queue begins with the oldest operation that has not completed.
 
 use crate::disk::{DiskAction, DiskOp};
 use crate::ids::{BrokerId, DiskId, LogId};

@@ -2,8 +2,8 @@
 //! partitions, and the messages of other modules.
 //!
 //! A frame comes from another broker, but the decoder treats it as hostile. It checks every length, and the structure and CRC of
-//! every batch, and drops the whole frame if anything is wrong. Raft's protobuf form never leaves the process, so the broker
-//! never parses protobuf from outside.
+//! every batch, and drops the whole frame if anything is wrong. Frames have their own encoding in place of the Raft library's
+//! protobuf, so the broker never parses protobuf from the network.
 //!
 //! The diagram shows a frame with its byte positions. All numbers are little-endian:
 //!
@@ -30,9 +30,10 @@
 //! - A snapshot has its list of segments (`log/manifest.rs`). `index` and `log term` are those of its last entry.
 //! - Other messages have none.
 //!
-//! Each change of a partition's replicas has an epoch, and Raft messages carry the sender's epoch in a field that they do not
-//! otherwise need. Messages about votes use `reject hint`, and all others use `commit term`. In a leader's messages, `reject
-//! hint` has the epoch in which the receiving replica was added (`group/membership.rs`).
+//! Each change of a partition's replica set gets the next epoch. A Raft message carries the epoch that its sender knows, in a
+//! header field that Raft leaves unused in that type of message. That field is `reject hint` in messages about votes, and
+//! `commit term` in all others. In a leader's messages, `reject hint` has the epoch in which the receiving replica was added
+//! (`group/membership.rs`).
 //!
 //! A frame does not name its sender and its receiver. The connection that carries it identifies both.
 

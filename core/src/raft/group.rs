@@ -1,9 +1,9 @@
 //! Runs Raft for one replica: drives TiKV's `raft` crate as a state machine over a [`ReplicaLog`]. A Raft *group* is the replicas
 //! of one log. This file knows nothing of topics, consumers or other Raft groups.
 //!
-//! A Raft message waits for the disk writes that it depends on. A replica may send some messages only after a term, a vote or an
-//! entry is durable. A *ticket* holds such messages back until all their writes and truncations are durable. Tickets complete in
-//! order. A leader sends its appends at once, in parallel with its own write.
+//! A replica may send some Raft messages only after a term, a vote or an entry is durable. It keeps such messages in a *ticket*
+//! until the writes and truncations that they depend on are durable. It sends the tickets' messages in order. A leader's appends
+//! do not wait: it sends them in parallel with its own write.
 //!
 //! This file works around three habits of the Raft library, version 0.7:
 //! - Raft draws its election timeout from a thread-local generator, so two simulator runs with the same seed would differ. After
@@ -12,8 +12,8 @@
 //!   until all writes of the replica are durable.
 //! - A raft follower would forward proposals. So the group proposes only while it leads.
 //!
-//! Invariants: the commit index that the broker sees (`shown_commit`) and the high watermark never go back. A term or a vote
-//! leaves the broker only after it is durable. Committed entries are never truncated.
+//! Invariants: the commit index that the broker sees (`shown_commit`) and the high watermark never go back. A replica sends its
+//! term or its vote to other brokers only after it has stored them durably. Committed entries are never truncated.
 //!
 //! Source: Raft thesis chapters 3, 9.6 and 10.2; raft-rs 0.7.0 `raw_node.rs`.
 

@@ -1,13 +1,14 @@
 //! Limits the memory that this broker's followers together use for entries that they have received and not yet fsynced.
 //!
-//! Every append stays in memory until it is fsynced. Each leader sends up to 32 appends ahead. If a disk hangs or is full, 10,000
-//! partitions would need more memory than any machine has.
+//! A follower keeps the entries that it receives in memory until they are fsynced. Each partition's leader sends up to 32 append
+//! messages without waiting for a response. Without a limit, a broker with 10,000 partitions would run out of memory when its
+//! disk hangs or is full.
 //!
-//! When the entries that its followers have not fsynced reach their memory limit, the broker drops further appends. It says so in
-//! its responses to Raft's heartbeats. The leader then sends no records until a later response says that there is room again.
-//! Raft then sends the missing entries.
+//! A broker limits the memory for entries that its follower replicas have received and not yet fsynced. At that limit, it drops
+//! further appends, and reports this in its responses to Raft's heartbeats. The leader then sends no records until a later
+//! response says that there is room again. After that, it sends the missing entries.
 //!
-//! This file only counts bytes. The entries that followers have received and not fsynced take at most
+//! Invariant: the entries that this broker's follower replicas have received and not fsynced take at most
 //! `APPENDS_UNSYNCED_BYTES_MAX` bytes, unless a single append is larger.
 
 use crate::limits::{APPENDS_UNSYNCED_BYTES_MAX, PEER_APPEND_BYTES_MAX};

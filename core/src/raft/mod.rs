@@ -5,15 +5,15 @@
 //!
 //! | file | what |
 //! |---|---|
-//! | `replicas` | the engine: all groups, the meta log, disk operations, frames to other brokers |
+//! | `replicas` | runs all Raft groups of a broker, with their file of Raft state, disk operations and messages |
 //! | `group` | one raft group |
-//! | `cleaner` | how much the compactions of all groups may use |
+//! | `cleaner` | limits the disk time and memory that compactions use |
 //! | `throttle`, `tail_budget` | how fast learners may copy; how many entries all logs keep in memory |
-//! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which operation belongs to whom |
+//! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which code waits for each |
 //! | `frame`, `outbox`, `intake` | messages between brokers, and how much memory they may take |
 //! | `lag`, `quorum` | which followers are in sync, and what DescribeQuorum shows |
-//! | `recovery`, `term_repair` | start from the disk; repair of impossible terms |
-//! | `recalls`, `recall` | a broker that lost its disk asks the others what it may have promised |
+//! | `recovery`, `term_repair` | loads the groups at startup; lowers Raft terms that no election can reach |
+//! | `recalls`, `recall` | a broker that lost its disk asks the others which votes and acknowledgements it may have given |
 
 #![allow(clippy::field_reassign_with_default, reason = "protobuf's types carry fields that are not ours to name")]
 

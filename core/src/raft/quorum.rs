@@ -1,7 +1,7 @@
 //! Reports how far each Raft voter has replicated the leader's log, for DescribeQuorum. No decision depends on this report.
 //!
-//! DescribeQuorum shows Raft positions as Kafka shows the end offsets of its metadata log. A position is the number of entries,
-//! including the dummy entry with which each log begins.
+//! In the offset fields of DescribeQuorum, Ottla reports positions in Raft's log. Like Kafka's end offsets, they point just after
+//! the last entry: the value is that entry's Raft index plus one.
 //!
 //! Source: Kafka `LeaderState.describeQuorum`, KIP-595, KIP-836 (times).
 

@@ -7,10 +7,11 @@
 //!   `folder` is the id of the asking broker's data folder. `life` is a random number that identifies this start of that broker.
 //! - Kind 3 is the same, but each item ends with the epoch of the log's replica set (u64). A broker uses it if one such epoch is
 //!   not 0.
-//! - Kind 2, `Tell`: log id u64, round u32, answer u8, term u64, and term and index of the last entry (u64 each). The answers are
-//!   1 = knows nothing, 2 = knows nothing but heard that the log has a past, 3 = knows term and log end, 4 = the same, and the
-//!   asking replica is new. `folder` is that of the answering broker, and `life` repeats that of the question. A u64 after
-//!   `count` identifies this start of the answering broker, so that the asking broker notices a restart between two answers.
+//! - Kind 2, `Tell`: log id u64, round u32, answer u8, term u64, and term and index of the last entry (u64 each). The answer is 1
+//!   if the answering replica has no Raft state either, and 2 if it has none but has heard that another replica has. It is 3 if
+//!   the term and last entry are valid. 4 is like 3, and adds that the asking replica is new and has forgotten nothing. `folder`
+//!   is that of the answering broker, and `life` repeats that of the question. A u64 after `count` identifies this start of the
+//!   answering broker, so that the asking broker notices a restart between two answers.
 
 use crate::ids::{Index, LogId, NUMBER_MAX, Term};
 use crate::limits::RECALL_ITEMS_MAX;

@@ -14,38 +14,41 @@
 //!   for itself.
 //! - *Entries.* For each entry that the lost replica had acknowledged, one of three things holds at that moment. The entry was
 //!   committed, so another voter has it on disk (unless it was the only voter). Or its leader still led and had it in memory. Or
-//!   no leader can count the acknowledgement any more. Logs only move forward in Raft's order, so the entry does not lie after
-//!   the highest log end in the answers, the *floor*. A candidate whose log reaches the floor has the entry: by log matching if
-//!   its last term is that of the floor, and because its leader was elected under the same rule if its last term is later.
+//!   no leader can count the acknowledgement any more. Logs only move forward in Raft's order (last term, then last index). So an
+//!   entry that still counts is not after the highest log end in the answers, the *floor*. A candidate whose log reaches the
+//!   floor has that entry. If its last term is the floor's, Raft's log matching guarantees this. If its last term is later, the
+//!   leader of that term had the entry, because it was elected under the same rule.
 //!
 //! When all voters have answered, the replica that lost its disk follows the leader, and acknowledges the entries that it has on
 //! disk. The highest log end that a voter reported is the replica's *floor*. Until its own log reaches the floor, it does not run
 //! for leader, and votes only for candidates whose log reaches the floor. After that it is a normal replica again.
 //!
-//! A replica that lost its disk must ask the other voters twice: one round of questions is not enough. Between two answers of one
-//! round, a leader may commit an entry by counting the acknowledgement of the lost disk. The entry may reach the disk of a voter
-//! that has answered already, and the leader may then lose it in a power cut.
+//! A replica that lost its disk must ask the other voters twice: one round of questions is not enough. The voters answer at
+//! different times, so one round can miss a committed entry. For example, a follower answers before it receives the entry. The
+//! leader then commits the entry, counting that follower and the lost disk. Then a power cut removes the entry from the leader's
+//! memory, and the leader answers without it, too.
 //!
-//! A replica that lost its disk might never reach its *floor*, the highest log end that the other voters reported. That entry may
-//! have been uncommitted, and then lost in a power cut. So the replica keeps asking while its log is below the floor. Every floor
-//! that it learns is safe, so it uses the lowest.
+//! A replica that lost its disk might never reach its *floor*, the highest log end that the other voters reported. The entry
+//! there may have been uncommitted, and then lost in a power cut. So the replica keeps asking while its log is below the floor.
+//! Every floor that it learns is safe, so it uses the lowest.
 //!
-//! A broker may have sent acknowledgements or vote requests just before it lost its disk. These can't reach a voter after that
-//! voter has reported its term and log end to the restarted broker. The network layer never delivers messages from before a
-//! restart after later ones (`net/src/peer.rs`).
+//! A broker may have sent acknowledgements or vote requests just before it lost its disk. After its restart, it asks each voter
+//! for its term and log end. The old messages can't arrive after that question and make the answer outdated. The reason is that
+//! the network layer never delivers a message from before a restart after a later one (`net/src/peer.rs`).
 //!
 //! **Replica sets that change.** If a change of the voters is under way, the replica that lost its disk asks both the old and the
-//! new voters. They answer only if they know the same replica set. When the set changes, the replica begins its questions again.
-//! A partition's replica also waits until its broker has replicated the controller's log up to the record that registers its new
-//! data folder. Then the replica knows every replica set that it knew before the loss. If it was the only voter, no other replica
-//! is sure to have all committed records, and the partition waits for an unclean election.
+//! new voters for their terms and log ends. They answer only if they know the same replica set. When the set changes, the replica
+//! begins its questions again. A partition's replica also waits until its broker has replicated the controller's log up to the
+//! record that registers its new data folder. Then the replica knows every replica set that it knew before the loss. If it was
+//! the only voter, no other replica is sure to have all committed records, and the partition waits for an unclean election.
 //!
 //! **New clusters.** A broker with an empty disk can't tell whether it has lost its disk or the cluster is new. So at first its
 //! replica of the controller's log may not vote. The replica may vote (it is *born*) when all other voters answer that they have
 //! no Raft state either. After [`BOOTSTRAP_WAIT_MS`], one voter may be missing, if the others are a majority and none has
-//! reported Raft state. Two missing voters would later look like two lost disks, and wait for each other for ever. The replica
-//! stores the ids of the empty data folders that it counted. It tells exactly those brokers that they may vote, too, because they
-//! can't have voted or acknowledged entries in the meantime.
+//! reported Raft state. Two voters must not be missing: they would later look like two lost disks, and wait for each other for
+//! ever. The replica stores the data folder ids of the voters that answered that they have no state. If one of them asks later,
+//! the replica tells it that it may vote, too. That is safe, because such a voter can't have voted or acknowledged entries in the
+//! meantime.
 //!
 //! If two of three brokers lose their disks, neither ever votes again. The majority is lost, and the remaining voter can't know
 //! all the votes that the two had cast and all the entries that they had acknowledged.

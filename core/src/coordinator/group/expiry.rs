@@ -4,8 +4,8 @@
 //! later. It stays while a member subscribes to the topic, or while the coordinator can't tell which topics the members subscribe
 //! to. The offsets of a deleted topic expire at once.
 //!
-//! A committed offset does not expire while an open transaction has a newer offset for the same partition. The tombstone would
-//! come after that pending offset in the log, and so delete it, too.
+//! A committed offset does not expire while an open transaction has a newer offset for the same partition. Expiring the old
+//! offset would write a tombstone after the transaction's offset in `__consumer_offsets`, and so delete both.
 //!
 //! To expire offsets, the coordinator examines [`EXPIRY_GROUPS_PER_TURN`] groups at a time, and writes about
 //! [`EXPIRY_BYTES_PER_TURN`] of tombstones. It serves other clients in between.

@@ -1,5 +1,5 @@
-//! Tests the coordinator with records that no coordinator wrote. A client with the client id of Kafka's admin client may write to
-//! `__consumer_offsets`, so a coordinator may load any record. It must go on serving all groups, whatever it finds.
+//! Tests that the group coordinator keeps serving all groups, whatever records it finds in `__consumer_offsets`. Any record can
+//! be there, because a client with the client id `__admin_client` may produce to that topic.
 
 use super::record::{
     ConsumerGroupCurrentMemberAssignmentKey, ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataKey,

@@ -3,9 +3,9 @@
 //! A transactional producer commits the offsets that it consumed together with the records that it made of them. The offset is
 //! pending until the marker of the transaction is in this partition of `__consumer_offsets`. Then it is committed, or gone.
 //!
-//! A transactional offset commit counts from its own position in `__consumer_offsets`, not from the position of the transaction's
-//! marker. So a later plain commit or deletion for the same partition overrides the pending offset. The partition's offset still
-//! counts as unstable until the transaction ends (KIP-447).
+//! Of two offset commits for a partition, the later record in `__consumer_offsets` wins. For a commit in a transaction, the
+//! position of its own record counts, not that of the transaction's marker. So a plain commit or a deletion between the two
+//! overrides the transaction's offset. The partition's offset still counts as unstable until the transaction ends (KIP-447).
 //!
 //! Invariants: the pending offsets of a partition are in the order of the log, and each producer has at most one. No partition
 //! has an empty list.

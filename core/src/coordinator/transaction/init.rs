@@ -11,9 +11,10 @@
 //! | has no open transaction | none, or the current ones | the next epoch |
 //! | has no open transaction | the previous epoch | the current epoch again: the client did not get the first response |
 //!
-//! If a producer id has used up its epochs, the producer gets a new producer id with epoch 0. Kafka lets a fenced producer abort
-//! the transaction of its successor by sending InitProducerId. Ottla answers PRODUCER_FENCED at once, and leaves that transaction
-//! open.
+//! If a producer id has used up its epochs, the producer gets a new producer id with epoch 0.
+//!
+//! A fenced producer may send InitProducerId while its successor has an open transaction. Kafka then aborts that transaction.
+//! Ottla answers PRODUCER_FENCED at once, and leaves the transaction open.
 //!
 //! The behaviour follows KIP-98, KIP-360. Tests compare with the recorded answers of a real Kafka: the cases `init-txn-*` in
 //! `tests/golden`.

@@ -1,8 +1,9 @@
 //! [`Transactions`]: all transactional ids whose records are in one partition of `__transaction_state`.
 //!
-//! Each transactional id has one timer. When it fires, the coordinator aborts an open transaction, or has the markers of an
-//! ending transaction sent again, or expires an unused id. So a timeout costs O(log n), and nothing is scanned. As in Kafka,
-//! timeouts are rounded up to the next check: see `transaction.abort.timed.out.transaction.cleanup.interval.ms`.
+//! Each transactional id has one timer. When it fires, the coordinator aborts a transaction that has timed out, resends the
+//! markers of a commit or abort, or expires an unused id. So the coordinator never scans all ids. Kafka does scan, every
+//! `transaction.abort.timed.out.transaction.cleanup.interval.ms`, and Ottla rounds timeouts up to a multiple of that interval to
+//! behave alike.
 
 use super::{Answer, Ask, Ending, Producer, Question, State, Transaction, end, init, listing, partitions, record};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Decision, Timers};

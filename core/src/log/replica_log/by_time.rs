@@ -1,7 +1,8 @@
 //! Names the parts of the log that may have a record with a certain timestamp, for ListOffsets.
 //!
-//! The sparse index stores only the greatest timestamp of each *stretch*, a run of several batches. The record with this
-//! timestamp may be deleted, or not committed yet. So the caller reads the stretch and searches its records.
+//! The sparse index stores only the greatest timestamp of each *stretch*, a run of several batches. The index alone can't answer
+//! ListOffsets, because the record with that timestamp may be deleted, or not committed yet. So the caller reads the stretch and
+//! searches its records.
 
 use super::ReplicaLog;
 use crate::ids::Offset;

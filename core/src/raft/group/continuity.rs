@@ -1,7 +1,8 @@
 //! A follower drops entries from the leader if their offsets do not continue its log.
 //!
-//! Raft compares only the terms and indexes of entries, not their Kafka offsets. The log stops the broker if an appended batch
-//! does not begin at the next offset. So the follower must drop such entries before they reach the log.
+//! Raft compares only the terms and indexes of entries, not their Kafka offsets. So Raft would accept a batch that does not begin
+//! at the log's next offset, and appending that batch would stop the broker. The follower therefore drops such a batch before
+//! Raft sees it.
 
 use super::RaftGroup;
 use crate::ids::{Index, Offset};

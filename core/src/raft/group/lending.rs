@@ -1,7 +1,8 @@
 //! Sends a snapshot to a follower whose next entry this leader has already deleted.
 //!
-//! The snapshot is a manifest, a list of segments. The follower copies the segments in parts, and meanwhile they are *on loan*:
-//! retention removes them from the log, but the broker deletes a file only when no loan needs it.
+//! The snapshot that a leader sends is only a list of segments (a manifest). The follower then copies these segments in parts,
+//! and meanwhile they are *on loan*. Retention may still remove them from the log, but the broker keeps their files until no
+//! follower copies them.
 //!
 //! The Raft library expects a snapshot at once when it asks for one, but the leader first needs the partition's producer state.
 //! So the leader only notes the request. When the producer state and the list of segments are ready, it makes the library ask

@@ -1,4 +1,5 @@
-//! A replica applies changes to the members of its Raft group, and rejects messages that those changes have made obsolete.
+//! Applies changes to a partition's replicas and voters (the *members* of its Raft group). Rejects Raft messages that such a
+//! change has made obsolete, such as those for a replica that was removed.
 //!
 //! Each change of a partition's replicas or voters (its *members*) has an epoch, and each Raft message carries the sender's
 //! epoch. A leader's messages also carry the epoch in which the receiving replica was added. Both epochs travel in fields that

@@ -7,9 +7,11 @@
 //! (it *settles* the change). If exactly half of the voters are dead, there is no leader, so any live voter may ask the
 //! controller to take a dead replica's vote.
 //!
-//! Safety depends only on the rule that a change of voters is complete before the next one begins. The choice of which replica
-//! gains or loses its vote affects only availability. A broker counts its own timer ticks to measure how long another replica has
-//! been silent. So a broker whose process was paused does not consider the others dead.
+//! Raft stays safe as long as each change of voters is complete before the next one begins. A bad choice of the replica that
+//! gains or loses its vote costs only availability.
+//!
+//! To decide whether another replica is dead, a broker measures that replica's silence in its own timer ticks, not by the clock.
+//! So a broker whose process was paused does not consider the others dead.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Term};

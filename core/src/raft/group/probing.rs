@@ -1,20 +1,21 @@
 //! The leader detects that a follower has lost entries that the follower had already acknowledged.
 //!
 //! A follower acknowledges only fsynced entries, so the Raft library assumes that a follower never loses an acknowledged entry.
-//! Some disks lose in a power cut what they reported as synced: after a failed fsync, with a write cache without a battery, or
-//! when a volume is restored to an earlier state. Raft 0.7 sends nothing to a follower that seems to have everything. So the
-//! follower would stay behind until the next write, and the leader would count it as a holder of records that it lacks.
+//! But fsynced data can be lost: after a failed fsync, in a power cut with a volatile write cache, or when a volume is restored
+//! from a backup. The library (version 0.7) sends nothing to a follower that seems to have everything. So the follower would stay
+//! behind until the next write, and the leader would count it as a holder of records that it lacks.
 //!
 //! Two rules keep a leader from counting on entries that a follower has lost:
 //! - When a connection breaks or is restored, the leader no longer relies on the follower's acknowledgements (raft's state
 //!   *probe*). With the next answered heartbeat it sends one empty append after the last entry that the follower should have, and
-//!   repeats it until the follower answers. Heartbeats are spread over the groups, so 10,000 probes make no burst.
-//! - A follower that rejects an append after an entry that it had acknowledged has lost the entry. The leader takes the
-//!   acknowledgement back, counts the follower as out of sync until it has caught up, and sends the missing entries.
+//!   repeats it until the follower answers. The partitions send their heartbeats at different times, so a broker does not send
+//!   thousands of these appends at once.
+//! - If a follower rejects an append because it lacks an entry that it had acknowledged, it has lost that entry. The leader takes
+//!   the acknowledgement back, counts the follower as out of sync until it has caught up, and sends the missing entries.
 //!
-//! A follower's rejection of an append may reach the leader after its later acknowledgement. The leader then wrongly assumes that
-//! the follower has lost the entry, which costs only one extra message. Discarding an acknowledgement is always safe, because
-//! that can only delay a commit.
+//! Messages can arrive out of order: a follower rejects an append and later acknowledges the entry, but the leader receives the
+//! rejection last. The leader then wrongly assumes that the follower has lost the entry, and discards the acknowledgement. That
+//! costs one extra message. Discarding an acknowledgement is always safe, because that can only delay a commit.
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Index};

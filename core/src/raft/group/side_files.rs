@@ -1,7 +1,8 @@
 //! The files beside a log's segments: producer state as of an entry (`.producers`), and the index of a complete segment (`.idx`).
 //!
-//! This module tracks which of these files exist or are being written. Other modules decide when to write them: `start` does when
-//! the log start offset moves or a segment is complete, and `copying` writes the producer state that comes with a snapshot.
+//! This module tracks which producer state files and index files of a log exist or are being written. Other modules decide when
+//! to write them. The module `start` writes them when the log start offset moves or a segment is complete. The module `copying`
+//! writes the producer state that comes with a snapshot.
 
 use super::RaftGroup;
 use crate::disk::{DiskAction, FileName};

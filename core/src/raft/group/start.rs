@@ -11,17 +11,17 @@
 //! case, the record in the meta log also lists the compacted files.
 //!
 //! When a segment is complete and committed, the replica also writes the segment's index and the producer state to files. At
-//! startup, the broker reads those instead of the segment. The replica writes them only after it has durably recorded every
-//! change of the log start offset in that segment.
+//! startup, the broker reads those instead of the segment. That segment may contain entries that move the log start offset, which
+//! startup would then miss. So the replica writes the files only after it has durably recorded the new log start offset.
 //!
-//! The controller's log needs no leader's decision to delete segments. Whenever a segment is complete, each replica writes a
-//! snapshot of the cluster's metadata, where a partition would write its producer state. Then the replica deletes all segments
-//! before that one. The complete segment stays, so that a follower that is a little behind needs no snapshot.
+//! In the controller's log, each replica deletes old segments on its own, without a decision of the leader. Whenever a segment is
+//! complete, the replica writes a snapshot of the cluster's metadata to a file. Then it deletes all segments before the complete
+//! one. The complete segment stays, so that a follower that is a little behind needs no snapshot.
 //!
 //! The leader deletes old segments even if a follower still lacks their entries. Such a follower catches up from a snapshot.
 //!
-//! The behaviour follows KIP-107. The file with the producer state is Kafka's `.snapshot`, which also outlives its segments
-//! (KAFKA-7190).
+//! Source: KIP-107 (DeleteRecords). A replica keeps the producer state of deleted segments in a separate file, as Kafka does in
+//! its `.snapshot` files (KAFKA-7190).
 
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::FileName;

@@ -8,9 +8,9 @@
 //! ```
 //!
 //! 1. The member gives up the partitions that are not in its target assignment. It keeps its epoch until its heartbeat confirms
-//!    that.
-//! 2. Then it gets the epoch of the target, and all partitions of the target that no other member holds.
-//! 3. It gets the others as soon as they are free.
+//!    that it has given them up.
+//! 2. Then the member gets the epoch of the target assignment, and those of its new partitions that no other member holds.
+//! 3. The member gets its remaining partitions as soon as the other members have given them up.
 //!
 //! Invariant: a partition has at most one member that holds it; [`ConsumerGroup::is_free_for`] decides that.
 //!

@@ -3,7 +3,7 @@
 //! 1. A changed subscription, or changed topics, give the group a new epoch.
 //! 2. A group whose epoch is ahead of its target assignment gets a new target assignment, at most once per
 //!    `group.consumer.assignment.interval.ms`.
-//! 3. The member takes its next step towards its target.
+//! 3. The member that sent the heartbeat gives up or receives partitions, to approach its target assignment (see `reconcile`).
 //!
 //! The coordinator updates a group for one member at a time, when that member's heartbeat arrives. Only the assignor looks at all
 //! members.

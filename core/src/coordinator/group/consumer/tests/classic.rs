@@ -1,5 +1,5 @@
-//! A consumer with the classic protocol, as clients implement it. Eager ones give up all partitions before they join again.
-//! Cooperative ones keep them until an assignment lacks them (KIP-429).
+//! Simulates a consumer that uses the classic protocol, for tests. An eager consumer gives up all partitions before it rejoins. A
+//! cooperative consumer gives up only those that its new assignment lacks (KIP-429).
 
 use super::*;
 use crate::protocol::messages::heartbeat::HeartbeatRequest;
