@@ -1,8 +1,9 @@
 //! Generates random numbers from a seed. A caller takes them in sequence from a numbered stream (`Random`). If the order of its
 //! calls may change, it uses `keyed`, whose result depends only on the seed and a key.
 //!
-//! A seed must keep producing the same random numbers. So this file maps random bits to a range itself, where a library update
-//! could change the result. A new user of random numbers takes an unused stream number, so that the other streams stay the same.
+//! A seed must keep producing the same random numbers, so that a saved test run can be replayed. So this file maps random bits to
+//! a range itself: an update of a library could change that mapping. New code that needs random numbers takes a stream (a
+//! numbered sequence) of its own, so that existing code keeps its numbers.
 
 use crate::protocol::Uuid;
 use rand_chacha::ChaCha8Rng;

@@ -1,7 +1,8 @@
 //! [`Bell`]: wakes another task of the same thread, as a condition variable does between threads.
 //!
-//! The waiting task calls [`Bell::listen`] and then checks its condition, in each poll. The task that changes the condition calls
-//! [`Bell::ring`]. A bell has one waiter: a second one would replace the first.
+//! A task that waits for a condition calls [`Bell::listen`] each time its future is polled, and then checks the condition. The
+//! task that changes the condition calls [`Bell::ring`] to wake it. Only one task can wait on a bell: a second one would replace
+//! the first.
 
 use core::cell::Cell;
 use core::future::poll_fn;

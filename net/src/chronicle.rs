@@ -1,9 +1,10 @@
 //! [`Chronicle`]: turns the changes of a broker into [`Event`]s for the log and the console's timeline. It covers registration,
 //! fencing, the active controller, leaders, replicas, the disk, changes by clients, and the steps of a shutdown.
 //!
-//! After each pass of the broker's main loop, the chronicle compares the broker's state with the one before. It logs each event,
-//! and keeps the events for the console's timeline until its owner takes them. It only watches: the broker decides the same
-//! without it. The log has at most one line about leaders per second, and single partitions at debug level only.
+//! After each pass of the broker's main loop, the chronicle compares the broker's state with that of the previous pass. It logs
+//! the changes as events, and keeps them until the main loop takes them for the web console's timeline. The chronicle never
+//! influences the broker's decisions. It logs at most one summary of leader changes per second, and names single partitions only
+//! at debug level.
 
 mod changes;
 mod disk_probe;

@@ -1,6 +1,7 @@
 //! [`ClientLimits`]: the limits of client connections, with Kafka's settings and defaults. A change needs a restart.
 //!
-//! [`crate::connection`] enforces the limits on the size of requests, and `client` enforces the limits on connections.
+//! This file only defines the limits of client connections. [`crate::connection`] enforces those on the size of requests, and the
+//! module `client` those on connections.
 //!
 //! Source: Kafka `SocketServer` and its `ConnectionQuotas`, `SimpleMemoryPool` (KIP-72), `Selector.IdleExpiryManager`. Differences: a request
 //! must fit into [`REQUEST_BYTES_MAX`], and at most [`CONNECTIONS_MAX`] connections are open, whatever the settings say. Kafka makes a connection

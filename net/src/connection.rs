@@ -12,7 +12,8 @@
 //!   bound, the next request waits here.
 //! - On a listener with SASL, only ApiVersions reaches the broker before the login (`connection/login.rs`).
 //!
-//! Source: Kafka protocol guide, "Network". Kafka's `SocketServer` handles one request after the other; a client sees no difference.
+//! Source: Kafka protocol guide, "Network". Kafka's `SocketServer` handles one request of a connection at a time, while Ottla
+//! works on several. A client sees no difference, because the responses keep their order.
 
 mod login;
 #[cfg(test)]

@@ -4,8 +4,8 @@
 //! [`FrameBuffer::space`], and takes complete frames out.
 //! - The buffer of a large frame grows as bytes arrive. A size field alone allocates nothing.
 //! - Frames share no memory, so that the leader can write offsets into the records in place.
-//! - The buffer expects each frame to be as large as the previous one, and reads it into separate memory. So frames of equal size
-//!   need no copy.
+//! - The buffer guesses that the next frame is as large as the previous one, and reads that many bytes into separate memory. If
+//!   the guess is right, it hands the frame out without a copy.
 //! - The buffer takes at most twice the bytes that it has received, plus [`FRAME_BYTES_FIRST`] and [`READ_BYTES`]. Between two
 //!   frames, the caller can free all its memory with [`FrameBuffer::rest`].
 //!

@@ -3,8 +3,10 @@
 //! The trait `Host` is small, because tokio and the simulator each implement it. Futures need not be `Send`: each stays on the
 //! thread that made it.
 //!
-//! A host guarantees: the monotonic part of [`Host::now`] never goes back; a task given to [`Host::spawn`] runs until it ends or the host is
-//! gone; a dropped [`Writer`] closes its direction of the stream.
+//! Each implementation of the trait `Host` (tokio or the simulator) guarantees:
+//! - The monotonic time in [`Host::now`] never goes back.
+//! - A task given to [`Host::spawn`] runs until it ends or the host shuts down.
+//! - Dropping a [`Writer`] closes the sending direction of its connection.
 
 use bytes::{Bytes, BytesMut};
 use core::future::Future;

@@ -1,8 +1,9 @@
 //! [`Strangers`]: a bounded set of connections that have not authenticated yet. When the set is full, the broker closes the
 //! oldest.
 //!
-//! Silent connections can't lock a broker out by filling the set of unauthenticated connections. A real broker sends its first
-//! message at once, while a silent connection soon becomes the oldest one and is closed first.
+//! An attacker can't keep other brokers from connecting by opening many connections that send nothing. At the limit of
+//! unauthenticated connections, the broker closes the oldest one. A real broker begins its handshake at once, so it authenticates
+//! before its connection becomes the oldest.
 
 use crate::bell::Bell;
 use core::cell::{Cell, RefCell};

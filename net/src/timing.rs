@@ -3,7 +3,8 @@
 //! The histogram has four buckets for each power of two, so a quantile is at most 25 % too high. It has a fixed size, and
 //! allocates memory only once. It reads no clock: callers pass the time.
 //!
-//! The buckets follow the idea of HdrHistogram. Kafka's metrics also prefer recent values, but by an exponential decay.
+//! The histogram's buckets grow exponentially, as in HdrHistogram. Its quantiles cover only the last one to two minutes; Kafka's
+//! metrics instead give old values an exponentially falling weight.
 
 /// Buckets per power of two.
 const STEPS: usize = 4;

@@ -6,8 +6,8 @@
 //! | texts, each a length u16 and UTF-8: the user's IP address, the listener, the principal, then each group |
 //! ```
 //!
-//! Source: KIP-590. Kafka's Envelope carries principal and address with each request. Ottla names them once for the whole
-//! connection.
+//! A broker acts for a console user much as Kafka forwards a request (KIP-590). Kafka's Envelope carries the user's principal and
+//! address with each request. Ottla sends them once for the whole connection.
 
 use bytes::{Buf, BufMut, Bytes};
 use core::net::IpAddr;

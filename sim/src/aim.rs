@@ -1,9 +1,9 @@
 //! Measures the coverage of *aimed* faults, which hit a simulated broker exactly between two of its steps, such as an fsync and a
 //! vote. The kinds of these two steps ([`Step`]) form a *pair*, and this module counts the hits for each pair.
 //!
-//! The simulator tries to put a crash, a network cut and a pause between every two kinds of broker actions that follow each
-//! other. `cluster/aim.rs` injects these faults, and `aim/draw.rs` chooses them for a seed. This module counts such pairs of
-//! actions only until a run's faults end, because no fault can hit them later.
+//! The simulator tries each of three faults (crash, network cut, pause) between each pair of consecutive broker actions, such as
+//! fsync and vote. `aim/draw.rs` chooses these faults for a seed, and `cluster/aim.rs` injects them. This module counts how often
+//! each pair occurs, but only in the phase of a run in which faults are allowed.
 
 mod draw;
 

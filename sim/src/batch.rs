@@ -3,8 +3,8 @@
 //!
 //! Each record of a simulated client has a number as its value, and by default no key and no headers. In a compacted topic,
 //! records have one of a few keys, and some are tombstones, which carry their number in a header. The clients compress batches
-//! only for topics in which the broker stores them uncompressed. Source: Kafka protocol, record batch layout; RFC 3720 for
-//! CRC-32C.
+//! only for topics with `compression.type=uncompressed`, so the simulator always knows which bytes the broker stores. Source:
+//! Kafka protocol, record batch layout; RFC 3720 for CRC-32C.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_core::record::{BatchHeader, Codec, compress};

@@ -1,4 +1,5 @@
-//! Runs many seeds on several workers. The result does not depend on the number of workers.
+//! Runs the simulator with many random seeds in parallel, one test run for each seed. The result does not depend on the number of
+//! parallel workers.
 //!
 //! Each worker takes the next seed from a counter. The whole run over all seeds (the *campaign*) adds up their reports in the
 //! order of the seeds. It stops early only after `failures_max` failures, and then reports the first ones in the order of the

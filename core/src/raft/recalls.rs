@@ -50,8 +50,8 @@
 //! the replica tells it that it may vote, too. That is safe, because such a voter can't have voted or acknowledged entries in the
 //! meantime.
 //!
-//! If two of three brokers lose their disks, neither ever votes again. The majority is lost, and the remaining voter can't know
-//! all the votes that the two had cast and all the entries that they had acknowledged.
+//! If two of a Raft group's three voters lose their disks at the same time, neither votes again, and the group can't elect a
+//! leader. The remaining voter can't tell them all the votes that they had cast and all the entries that they had acknowledged.
 
 use super::recall::{Ask, RecallMessage, Told};
 use crate::ids::{BrokerId, Index, LogId, Term};

@@ -1,9 +1,9 @@
 //! Restores all replicas from disk at startup. The broker first reads their Raft state from its local *meta log*, then the
 //! segments of each replica.
 //!
-//! The recovery does no I/O itself. It asks the server or simulator for reads. The broker's first outputs then contain the
-//! repairs: they truncate incomplete writes, finish interrupted truncations, and delete left-over files. A replica takes part in
-//! Raft only after its repairs and a fresh checkpoint of the broker's Raft state are durable.
+//! The recovery at startup does no I/O itself: it asks the server or simulator to read files. The broker's first disk operations
+//! then repair the logs: they truncate incomplete writes, finish interrupted truncations, and delete left-over files. A replica
+//! takes part in Raft only after its repairs and a fresh checkpoint of the broker's Raft state are durable.
 //!
 //! After a failed fsync, the page cache may show bytes that never reached the disk, and the next fsync succeeds without writing
 //! them. So the broker reads its file of Raft state, and all entries above each log's recovery point, directly from the disk. See

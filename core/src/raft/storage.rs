@@ -1,13 +1,13 @@
 //! Implements [`raft::Storage`], through which the Raft library reads a log, on top of a [`ReplicaLog`].
 //!
-//! The Raft library sometimes asks for entries and can't wait for a disk read. It then gets *stubs*: entries with an index and a
-//! term, but without their record batch. That is safe, because the library looks only at the size and kind of committed entries.
-//! The replica does not need the batch either: it processed the batch when it appended the entry. No entry changes the voters
-//! (see `group/membership.rs`).
+//! The Raft library sometimes asks for committed entries at a moment when it can't wait for a disk read. It then gets *stubs*:
+//! entries with an index and a term, but without their record batch. The library needs no more: it looks only at an entry's size
+//! and kind, and no entry changes the voters (`group/membership.rs`). The replica does not need the batch either: it processed
+//! the batch when it appended the entry.
 //!
-//! If a follower needs entries that are no longer in memory, the leader reads them from the disk. The storage notes the Raft
-//! library's first request in `wanted`, and answers "not yet". The library asks again when the read is complete. Snapshots work
-//! the same way (`group/lending.rs`).
+//! If a follower needs entries that are no longer in memory, the leader reads them from the disk. The Raft library's first
+//! request for them gets the answer "temporarily unavailable", and the field `wanted` records what to read. The library asks
+//! again when the read is complete. The leader reads a snapshot for a follower in the same way (`group/lending.rs`).
 //!
 //! Every Raft log begins with a dummy entry, which has index 1 and term 1.
 

@@ -1,5 +1,5 @@
-//! Repairs replicas whose Raft term is so high that no election can reach it. Runs while the broker is stopped (`ottla log
-//! repair`).
+//! Lowers the stored Raft term of a replica if it is so high that no further election is possible. An operator runs this repair
+//! while the broker is stopped (`ottla log repair`).
 //!
 //! Earlier releases of Ottla stored any Raft term that another program sent them, even one too high for a 31-bit leader epoch. No
 //! leader ever wrote an entry in such a term, so the repair may lower the term and drop its vote. The new term must stay above
@@ -7,7 +7,8 @@
 //! [`TERMS_SKIPPED`] above that entry's term: enough for half a year of failed elections, one each second. See
 //! `core/decisions/2026-12-17-impossible-terms-are-repaired-offline.md`.
 //!
-//! The repair does no I/O itself. The caller reads the requested ranges, and writes one new file with the broker's Raft state.
+//! The code that repairs too high Raft terms does no I/O itself. Its caller performs the file reads that it asks for, and then
+//! writes the repaired Raft state to one new file.
 
 use super::recovery::{RecoveryStep, ReplicasRecovery};
 use super::{RaftSettings, ReplicasConfig};

@@ -7,9 +7,10 @@
 //! | lz4 | frame format | any bytes after the frame |
 //! | zstd | RFC 8878 | several frames |
 //!
-//! Invariants: the decompressed data never exceeds `bytes_max` by more than one read of the decoder. No memory is allocated for a
-//! claimed size, with two exceptions: a snappy block, whose claim is first compared with the best possible ratio, and the window
-//! of a zstd frame, which is at most 2^27 bytes.
+//! Decompression stops at most one read of the decoder after the output exceeds the caller's limit, `bytes_max`. It does not
+//! allocate memory for a size that the compressed data merely claims, with two exceptions:
+//! - a snappy block, if snappy's best compression ratio makes the claimed size possible;
+//! - the window of a zstd frame, up to 2^27 bytes.
 //!
 //! This module handles plain bytes, not batches. It follows the specifications of gzip, snappy, lz4 and zstd, and the xerial
 //! framing that snappy-java writes.

@@ -1,10 +1,10 @@
 //! Kafka v2 record batches: everything a broker must know about the bytes it stores.
 //!
-//! | file | what |
+//! | file | purpose |
 //! |---|---|
-//! | `batch` | the 61-byte header on a byte ruler, patching in place, CRC-32C |
-//! | `walker` | the records of an uncompressed body, as slices |
-//! | `compression` | the four codecs, bounded |
+//! | `batch` | reads the 61-byte batch header, changes its fields in place, and computes the CRC |
+//! | `walker` | reads the records of an uncompressed batch, without copying them |
+//! | `compression` | compresses and decompresses gzip, snappy, lz4 and zstd, with size limits |
 //! | `check` | which batches a producer may send, and the error for all others |
 //! | `rules` | the checks that depend on topic settings |
 //! | `recoding` | recompresses batches for topics that set `compression.type` |

@@ -1,9 +1,9 @@
 //! Recompresses batches for topics that set `compression.type`, before the broker's main loop sees them.
 //!
-//! Compression costs far more than all other topic rules, so the connection's task does it when it has checked a batch
-//! ([`CheckedBatch::recode`]). The broker's state machine tells the network layer which topics set a codec
-//! ([`crate::output::Output::Codecs`]), and the network layer keeps the list ([`Codecs`]). The list may be out of date, so
-//! [`CheckedBatch::apply_topic_rules`] looks at the present setting again.
+//! Recompressing a produced batch is slow, so the client connection's task does it ([`CheckedBatch::recode`]), and the broker's
+//! main loop need not wait. The broker's state machine tells the network layer which topics set `compression.type`
+//! ([`crate::output::Output::Codecs`]). The network layer's list ([`Codecs`]) may be out of date, so the leader checks the
+//! topic's current setting again before it appends ([`CheckedBatch::apply_topic_rules`]).
 
 use super::batch::Codec;
 use super::check::{CheckedBatch, Recoded};

@@ -1,7 +1,8 @@
 //! Rewrites a batch without some of its records, for compaction.
 //!
-//! Consumers see no difference in the records that stay: offsets, timestamps, keys, values, headers, the codec, and the producer's fields. The
-//! batch keeps its base offset and last offset delta, so its record count may be smaller than its range of offsets.
+//! Compaction changes nothing that consumers see in the records that it keeps: offsets, timestamps, keys, values and headers. The
+//! rewritten batch keeps its codec, producer fields, base offset and last offset delta. So it may have fewer records than its
+//! range of offsets suggests.
 //!
 //! A batch with tombstones gets a *delete horizon*, the time after which they may go: attribute bit 6, and the time in the field
 //! of the base timestamp. The timestamp deltas of the records then count from there.

@@ -1,7 +1,8 @@
 //! Validates each record batch of a log, and checks that its offset and leader epoch continue from the previous batch.
 //!
-//! Recovery, `ottla log` and the simulator read files in their own ways and share these checks. The caller decides what a fault
-//! means: an incomplete write that it truncates, or damage that stops the broker.
+//! Startup recovery, `ottla log` and the simulator each read segment files in their own way, and all validate the batches with
+//! this code. The caller decides what an invalid batch means: an incomplete write that it truncates, or damage that stops the
+//! broker.
 //!
 //! A batch's CRC covers neither its base offset nor its leader epoch, so [`Continuity`] checks them. The base offset must be
 //! where the last batch ended (Raft's own entries take no offset), and the epoch must not go back.

@@ -3,8 +3,9 @@
 //! The ACLs, SCRAM users, delegation tokens and quotas depend only on the applied edits and their order. Each of the four has its
 //! own size limit. So users who create many tokens can't keep an operator from adding an ACL.
 //!
-//! Invariant: `Access` keeps four byte counts for its size limits: for ACLs, users, tokens and quotas. Each equals the total size
-//! ([`AccessEdit::bytes`]) of the edits that would rebuild that part ([`Access::edits`]).
+//! Invariant: `Access` counts the bytes of its ACLs, users, tokens and quotas separately, to enforce a size limit on each. Each
+//! count equals the total size ([`AccessEdit::bytes`]) of the edits that would create these entries from nothing
+//! ([`Access::edits`]).
 
 use super::{Acl, Acls, DelegationToken, Logins, QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas};
 use super::{ScramCredential, ScramMechanism};

@@ -1,8 +1,8 @@
 //! [`AuditEvent`]: one line of the audit log. [`AuditQueue`] keeps the events until the server writes them, after each pass of
 //! the broker's main loop.
 //!
-//! A flood of denied requests must neither hide a change nor fill the audit log. So the queue reserves room for changes, and
-//! limits the other events of each user.
+//! A flood of denied requests must neither fill the audit log nor push out the record of a change, such as a new ACL. So the
+//! queue of audit events reserves room for changes, and limits the rate of each user's other events.
 
 use super::{Operation, ResourceType};
 use crate::limits::{AUDIT_DENIALS_MAX, AUDIT_EVENTS_MAX};

@@ -1,10 +1,11 @@
 //! [`Meters`]: measure how much of their quotas clients have used, and how long they must wait.
 //!
-//! Each meter stores one time: until when its clients have used up their quota. As in Kafka, a client that was idle may use the
-//! quota of a whole time window at once. After that, it waits until its average is back at the quota.
+//! A meter measures the use of one quota, and stores only one time: when the quota's rate will have paid off all use so far. As
+//! in Kafka, a client that was idle may use the quota of a whole time window at once. After that, the client waits until its
+//! average rate is back at the quota.
 //!
-//! Invariant: the broker measures at most [`QUOTA_METERS_MAX`] quotas of users and client ids separately. All further clients
-//! share one meter for each kind of quota.
+//! The broker tracks quota use separately for each user or client id, with at most [`QUOTA_METERS_MAX`] counters (*meters*) to
+//! bound its memory. All further clients share one meter for each kind of quota.
 
 use super::QuotaKind;
 use crate::limits::QUOTA_METERS_MAX;

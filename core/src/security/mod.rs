@@ -1,7 +1,8 @@
 //! Clients' identities, their credentials, ACLs and quotas, as plain values and pure functions.
 //!
-//! This module knows neither requests nor sockets. The controller replicates its values (`controller/state/access.rs`), a
-//! connection authenticates with them, and the request handlers ask them what a client may do (`api/gate.rs`).
+//! The security module knows neither requests nor sockets. The controller replicates the ACLs, credentials and quotas
+//! (`controller/state/access.rs`). Connections authenticate clients with the credentials, and request handlers authorize them
+//! with the ACLs (`api/gate.rs`).
 
 mod access;
 mod acl;

@@ -1,15 +1,17 @@
 //! [`Requester`]: a client as the authorizer sees it. It decides whether that client may do an operation.
 //!
-//! The first of these rules that applies decides:
-//! 1. A super user may do everything.
-//! 2. An ACL denies the operation.
-//! 3. An ACL allows it. READ, WRITE, DELETE and ALTER also allow DESCRIBE, and ALTER_CONFIGS also allows DESCRIBE_CONFIGS.
-//! 4. The resource has no ACL at all, for any principal: `allow.everyone.if.no.acl.found` decides.
-//! 5. The operation is denied.
+//! The authorizer decides on an operation by the first of these rules that applies:
+//! 1. If the client is a super user, the operation is allowed.
+//! 2. If an ACL denies the operation, it is denied.
+//! 3. If an ACL allows the operation, it is allowed. READ, WRITE, DELETE and ALTER also allow DESCRIBE, and ALTER_CONFIGS also
+//!    allows DESCRIBE_CONFIGS.
+//! 4. If the resource has no ACL at all, for any principal, `allow.everyone.if.no.acl.found` decides.
+//! 5. Otherwise the operation is denied.
 //!
-//! An ACL applies if it names the client's user, `User:*`, one of its OAuth groups, or one of its *roles*. The ACLs of the
-//! principal `Role:NAME` are that role's rules. A user or group has the role if an ACL allows it ALL on the resource of type USER
-//! with the literal name `Role:NAME`, and none denies that. So Kafka's own tools can manage roles. Roles have no roles.
+//! An ACL applies to a client if it names the client's user, `User:*`, one of its OAuth groups, or one of its *roles*. A role is
+//! a principal `Role:NAME` with ACLs of its own. To give a user or group the role, allow it the operation ALL on the USER
+//! resource with the literal name `Role:NAME`. An ACL that denies this takes the role away. Roles are thus plain ACLs, which
+//! Kafka's own tools can manage. A role can't include another role.
 //!
 //! Source: the behaviour of Kafka's `StandardAuthorizer`; KIP-679 for [`Requester::decide_any_topic`].
 

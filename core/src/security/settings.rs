@@ -1,4 +1,5 @@
-//! [`SecuritySettings`]: the settings of authorization that are not in Kafka's table of broker settings.
+//! [`SecuritySettings`]: a broker's settings for authorization (such as `super.users`) and the audit log, and the SCRAM users of
+//! a new cluster.
 
 use super::{ScramCredential, ScramMechanism};
 

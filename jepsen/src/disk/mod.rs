@@ -1,6 +1,7 @@
 //! A broker's volume: a real ext4 on a [`device`] that can be slow, hang, fail, fill up and lose power.
 //!
-//! A volume does not know the broker that uses it. The caller must end the broker's process before it mounts the volume again.
+//! A volume (the file system of one broker under test) does not control that broker's process. The caller must end the process
+//! before it remounts the volume, for example after a power loss.
 
 pub mod device;
 

@@ -1,11 +1,11 @@
 //! [`Partitions`]: reports changes of partition leaders and replicas as events for the log and the console. An election's event
 //! says how long the partition had no leader, and why.
 //!
-//! Each broker reports a leader election as it saw it, and the console keeps the report of the new leader. A partition counts as
-//! leaderless from the moment when the connection to the old leader broke. If the old leader fell silent instead, the time counts
-//! from its last message.
+//! Each broker with a replica reports a leader election, and the web console shows only the new leader's report. The report says
+//! how long the partition had no leader, counted from when the connection to the old leader broke. If the old leader fell silent
+//! instead, the time counts from its last message.
 //!
-//! Invariant: this file tracks only partitions that have a replica on this broker.
+//! A broker reports changes of leaders and replicas only for partitions of which it has a replica.
 
 use super::rows::{Rows, Sort};
 use crate::event::Event;

@@ -1,9 +1,8 @@
-//! [`Rows`]: writes events to the log, and keeps the events for the console's timeline until the main loop takes them. If too
-//! many come at once, it only counts them.
+//! [`Rows`]: writes events, such as leader changes, to the broker's log output. It also keeps them for the web console's timeline
+//! until the main loop takes them. Above a rate limit, the timeline gets only the number of further events.
 //!
-//! Each kind of event ([`Sort`]) has its own rate limit, so that ten thousand elections can't hide that a client deleted a topic.
-//!
-//! Invariant: in one second, the timeline gets at most [`EVENT_ROWS_MAX`] events of one kind.
+//! The web console's timeline of events gets at most [`EVENT_ROWS_MAX`] events per second from each category ([`Sort`]), such as
+//! elections. Each category has its own limit, so that ten thousand elections can't hide that a client deleted a topic.
 
 use crate::event::{Event, Field, Place};
 use crate::event_line::Recorded;

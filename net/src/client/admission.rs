@@ -1,4 +1,5 @@
-//! Makes clients wait: new connections above a quota, connections that the broker throttles, and logins that have failed.
+//! Delays clients in three cases: a new connection exceeds a connection rate quota, the broker throttles a connection, or a login
+//! has failed.
 
 use super::{ACCEPT_PAUSE_MS, Client, Clients};
 use crate::arrivals::Arrival;

@@ -1,10 +1,10 @@
 //! [`Census`]: counts the client connections of all threads against the broker's bounds.
 //!
-//! All network threads share these counts behind one lock. A thread takes it when a connection opens, sends its first request, or
-//! closes. Other requests need the lock only if `queued.max.request.bytes` is set.
+//! All network threads share the counts of client connections and queued request bytes, behind one lock. A thread takes it when a
+//! connection opens, sends its first request, or closes. Other requests need the lock only if `queued.max.request.bytes` is set.
 //!
-//! A closed connection still counts until the broker's main loop has taken its `Input::Closed`, because its requests may still
-//! wait in the loop's queue.
+//! A closed connection counts against the broker's connection limits until the main loop has processed the close
+//! (`Input::Closed`). Until then, the connection's requests may still wait in the loop's queue.
 
 use crate::client_limits::ClientLimits;
 use crate::limits::{CLOSED_BYTES_MAX, CONNECTIONS_MAX};

@@ -1,8 +1,8 @@
 //! [`Shards`]: carries the responses and other outputs of the broker's main loop to the threads that serve client connections.
 //!
 //! A *shard* is the set of client connections ([`Clients`]) of one thread. Shard 0 runs on the thread of the broker's main loop,
-//! which calls it directly. Each other shard gets the [`Order`]s of one pass of that loop as one batch, in their order. The queue
-//! of a shard needs no limit of its own, because each connection limits its open requests.
+//! which calls it directly. The loop sends each other shard one batch of commands ([`Order`]s) per pass, such as responses to
+//! write. A shard's queue of commands needs no limit of its own, because each connection limits its requests in flight.
 
 use super::census::Census;
 use super::{Clients, EVICTED};

@@ -1,5 +1,5 @@
-//! Serves a connection that another broker opens for a user of its console. That broker has already authenticated the user
-//! (`peer/gateway.rs`).
+//! Serves Kafka requests that another broker sends on behalf of a user of its web console. The other broker has already
+//! authenticated that user (`peer/gateway.rs`).
 
 use super::reader::read;
 use super::{Clients, write};

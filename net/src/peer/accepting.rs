@@ -1,7 +1,7 @@
 //! Accepts connections from other brokers, and passes their messages to the main loop.
 //!
-//! Kafka's Admin client may connect to the port between the brokers, too (KIP-919). It can't prove the cluster's secret, so it
-//! must run on a broker's machine.
+//! Kafka's Admin client may connect to the port between the brokers, too (KIP-919). That client can't authenticate with the
+//! cluster's secret, so the broker accepts it only from the IP address of a broker.
 
 use super::gateway::Entrance;
 use super::{Link, Peers, Process, silence, within};

@@ -6,8 +6,8 @@
 //! as for an ordinary client, or the console's queries (*questions*), one at a time. A broker keeps at most [`QUESTIONERS_MAX`]
 //! connections for queries, and closes the oldest to make room.
 //!
-//! This file knows neither HTTP nor the content of the console's queries. A broker without a gateway, as in the simulator,
-//! refuses gateway connections.
+//! The gateway only carries the web console's queries between brokers: it knows neither their content nor HTTP. A broker that
+//! runs without a gateway, as in the simulator, refuses connections from the consoles of other brokers.
 
 use super::{Peers, Standing, within};
 use crate::client::Clients;

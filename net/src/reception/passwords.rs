@@ -2,8 +2,8 @@
 //! users.
 //!
 //! The console checks a password by playing the client's side of a SASL login against a [`Session`]. So logins to the console and
-//! to the Kafka listeners share their code, their metrics and their audit log. The check runs every mechanism for every name, so
-//! its duration does not reveal whether a user exists.
+//! to the Kafka listeners share their code, their metrics and their audit log. The console tries every SASL mechanism with
+//! passwords, even for an unknown user. So the time that a login takes does not reveal whether the user exists.
 
 use super::{Reception, locked};
 use crate::secret::{Purpose, Secret};

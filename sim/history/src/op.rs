@@ -4,8 +4,8 @@
 //! and one for its result, all in the order of real time. A call without a result counts as [`Type::Info`]: its outcome is
 //! unknown.
 //!
-//! Source: `jepsen.tests.kafka`. The items of this file that are marked "ours" are Ottla's additions, with names that Jepsen's
-//! checker ignores.
+//! The recorded operations follow the format of Jepsen's Kafka workload (`jepsen.tests.kafka`). The mark "(ours)" in this file
+//! means that Ottla added an operation or field, under a name that Jepsen's checker ignores.
 
 /// A partition. A topic that is deleted and created again gets other keys.
 pub type Key = u64;

@@ -1,6 +1,6 @@
 //! One typed value, such as a broker or a duration, in a line of a plan (the text file that describes a test run). The code that
-//! reads, writes, checks or minimizes plans reaches all values through this type. So that code knows no kind of fault or
-//! operation.
+//! reads, writes, checks or minimizes plans reaches all values through this type. A new kind of fault or operation therefore
+//! needs no change in that code.
 //!
 //! In memory, a value names a broker by its position in the cluster, counted from 0. In text, it names the broker's id: the
 //! position plus the id of the first broker.

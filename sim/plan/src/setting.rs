@@ -1,9 +1,9 @@
 //! The `set` lines of a plan (the text file that describes a test run), such as the number of brokers. A new setting needs one
 //! more row in this file's table.
 //!
-//! No default of a test setting causes faults: a plan (the description of a test run) without `set` lines has no random faults. A
-//! default never changes, because older plans rely on it. This module does not know which program obeys a setting; a test with
-//! real brokers uses only `brokers` and `first_broker_id`.
+//! A plan (the description of a test run) without `set` lines uses the default of each setting, and has no random faults. A
+//! default never changes, because older plans rely on it. The simulator uses these settings; a test with real brokers uses only
+//! `brokers` and `first_broker_id`.
 
 use crate::field::{number, word};
 use crate::time::{self, SECOND};

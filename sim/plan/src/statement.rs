@@ -10,9 +10,9 @@
 //! }
 //! ```
 //!
-//! Each row of the macro's table has an enum variant, its keyword in a plan file, and a sentence for people. Each value in the
-//! row has a Rust name and type, a kind of [`Field`], a key in the file, and maybe a default. A written line leaves out the
-//! values that have their default.
+//! Each row of the macro's table defines one kind of line in a plan (the text file that describes a test run). The row has an
+//! enum variant, the line's keyword, and a readable description. Each argument has a Rust name and type, a kind of [`Field`], its
+//! key in the file, and maybe a default. The writer of plan files leaves out arguments that equal their default.
 
 use crate::arguments::Arguments;
 use crate::field::Field;

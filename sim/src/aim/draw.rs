@@ -1,9 +1,9 @@
 //! Chooses a seed's *aimed* faults, which hit a broker exactly between two of its steps, such as an fsync and a vote. Together,
 //! 1,000 seeds should hit every pair of steps with a pause, a network cut and a crash.
 //!
-//! The simulator can schedule a fault for the moment between two consecutive actions of a broker (a *pair*), such as an fsync and
-//! a vote. Every seed schedules faults for all rare pairs, although few of these occur in its run. The more frequent a pair is,
-//! the fewer seeds schedule a fault for it. The seed's number alone decides which frequent pairs it gets.
+//! The simulator can schedule a fault between two consecutive actions of a broker (a *pair*), such as an fsync and a vote. A run
+//! seldom reaches a rare pair, so every seed schedules faults for all rare pairs. The more frequent a pair is, the fewer seeds
+//! schedule a fault for it. The seed alone decides which of the frequent pairs get a fault in its run.
 //!
 //! The simulator injects some faults exactly between two actions of a broker, such as an fsync and a vote. `pairs.txt` says how
 //! often each pair of actions occurs, so that more seeds try the rare pairs. Saved tests do not depend on that file. When the

@@ -1,9 +1,9 @@
 //! Creates a replica on this broker: records it in the local file of Raft state (the *meta log*), creates its folder, and
 //! initializes Raft.
 //!
-//! The Raft group of a new partition begins in the term [`Term::BIRTH`], in which no replica has voted. Its first leader has the
-//! next term. The group of a recreated topic may begin in a higher term, because clients still remember the leader epochs of the
-//! deleted topic.
+//! The Raft group of a new partition begins in the term [`Term::BIRTH`], in which no replica has voted. The first election raises
+//! the term by one. The group of a recreated topic may begin in a higher term, because clients still remember the leader epochs
+//! of the deleted topic.
 
 use super::Replicas;
 use crate::disk::DiskAction;

@@ -1,5 +1,5 @@
-//! A follower copies a snapshot while logs, leaders and disks change. The test plays the peers and decides when the disk
-//! completes an operation.
+//! Tests a follower that copies a snapshot from its leader while other things happen, such as appends or retention. Each test
+//! plays the other replicas, and decides when the disk completes an operation.
 
 use super::cluster::GROUP;
 use super::sending::{Alone, NOW, OTHER, PEER, answer, message, vote};

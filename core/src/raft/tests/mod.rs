@@ -1,5 +1,6 @@
-//! Tests of the replication engine. `cluster` runs several engines on disks in memory and a queue of messages, from one seed, and
-//! crashes them between any two steps. `sending` tests a single replica whose peers are played by the test.
+//! Tests the Raft replication of a broker's logs. `cluster` runs several brokers' replication code with disks and a network in
+//! memory, and crashes brokers at moments that a seed chooses. `sending` tests a single replica, and plays the other replicas
+//! itself.
 mod bounds;
 mod cluster;
 mod copying;

@@ -1,5 +1,5 @@
-//! Tests that the messages of a replica are still true when they leave, and stay within their limits. Also tests when a replica
-//! runs for leader.
+//! Tests the Raft messages that a replica sends. For example, it must drop a waiting append request whose entries it has since
+//! replaced, and must obey the size limit. Also tests when a replica starts an election.
 //!
 //! Each test runs one replica. It plays the other two replicas, and decides when the disk completes an operation.
 

@@ -1,4 +1,5 @@
-//! [`BearerValidator`]: the messages of OAUTHBEARER. The server's OAuth code decides whether a token is valid.
+//! Parses the messages of an OAUTHBEARER login. The server's OAuth code implements [`BearerValidator`], which decides whether the
+//! client's token is valid.
 //!
 //! ```text
 //! | n, | a=authorization id, or nothing | , | 0x01 | auth=Bearer TOKEN | 0x01 | name=value 0x01, any number | 0x01 |
@@ -6,7 +7,8 @@
 //!
 //! The broker answers a bad token with an error in JSON. The client confirms that with the byte 0x01, and only then the login fails.
 //!
-//! Source: RFC 7628; Kafka `OAuthBearerSaslServer`. As with Kafka's own validator, extensions have no effect.
+//! Source: RFC 7628; Kafka `OAuthBearerSaslServer`. The broker ignores the SASL extensions (`name=value` pairs) that a client
+//! sends with its token, as Kafka's own validator does.
 
 use super::exchange::{Denial, Turn, loggable};
 use super::scram_text::{extension, split_header};

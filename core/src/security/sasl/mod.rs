@@ -1,7 +1,8 @@
 //! SASL logins as pure state machines: PLAIN, SCRAM with users or delegation tokens, and OAUTHBEARER.
 //!
-//! Each connection of a SASL listener runs a [`Session`] on its own thread, so the broker's state machine never sees a login. The
-//! time, secret randomness and the credentials ([`Keyring`]) are arguments. The listener's settings are a [`Policy`].
+//! Each connection of a SASL listener runs its login ([`Session`]) on the thread that serves it, so the broker's state machine
+//! never sees a login. The caller passes in the current time, secret random bytes, the credentials ([`Keyring`]) and the
+//! listener's SASL settings ([`Policy`]).
 //!
 //! Reading order: `session`, `exchange`, then one of `plain`, `scram_server` and `bearer`.
 

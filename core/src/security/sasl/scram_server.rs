@@ -10,8 +10,9 @@
 //! An unknown user gets an invented salt and iteration count. The login then fails at the client's proof, as it does with a wrong
 //! password.
 //!
-//! Source: RFC 5802; KIP-48 for `tokenauth`. librdkafka before 2.6.1 writes CLIENT_NONCE before NONCE in its last message. Kafka 4 refuses
-//! that, and Kafka 3.9 accepts any prefix. Ottla accepts this one prefix: the proof still covers the broker's random text.
+//! Source: RFC 5802; KIP-48 for `tokenauth`. In its last SCRAM message, a client must repeat the nonce that the broker sent.
+//! librdkafka before 2.6.1 wrongly puts its own nonce in front of that. Kafka 4 refuses such a message, and Kafka 3.9 accepts any
+//! prefix. Ottla accepts only this one prefix, which is safe: the client's proof still covers the broker's nonce.
 
 use super::Keyring;
 use super::exchange::{OTHER_USER, Turn, loggable};

@@ -1,4 +1,5 @@
-//! The syntax that the messages of SCRAM share: attributes, names and base64. OAUTHBEARER has the same first part.
+//! Parses and writes the parts of SCRAM messages: attributes, escaped user names and base64. OAUTHBEARER uses this code too,
+//! because its first message begins with the same header as SCRAM's.
 //!
 //! Source: RFC 5802, section 7.
 

@@ -4,11 +4,12 @@
 //! ApiVersions, optional ─► SaslHandshake ─► messages of the mechanism ─► logged in ─► SaslHandshake again (KIP-368)
 //! ```
 //!
-//! After version 1 of SaslHandshake, the client sends each SASL message in a SaslAuthenticate request. After version 0, it sends
-//! the messages without a Kafka header.
-//! - Before the first login, only ApiVersions passes, at most [`SASL_API_VERSIONS_MAX`] times. The session decodes no other body.
-//! - No request passes during a later login, after a failure, or after the session has expired.
-//! - A later login has the mechanism and the principal of the first one.
+//! With SaslHandshake version 1, the client sends each SASL message in a SaslAuthenticate request. With version 0, it sends the
+//! messages without a Kafka header.
+//! - Before the first login, the broker serves only ApiVersions, at most [`SASL_API_VERSIONS_MAX`] times. Apart from the SASL
+//!   requests, it decodes no other request body.
+//! - The broker serves no request during a re-authentication, after a failed login, or after the session has expired.
+//! - A re-authentication must use the mechanism and the principal of the first login.
 //!
 //! Source: KIP-43, KIP-152, KIP-368; Kafka `SaslServerAuthenticator`. Kafka answers any request in the middle of a login with
 //! ILLEGAL_SASL_STATE before it closes. Ottla does so only for SaslHandshake and ApiVersions.

@@ -1,9 +1,9 @@
 //! Indexes a history (the recorded calls and results of Kafka clients). Pairs each call with its result, and rebuilds the log of
 //! each partition from acknowledgements and polls.
 //!
-//! The indexed calls, records and partition logs refer to each other by their positions in lists. A rebuilt log has the offsets
-//! of all polls, whatever their outcome, and those of committed sends. It has gaps, because transaction markers and aborted
-//! records take offsets, too.
+//! The checker rebuilds each partition's log from the offsets that clients saw: in committed sends, and in polls, even those of
+//! failed operations. A rebuilt log has gaps, because transaction markers and aborted records take offsets, too. In the checker's
+//! index, calls, records and logs refer to each other by their positions in lists.
 
 use crate::op::{Action, History, Key, Offset, Op, Process, Step, Type, Value};
 use crate::verdict::{Anomaly, Verdict};

@@ -1,4 +1,5 @@
-//! A directed graph whose edges have kinds. It finds strongly connected components and shortest paths along some of the kinds.
+//! A directed graph for finding dependency cycles between client operations. Each edge has a kind of dependency, such as write or
+//! read. The searches for strongly connected components and shortest paths follow only the kinds that the caller chooses.
 //!
 //! The graph searches use no recursion, so a path of a million nodes can't overflow the stack. Source: Tarjan, "Depth-first
 //! search and linear graph algorithms" (1972).

@@ -5,7 +5,8 @@
 //! - If a test subscribes to topics, Jepsen lets all its consumers skip or repeat offsets (`poll-skip`, `nonmonotonic-poll`).
 //!   Ottla allows that only for the consumers that have subscribed.
 //! - Operations may depend on each other in a cycle of writes and reads (`G1c`). Jepsen allows all such cycles if it infers the
-//!   order of writes from offsets. Ottla allows only the cycles that would not exist without that order.
+//!   order of writes from offsets. Ottla allows only cycles that include a dependency between two writes, because Kafka does not
+//!   isolate writes.
 //! - Ottla reports a read of an aborted record (`G1a`) even if the reader's own transaction failed. A `read_committed` poll must
 //!   never return aborted records.
 

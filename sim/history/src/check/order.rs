@@ -1,8 +1,9 @@
 //! Checks the order of the offsets in polls and sends: within one operation, between the operations of one client, and in real
 //! time.
 //!
-//! The checker reports that a consumer skipped offsets only if it knows of a record in the gap. After an operation that did not
-//! succeed, a consumer must continue where its last successful operation ended, as in Jepsen's checker.
+//! The checker reports that a consumer skipped offsets only if a known record lies in the gap, because offsets need not be
+//! consecutive. Polls in an operation that did not succeed, such as an aborted transaction, don't advance the consumer's expected
+//! position. Jepsen's checker has the same rule.
 
 use super::facts::{Call, Facts};
 use crate::op::{Action, Key, Offset, Type};

@@ -1,4 +1,5 @@
-//! A correct Kafka in memory: logs, transactions with their markers, and the offsets of two groups. It never fails.
+//! A model of Kafka in memory, with logs, transactions and their markers, and the committed offsets of two consumer groups. The
+//! model has no faults, so its clients get correct results, with which tests exercise the anomaly checker.
 
 use crate::op::{Key, Offset, Value};
 use std::collections::BTreeMap;
