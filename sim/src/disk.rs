@@ -4,8 +4,8 @@
 //! `file`). Appends to one file complete in order, all other operations at their own time. A power cut keeps, loses or tears each
 //! unsynced write (in sectors of 512 bytes), independently of the writes beside it, so a later write may survive an earlier one.
 //! Files and folders may vanish if nothing synced their names. `kill -9` loses only what had not reached the page cache. Before a
-//! broker starts, the host fsyncs all files, as the real one does; this does not save bytes after a failed fsync. After a failed
-//! sync of a name or a length, the file system stops until the next mount.
+//! broker starts, the simulator fsyncs all its files, as a real broker does at startup. That does not rescue bytes whose earlier
+//! fsync failed. If the fsync of a folder or of a file's length fails, the file system stops until the next mount.
 //!
 //! The simulated disk does not interpret the bytes. Source: POSIX, and the fault list of ALICE (Pillai et al., OSDI 2014).
 

@@ -1,8 +1,9 @@
 //! Tracks the lives of each topic name. When a client deletes a topic and creates it again, a new life begins: another topic,
 //! with another id and no old records.
 //!
-//! Clients learn the topic ids from Metadata responses. Invariants: at most one topic of a name exists and is not being deleted.
-//! A name gets a new topic only after a client has asked to delete the previous one. Otherwise the check `lost-topic` fails.
+//! Simulated clients learn topic ids from Metadata responses. At most one topic with a given name may exist, not counting topics
+//! that are being deleted. A name may get a new topic id only after a client has asked to delete the previous topic. Otherwise
+//! the simulation fails with `lost-topic`.
 //!
 //! The behaviour follows KIP-516.
 

@@ -1,10 +1,10 @@
 //! Simulates the network: it delays, loses and duplicates messages, and cuts links. The delay or loss of a message depends only
 //! on the seed, the link, and the message's number on that link.
 //!
-//! Like the real network layer, the simulated network keeps the order of control messages between two brokers, and that of data
-//! messages, though it may lose some. Replays are the exception: a message arrives a second time much later. The real network
-//! layer never does that, but raft must survive it. Control messages and data messages may overtake each other. Links to clients
-//! are cut separately from links between brokers. For a while, a single link may lose more frames than others or have little
+//! Brokers have one connection for control messages, such as votes, and one for data. The simulated network may lose messages,
+//! but keeps the order within each connection; the two connections may overtake each other. As an exception, it may deliver a
+//! message a second time much later. The real network layer never does that, but Raft must survive it. The simulator cuts links
+//! to clients separately from links between brokers. For a while, a single link may lose more messages than others or have little
 //! bandwidth.
 
 mod narrow;

@@ -1,4 +1,5 @@
-//! Turns a panic of a broker into a value: a failed assertion in a simulated broker is a finding, and the simulator goes on.
+//! Catches a panic of a simulated broker and returns it as an error. The simulator can then report the failed assertion and go on
+//! with other runs.
 //!
 //! The panic hook is set once. It is silent only for a thread inside [`catch`]; other panics print as usual.
 

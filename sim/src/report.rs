@@ -1,4 +1,5 @@
-//! The result of a run: a verdict, a hash, and how often each interesting event happened.
+//! The result of a simulation: whether it passed, a hash of all its events, and counts of notable events such as crashes and
+//! elections.
 
 use std::fmt;
 

@@ -1,9 +1,11 @@
 //! A simulated cluster without random faults. The stories in `tests/scenarios` use it and inject each fault themselves.
 //!
-//! Faults happen only when the test injects them. All checks run throughout. The same calls give the same run, byte for byte.
+//! In this simulated cluster, a fault happens only when the test injects it. The simulator checks its invariants throughout the
+//! test, as in a random simulation. The same method calls always give the same run, byte for byte.
 //!
 //! # Panics
-//! Every method panics with the report of the failure as soon as a check finds a broken promise.
+//! Every method of the simulated cluster panics with a failure report as soon as a broker violates one of the simulator's
+//! invariants.
 
 use crate::check::promises::Note;
 use crate::cluster::{Cluster, Happening, contiguous};

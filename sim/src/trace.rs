@@ -1,7 +1,9 @@
-//! The transcript of a run: a rolling 64-bit hash over all inputs and outputs, and text on demand.
+//! Computes a 64-bit hash over all inputs and outputs of the brokers in a simulation. On request, it also prints the events as
+//! text.
 //!
-//! Two runs of one seed must end with the same hash. The hash covers each event's number, time, broker, input and outputs, with
-//! all their bytes. It is not cryptographic, and may change with this file.
+//! The simulator hashes all events of a run to check that it is deterministic: two runs of one seed must end with the same hash.
+//! The hash covers each event's number, time, broker, input and outputs, with all their bytes. It is not cryptographic, and its
+//! values may differ between versions of the simulator.
 
 use crate::files::say;
 use crate::look::Recorder;

@@ -10,8 +10,8 @@
 //! The producer reads the offset when it starts, as a consume-transform-produce application does.
 //!
 //! With version 1 of the transaction protocol, consecutive transactions share a producer epoch, so a late request may affect the
-//! next transaction. The simulated producer therefore gets a new epoch after each request with an unknown outcome, as Java's does
-//! after failed batches.
+//! next transaction. The simulated producer therefore gets a new epoch after each request with an unknown outcome, as Kafka's
+//! Java producer does after a failed batch.
 //!
 //! The simulated producer does no I/O, like [`crate::client::Client`]. Source: KIP-98, KIP-890; Java's `TransactionManager`.
 

@@ -1,4 +1,5 @@
-//! A broker's own view of its logs, reduced to the fields that the checks compare.
+//! Reads the state that a simulated broker holds for each of its logs, such as Raft term, commit index and high watermark. The
+//! simulator's checks compare this state with the disks and with other brokers.
 
 use ottla_core::Broker;
 use ottla_core::ids::{Index, LogId, Offset, Term};

@@ -1,4 +1,5 @@
-//! The topics of a run, as its clients and checks need to know them.
+//! Describes each topic of a simulation for the simulated clients and the checks: its partitions, replicas and settings, and
+//! whether it may lose records or be deleted.
 
 use crate::batch;
 use bytes::Bytes;

@@ -1,7 +1,8 @@
 //! Tests the guarantees for operators when replicas die or move. The random simulations check only safety. These tests also check
 //! how long things take, and what brokers answer.
 //!
-//! In these tests, broker 0 is the only controller, and has no replica of the topic.
+//! These tests kill and move the replicas of one topic. Broker 0 is the only controller and has no replica of that topic, so the
+//! controller stays available.
 
 mod folders;
 

@@ -1,5 +1,5 @@
-//! Tests that simulated clients perform the operations of a plan (the description of a test run), and that no operation needs
-//! another one.
+//! Tests that simulated clients perform the operations of a plan (the description of a test run). A run must still pass when
+//! random operations are removed, because `sim shrink` removes them to minimize a failure.
 
 use ottla_core::random::keyed_below;
 use ottla_plan::{OperationKind, Plan, Statement};

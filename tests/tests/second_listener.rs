@@ -1,5 +1,5 @@
-//! Tests that a client that connects to the second listener gets only the addresses of the second listener. It can't reach any
-//! other.
+//! Tests that a broker with two listeners advertises only the second listener's addresses to a client that connects there. Such a
+//! client may be unable to reach the addresses of the first listener.
 
 use ottla_core::api::ClientRequest;
 use ottla_core::ids::{BrokerId, ListenerId};

@@ -1,4 +1,5 @@
-//! Protects `.cargo/config.toml`: without `--cfg madsim`, the simulator's async tests would compile to nothing and pass.
+//! Fails if the compiler flag `--cfg madsim` from `.cargo/config.toml` is missing. Without that flag, the simulator's async tests
+//! would be left out of the build, and the test run would still pass.
 
 /// `RUSTFLAGS` in the environment replaces the flags of the configuration file instead of adding to them.
 #[test]

@@ -1,6 +1,6 @@
 //! Checks the leaders, commit indexes and high watermarks that a simulated broker reports after each pass of its main loop. They
-//! must agree with the disks, with the reports of other brokers, and with the broker's own earlier reports. The module `watch`
-//! lists these invariants as I1, I3 to I5, I7, I8 and I14.
+//! must agree with the disks, with the reports of other brokers, and with the broker's own earlier reports. A failure names the
+//! violated invariant by its number (I1, I3 to I5, I7, I8 or I14); the modules `watch` and `promises` explain the numbers.
 
 use super::breach::{Breach, breach};
 use super::elections::Candidacy;

@@ -3,8 +3,8 @@
 //! A consumer that reads everything gets the newest acknowledged value of each key, at its offset. Older ones may be missing. A
 //! newest value that is a tombstone may be missing only if tombstones expire during the run (`delete.retention.ms`).
 //!
-//! In the partitions of transactional producers, each record has a key of its own. So compaction may remove only the records of
-//! aborted transactions. The module `atomicity` checks that.
+//! Simulated transactional producers never use a key twice. So in their partitions, compaction may remove only the records of
+//! aborted transactions. The module `atomicity` checks that all committed records remain.
 //!
 //! Source: Kafka's documentation of log compaction; KAFKA-4529 for tombstones that go too early.
 

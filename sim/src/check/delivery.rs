@@ -1,8 +1,9 @@
 //! Checks at-least-once delivery: every record of a partition reaches some member of the group, over all rebalances and all
 //! coordinators.
 //!
-//! A member begins at the committed offset. So that offset must not be beyond the records that members got before, or the group
-//! would never see the ones in between. At the end of a run, the last member of a group reads everything that is left.
+//! A group member starts to read a partition at the group's committed offset. If that offset is beyond the records that the group
+//! has read, the group skips records, and the simulation fails. At the end of a run, one member of each group reads all remaining
+//! records.
 //!
 //! To find records that a group skipped, the simulator keeps the ranges of offsets that its members have read. Invariant: no two
 //! ranges of a partition touch, because such ranges are merged.

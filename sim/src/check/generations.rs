@@ -2,9 +2,9 @@
 //! cooperative rebalance.
 //!
 //! The group coordinator writes each generation to `__consumer_offsets`, with its members and their assignments. At the end of a
-//! run, the simulator compares these committed records with the partitions that each member kept when it joined, and was then
-//! assigned. A member that keeps a partition is its owner in the next generation, too, until it has got another assignment.
-//! Source: KIP-429; Kafka `ClassicGroup`.
+//! run, the simulator compares these committed records with each member's own view: the partitions that it kept while it
+//! rejoined, and the assignment that it then received. A member that keeps a partition during a rebalance counts as its owner
+//! until the member receives a new assignment. Source: KIP-429; Kafka `ClassicGroup`.
 
 use super::breach::{Breach, breach};
 use crate::wire::groups::{Named, assigned};

@@ -1,8 +1,8 @@
 //! Reads the committed records of `__consumer_offsets` from the disks of the brokers, in their order.
 //!
-//! A coordinator's state must follow from these records. So the check I14 compares the state of a running coordinator with that
-//! of one that replays the log. At the end of a simulation, other checks use the records to verify each generation (I12) and each
-//! committed offset (I13).
+//! A group coordinator's state must follow from the committed records of `__consumer_offsets`. So the simulator replays these
+//! records, and compares the result with the running coordinator (invariant I14). At the end of a simulation, it also uses the
+//! records to verify each group generation (I12) and each committed offset (I13).
 
 use super::breach::{Breach, breach};
 use super::commits::{Commits, Logged};

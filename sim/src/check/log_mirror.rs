@@ -1,15 +1,17 @@
 //! Parses the logs of one broker from its simulated disk, so that the checks need not trust the broker.
 //!
-//! A segment is a sequence of plain Kafka v2 batches. Batch k of a file has the raft index `base_index + k`, and its term is the
-//! leader epoch plus 2. The checks keep their own view of each log (the *mirror*). The mirror parses only the header of each
-//! batch, when the batch reaches the page cache:
+//! The simulator keeps its own copy of the batch headers of each log (the *mirror*). A segment is a sequence of plain Kafka v2
+//! batches. Batch k of a segment has the Raft index `base_index + k`, and its Raft term is its leader epoch plus 2. When a batch
+//! reaches the page cache, the simulator parses these fields of its header:
 //!
 //! ```text
 //! 0             8        12        16    17    21     23              27 ..
 //! base offset   length   epoch     magic crc   attr   last offset delta
 //! i64           i32      i32       i8    u32   i16    i32
 //! ```
-//! The mirror knows neither Raft nor other brokers. Invariant: the batches of a segment lie back to back from position 0.
+//!
+//! This module only parses one broker's files; it checks no rule of Raft. Invariant: the batches of a segment follow each other
+//! without gaps from position 0.
 
 use super::sequences::Produced;
 use crate::batch::crc32c;

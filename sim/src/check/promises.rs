@@ -1,8 +1,7 @@
-//! Checks that a broker sends a vote or an acknowledgement only after the state behind it is on disk. I6 covers frames to peers,
-//! and I7 covers replies to clients.
-//!
-//! - I6: a broker sends nothing that depends on unsynced state: no vote, no acknowledgement, no new term.
-//! - I7: when an acks=all reply leaves, a quorum of disks holds the record durably.
+//! Checks that a broker sends a vote or an acknowledgement only after it has fsynced the state that the message reports. A
+//! failure names one of two numbered invariants:
+//! - I6: a broker sends another broker no vote, acknowledgement or new Raft term that depends on unsynced state.
+//! - I7: when a broker answers a produce request with acks=all, a majority of the replicas has the record on disk.
 //!
 //! If a broker sends a vote or an acknowledgement before its fsync, the simulation fails at that moment. The simulator need not
 //! wait for a crash that turns the mistake into lost data.

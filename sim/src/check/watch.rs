@@ -1,22 +1,23 @@
 //! Follows the disks of all brokers and the state that they report, and checks that they agree.
 //!
-//! - I1: a term of a log has one leader.
+//! The simulator checks these numbered invariants, and names the number in a failure:
+//! - I1: a log has at most one leader in each Raft term.
 //! - I2: entries with the same index and term are the same batch with the same predecessor on all brokers.
 //! - I3: a committed entry is in the log of every later leader, and a quorum always keeps it.
 //! - I4: brokers agree on every committed entry, and so on every state that follows from the log.
 //! - I5: a running broker's term and commit index never go back, and no broker forgets a durable term.
-//! - I8: offsets are dense. The high watermark stays within the log, and never goes back while the broker runs.
+//! - I8: offsets have no gaps. The high watermark stays within the log, and never goes back while the broker runs.
 //! - I9: leader epochs never go back along a log.
-//! - I10: sequences of producers are contiguous along the committed log (`sequences`).
-//! - I11: a transaction has one marker (`markers`).
+//! - I10: a producer's sequence numbers have no gaps in the committed log (module `sequences`).
+//! - I11: a transaction has one marker (module `markers`).
 //! - I14: at the same commit index, all brokers know the same producers and the same cluster metadata, no matter whether they
 //!   kept them up to date, rebuilt them at a start or got them in a snapshot.
 //! - I17: a replica that installed a snapshot equals one that replayed the log: in its hash of all entries (I4), its producers
 //!   (I14), its log start (I8) and, at the end, its bytes.
 //!
-//! This file follows the disks. The module `claims` checks the state that a broker reports, and `promises` checks its votes and
-//! acknowledgements (I6, I7). All checks are incremental: they look at an entry when it appears on a broker, and once more when
-//! that broker reports it as committed. Source: Raft paper, figure 3.
+//! This module tracks the log entries on each simulated disk. The module `claims` checks the state that a broker reports, and
+//! `promises` checks that its votes and acknowledgements wait for the disk. To save time, the simulator checks an entry only when
+//! it appears on a broker, and when that broker reports it as committed. Source: Raft paper, figure 3.
 
 use super::breach::{Breach, breach};
 use super::claims::Said;

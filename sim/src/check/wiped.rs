@@ -8,9 +8,9 @@
 //! - I24: for each replica in a lost folder, the broker first reports the loss to the controller. Then it records that the
 //!   replica is empty, and only then creates a new folder for it.
 //!
-//! An entry may have been committed with the acknowledgement of a broker that then lost its disk. So a check that needs a
-//! majority of disks still counts the lost disk, until its broker has caught up. The check that every later leader has the entry
-//! (I3), and the final reads, do not count it.
+//! A committed entry may be on only a minority of the disks after a broker that acknowledged it loses its disk. So when the
+//! simulator checks that a majority has an entry, it counts the lost disk until that broker has caught up. The simulator still
+//! requires that every later leader has the entry (invariant I3), and that consumers read it at the end.
 
 use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;

@@ -1,5 +1,9 @@
-//! The commands of `sim`. Their exit codes: 0 success, 1 wrong options, a bug of the simulator or a deliberate bug that no check
-//! caught, 2 a broken safety promise, 3 no progress, 4 two runs of a seed differ.
+//! The commands of `sim`. Their exit codes are:
+//! - 0: success.
+//! - 1: the options are wrong, the simulator has a bug, or the simulator missed a bug that was put into the brokers on purpose.
+//! - 2: the brokers violated a safety guarantee.
+//! - 3: the cluster made no progress.
+//! - 4: two runs of the same seed differ.
 //!
 //! Each command has a file with its help and its options, and a row in [`COMMANDS`].
 

@@ -1,6 +1,7 @@
 //! How a client handles the answer to its last request, or the loss of it.
 //!
-//! A lost answer leaves the outcome of a Produce unknown: the client may send the same batch again.
+//! If the response to a Produce request is lost, the simulated client does not know whether the broker wrote the batch. It may
+//! then send the batch again.
 
 use super::{Batch, Client, Doing, Shared};
 use crate::check::breach::{Breach, breach, without_request};

@@ -1,9 +1,9 @@
-//! Damages disks, but only where the broker's own records prove that the bytes were durable. A broker that reads such a place
+//! Damages bytes on a simulated disk, but only bytes that the broker has recorded as fsynced. A broker that reads these bytes
 //! must notice the damage.
 //!
 //! The simulator never damages bytes above a log's recovery point, because a broker could not tell that from a write that a crash
-//! interrupted. It also flips bits only after the first 17 bytes of a batch. Those bytes hold the offset, length, leader epoch
-//! and magic byte, which the CRC does not cover.
+//! interrupted. It also never flips a bit in the first 17 bytes of a batch (offset, length, leader epoch and magic byte), because
+//! the CRC does not cover them.
 
 use super::event::Event;
 use super::{Cluster, n64};

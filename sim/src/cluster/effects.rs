@@ -1,4 +1,5 @@
-//! Performs one output of a broker: replies, frames to peers, disk operations and their completions.
+//! Carries out one action that a simulated broker asks for: a response to a client, a message to another broker, or a disk
+//! operation.
 
 use super::event::Event;
 use super::{ANY_LIFE, Cluster, contiguous, n64};

@@ -1,5 +1,5 @@
-//! The simulated disk reports two things: the change that an operation made to a file or folder, and the time at which an
-//! operation reaches the page cache or the disk.
+//! Types with which the simulated disk reports its operations to the simulator: how an operation changed a file or folder, and
+//! when the operation reaches the page cache or the disk.
 
 use ottla_core::disk::FileName;
 use ottla_core::ids::{DiskId, LogId};

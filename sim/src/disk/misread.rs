@@ -1,13 +1,15 @@
 //! Simulates a misdirected read: the disk returns bytes from the wrong place, once. The next read returns the right bytes.
 //!
-//! A misdirected read returns bytes from a wrong place, which the simulator chooses so that the broker can hardly notice:
-//! - a batch with the same offset and leader epoch;
-//! - the same position of another file, if possible one that begins with the same offset or had this name before a rename;
+//! A misdirected read returns bytes from a wrong place, and the simulator prefers places whose bytes look valid to the broker. It
+//! chooses one of these:
+//! - another batch with the same offset and leader epoch;
+//! - the same position of another file, if possible one that has the same base offset or once had the requested file's name;
 //! - the place of the previous read, which also begins with a complete batch;
 //! - any place of the same file.
 //!
-//! A misdirected read is wrong as a whole, or only after some sector or batch. Only running brokers get such reads. At startup,
-//! wrong bytes above the recovery point would look like a write that a crash interrupted (see `damage`).
+//! A misdirected read returns bytes from a wrong place, either from its first byte or from some sector or batch on. The simulator
+//! injects such reads only after a broker has started. During startup, the broker would mistake wrong bytes above the recovery
+//! point for a write that a crash interrupted (see `damage`).
 
 use super::{SimDisk, index, len64};
 use crate::dice::{Draw, Stream, draw};

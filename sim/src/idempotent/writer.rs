@@ -2,7 +2,7 @@
 //! which to send next.
 //!
 //! This file only tracks batches; it does not choose brokers or build requests. Invariant: every batch with an unknown outcome is
-//! among the producer's last five for its partition.
+//! among the producer's last five for its partition, because brokers detect duplicates only among those.
 
 use crate::agenda::Agenda;
 use crate::batch;

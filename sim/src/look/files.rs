@@ -1,4 +1,4 @@
-//! Describes a disk operation, when the broker starts it and when the disk completes it.
+//! Describes a disk operation for the list of a simulation's events: one sentence for its start, and one for its completion.
 
 use super::batches;
 use super::names::{Names, plural};

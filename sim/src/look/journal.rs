@@ -1,9 +1,9 @@
 //! [`Journal`]: the numbered events of one simulation with their causes, the time span of each fault, and every change of a
 //! replica's state.
 //!
-//! The journal (the list of a simulation's events) knows neither brokers nor bytes: `recorder` writes its sentences. Invariants:
-//! events count from 1, their times never go back, and every cause has a lower number than its effect. A failed check is the last
-//! event.
+//! The journal (the list of a simulation's events) only stores the description of each event; the module `recorder` writes these
+//! descriptions. Invariants: events count from 1, their times never go back, and every cause has a lower number than its effect.
+//! If the simulation fails, the failure is the last event.
 
 use super::names::number_of;
 use super::replicas::Replica;

@@ -1,4 +1,4 @@
-//! [`Names`]: the names that people know for brokers, clients and logs.
+//! Turns the simulator's internal numbers of brokers, clients and logs into readable names, such as `broker 2`.
 
 use crate::cast::INSPECTOR;
 use crate::cluster::broker_id;

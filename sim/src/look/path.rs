@@ -1,8 +1,8 @@
 //! [`Path`] follows every record that ever has a given offset of a partition during a simulation, for `cargo sim why`.
 //!
-//! A partition's log, an offset and a Raft term identify one record, because a term has one leader. A produce request has no
-//! offset yet, so a fingerprint of its batch ties the request to the record. This module reads the record's state on disk from
-//! the simulated disks, never from a broker's report.
+//! To follow a record, this module identifies it by partition, offset and Raft term, because two leaders may write different
+//! records at one offset. A produce request has no offset yet, so a hash of its batch ties the request to the record. The
+//! simulated disks, not the brokers, tell whether the record is fsynced.
 
 use super::batches::batches;
 use super::journal::Kind;

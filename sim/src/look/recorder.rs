@@ -8,8 +8,9 @@
 //!   partition or request.
 //! - A lost message names the fault of its network link.
 //!
-//! When a broker's timer fires, the recorder lists an event only if the broker then does something. Such an event has a cause
-//! only if the previous pass of the broker's main loop asked to run again at once.
+//! The recorder lists a broker's timer as an event only if the broker does something when the timer fires. A timer event usually
+//! names no earlier event as its cause. The exception is a timer that the previous pass of the broker's main loop set to fire at
+//! once.
 //!
 //! The recorder of events only reads: a simulation runs the same, and has the same trace hash, with and without it.
 //! `recorder/clients.rs` records the clients' side, and `recorder/rounds.rs` the brokers' side.

@@ -1,7 +1,8 @@
 //! Describes the Kafka requests and responses of a simulation in sentences. The module reads only their bytes, so it knows no
 //! simulated client.
 //!
-//! If this file has no match arm for a Kafka API, the description of a request still names the API.
+//! This module describes the contents of only some Kafka APIs. For a request of any other API, the description just names the
+//! API.
 
 use super::batches::{self, batches};
 use super::names::{Names, offsets, plural};

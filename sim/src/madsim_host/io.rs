@@ -1,7 +1,8 @@
-//! Sockets, tasks and clocks of one node for `ottla_net::Host`, over madsim.
+//! Implements `ottla_net::Host` with madsim, a deterministic async runtime. It gives one broker's real network layer simulated
+//! sockets, tasks and clocks.
 //!
-//! madsim's TCP stream can't close only one direction: it ends when both its writer and its reader are dropped. The broker's
-//! network layer does not need more.
+//! In madsim (a deterministic async runtime), a TCP stream can't be half closed: it ends when both its writer and its reader are
+//! dropped. The broker's network layer does not depend on half-closed streams.
 
 use super::disk::MadDisk;
 use super::world::SharedWorld;

@@ -1,7 +1,8 @@
 //! Assigns the partitions of a classic group to its members, as the simulated group leader.
 //!
-//! Eager members own nothing when they join, so the leader gives out all partitions. Cooperative members still consume theirs. A
-//! partition that has to move gets no owner in this generation: its old owner gives it up first, and then joins again.
+//! In an eager rebalance, members own no partitions when they join, so the group leader assigns all partitions at once. In a
+//! cooperative rebalance, members keep consuming their partitions. A partition that has to move then gets no owner in this
+//! generation: its old owner first gives it up and rejoins.
 //!
 //! Invariant: no partition has two owners, even if one counts the partitions that members still consume in addition to the new
 //! assignment. Source: Kafka `RangeAssignor`, `CooperativeStickyAssignor`; KIP-429, KIP-792.

@@ -1,7 +1,7 @@
 //! The classic protocol from the member's side: it joins, the leader of the group shares the partitions, and each member syncs.
 //!
-//! An eager member gives up its partitions before it joins again. A cooperative one keeps them, and joins once more after it has
-//! given up those that move.
+//! In an eager rebalance, the simulated consumer gives up all its partitions before it rejoins the group. In a cooperative
+//! rebalance, it keeps them while it rejoins. It then gives up the partitions that move to other members, and rejoins once more.
 
 use super::assignor::assign;
 use super::{Doing, Member};

@@ -1,7 +1,7 @@
 //! The consumer protocol (KIP-848) from the member's side: it sends heartbeats, and the coordinator answers with partitions.
 //!
-//! A member stops consuming a partition before it tells the coordinator that it has given it up. It consumes a new partition as
-//! soon as it gets it.
+//! The simulated consumer stops reading a revoked partition before it confirms the revocation to the coordinator. It starts
+//! reading a newly assigned partition at once.
 
 use super::session::spread;
 use super::{Doing, Member};

@@ -1,6 +1,7 @@
 //! Slow links, and links with little bandwidth: messages wait in a queue, and a full queue drops them.
 //!
-//! Each direction of a link has one queue, which all kinds of messages share. The queue sees only their sizes.
+//! A simulated link with little bandwidth has one queue for each direction, which all kinds of messages share. Only the size of a
+//! message matters to the queue, not its content.
 
 use super::End;
 use std::collections::BTreeMap;

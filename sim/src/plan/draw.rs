@@ -1,14 +1,14 @@
 //! Generates a plan (the description of one simulation) from a random seed: a cluster, faults with their times, topics and
 //! clients.
 //!
-//! The simulator chooses every setting of a run at random, because a fixed profile would test the same point a thousand times. A
-//! quarter of the ordinary runs are *duels*, in which several candidates compete in each Raft election. A duel turns off pre-vote
-//! and check-quorum, and has timeouts as short as a network delay. Its brokers may crash between saving Raft state and sending
-//! the message that depends on it. They restart faster than messages travel. Only duels find brokers that vote or acknowledge too
-//! early.
+//! The simulator chooses every setting of a run at random, because with fixed settings, all runs would test nearly the same
+//! situation. A quarter of the ordinary runs are *duels*, in which several candidates compete in each Raft election. A duel turns
+//! off pre-vote and check-quorum, and has timeouts as short as a network delay. Its brokers may crash between saving Raft state
+//! and sending the message that depends on it. They restart faster than messages travel. Only duels find brokers that vote or
+//! acknowledge too early.
 //!
 //! Most events of a simulation are timer ticks and heartbeats. To save time, three of four seeds generate a brief run: its faults
-//! end sooner, and its timeouts consist of fewer and longer ticks.
+//! end sooner, and its timers tick less often.
 //!
 //! The generator first decides whether a seed becomes a *drill*: a small test that stresses one mechanism of the brokers
 //! (`drills.rs`). A third of the seeds do.

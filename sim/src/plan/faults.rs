@@ -1,7 +1,7 @@
 //! Generates the faults of a simulation from its seed: the scheduled faults, and the rates of random ones such as lost messages.
 //!
-//! The simulator turns each class of faults off in half of its runs, and chooses every fault rate at random. A fixed profile
-//! would test the same point a thousand times.
+//! The simulator turns each class of faults off in half of its runs, and chooses every fault rate at random. With fixed rates,
+//! all runs would test nearly the same situation.
 
 use super::draw::Theme;
 use super::{SECOND, folders, index, links};

@@ -1,8 +1,9 @@
 //! Checks that after all faults end, every broker learns the leader of every partition, even of those of which it has no replica.
 //!
 //! If a broker has a wrong leader for a partition, clients simply ask another broker. But the broker itself would send
-//! transaction markers and verification requests to the wrong leader, so the simulator checks each broker's view. Leaders may
-//! take ten seconds to announce themselves again, so only runs with the setting `check.known_leaders` wait for this check.
+//! transaction markers and verification requests to the wrong leader, so the simulator checks each broker's view. A broker that
+//! missed a leader's announcement may wait ten seconds for the next one. To save that time, only tests that set
+//! `check.known_leaders` run this check.
 
 use super::Run;
 use crate::cluster::broker_id;

@@ -1,8 +1,9 @@
 //! Lists the edits that remove lines or time from a failing plan (the description of a simulation). The edits that remove the
 //! most come first.
 //!
-//! The edits that minimize a failing test need no code for each kind of fault or operation. The types of a line's values tell
-//! them which brokers, clients and topics the line names. If the simulator rejects an edited test, the search skips that edit.
+//! To remove a broker, client or topic from a failing test, an edit must find the lines that name it. The edit finds them by the
+//! types of their values, so it needs no code for each kind of fault or operation. If the simulator rejects the edited test,
+//! `sim shrink` skips that edit.
 
 use ottla_plan::time::SECOND;
 use ottla_plan::{Argument, Field, Plan, Setting, Statement};

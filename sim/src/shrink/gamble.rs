@@ -1,8 +1,9 @@
 //! Makes random edits (*gambles*) to a failing plan (the description of a simulation), when no systematic edit can shrink it
 //! further. Each gamble depends only on the plan and on the gamble's number.
 //!
-//! A random edit of a failing test either keeps the test's seed or changes it. With the same seed, the simulation runs as before
-//! up to the first removed line. With another seed, the remaining lines get another timing. The search mixes both kinds.
+//! `sim shrink` minimizes a failing test by removing random lines, and sometimes also changes the test's random seed. With the
+//! same seed, the simulation runs as before up to the first removed line. With another seed, the remaining lines get another
+//! timing, which may bring the failure back.
 
 use super::{FAULTS_GOAL, OPERATIONS_GOAL, edits, is_small};
 use crate::dice::{Draw, Stream, draw};

@@ -1,5 +1,5 @@
-//! Tests the guarantees for operators when a broker's second data folder fails or is given up. In these tests, that folder has
-//! partition 0 of the topic.
+//! Tests that a cluster behaves as documented when a broker's second data folder fails or is lost for good. In these tests, that
+//! folder holds partition 0 of the test's topic.
 
 use super::{Cluster, TOPIC};
 use ottla_core::broker::Upkeep;

@@ -5,7 +5,8 @@
 //! `tests/scenarios/README.md` explains the commands. `UPDATE_EXPECT=1` in the environment rewrites the answers instead of
 //! comparing them.
 //!
-//! Stories speak the client protocol, encoded, as every client does. They never look inside a broker.
+//! A story (a test script in `tests/scenarios/`) sends encoded Kafka requests, as a real client does. It never reads a broker's
+//! internal state.
 
 mod actor;
 mod command;

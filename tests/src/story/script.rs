@@ -1,7 +1,7 @@
 //! The text of a story: its promise as comments, then commands, each with its answer on indented lines below it.
 //!
-//! This parser does not know the commands. Invariant: [`Script::render`] of a parsed file whose lines have no trailing blanks is
-//! that file.
+//! This module splits a story (a test script) into commands and answers, but does not interpret the commands. Invariant: parsing
+//! a file and calling [`Script::render`] gives the same text again, unless its lines have trailing blanks.
 
 /// The first line of every story starts with this, after `# `. The promise follows on the same line.
 pub const PROMISE: &str = "You may rely on: ";

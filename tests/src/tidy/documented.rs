@@ -1,8 +1,9 @@
 //! Checks that the README and the book name only things that exist: settings, error codes, APIs and metrics.
 //!
-//! The check recognises each kind of name by its spelling: `log.dirs`, NOT_LEADER_OR_FOLLOWER, ListOffsets, `ottla_disk_full`.
-//! The commands are checked against the program, in `bin/tests/manual.rs`. A page lists the names of other programs in comments:
-//! `<!-- other names: connector.class StatefulSet -->`.
+//! This module finds the names in the documentation by their spelling: settings look like `log.dirs`, error codes like
+//! NOT_LEADER_OR_FOLLOWER, APIs like ListOffsets, and metrics like `ottla_disk_full`. A page that uses such names of other
+//! programs lists them in a comment: `<!-- other names: connector.class StatefulSet -->`. `bin/tests/manual.rs` checks the
+//! command lines in the documentation.
 
 use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;

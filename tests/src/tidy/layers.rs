@@ -4,8 +4,8 @@
 //! Every `crate::…` path outside comments, literals and unit tests counts as an import, also inside a grouped `use`. Modules of
 //! the same layer may import each other. Every module of `core` must be in a layer, so add a new one to a layer in this file.
 //!
-//! In the package `bin/`, only the modules that serve the web console, and the command line above them, have layers: see
-//! [`BINARY_LAYERS`].
+//! In the package `bin/`, too, a module must not import from a higher layer. There the rule covers only the modules of the web
+//! console and the command line, which [`BINARY_LAYERS`] lists.
 
 use super::rust_text::{code_only, without_tests};
 use super::{Findings, Tree};

@@ -1,5 +1,5 @@
-//! Checks that every limit of the broker has a test that names it. The behaviour at a limit is a promise, and normal use never
-//! reaches it.
+//! Checks that each of the broker's limits, such as a maximum size or count, is named in a test. Normal use never reaches a
+//! limit, so only such a test shows that the broker behaves correctly there.
 
 use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};

@@ -1,8 +1,9 @@
 //! Checks that the README and the book stay true: the files and names that they mention exist, and the table of APIs is the one
 //! that the broker advertises.
 //!
-//! In the sections "Follow one …", every numbered step must name files and identifiers in backticks, and those files must contain
-//! the identifiers. Everywhere, a path that starts with one of our folders must exist, in backticks and in code blocks.
+//! The README and the book have walks through the code, such as "Follow one produce". Each numbered step there must name files
+//! and identifiers in backticks, and the files must contain the identifiers. On every page, a path of this repository in
+//! backticks or in a code block must exist.
 
 use super::markdown::{fenced, quoted};
 use super::rust_text::{code_only, has_word};

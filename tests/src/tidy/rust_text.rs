@@ -1,7 +1,7 @@
 //! Rust source as text with blanked comments and literals, so that rules can look for paths and names without a parser.
 //!
-//! The blanking keeps every line break, so that line numbers stay right. It knows `//`, nested `/* */`, strings, raw strings,
-//! byte strings and characters, and leaves lifetimes alone.
+//! This module replaces comments and literals with spaces, but keeps every line break, so that line numbers stay right. It
+//! recognises `//`, nested `/* */`, strings, raw strings, byte strings and characters, and leaves lifetimes alone.
 
 /// `source` with blanks instead of comments and the content of literals.
 #[must_use]

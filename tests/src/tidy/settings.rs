@@ -1,7 +1,8 @@
 //! Checks that the table of settings is true: the code reads each setting that the table calls effective, and no other.
 //!
-//! The code "reads" a setting if code outside the tables and tests names the setting in quotes, or names the broker setting
-//! behind a topic's setting. If a setting is parsed into a field, other code must use that field.
+//! A setting counts as read by the broker if its name appears in quotes outside the tables of settings and the tests. A broker
+//! setting also counts as read if it is the default of a topic setting that has an effect. If the broker parses a setting into a
+//! field, other code must use that field.
 
 use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};

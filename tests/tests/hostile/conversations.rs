@@ -1,4 +1,5 @@
-//! Runs the fuzz targets for SASL and for the brokers' port on seeded scripts.
+//! Runs three fuzz targets as ordinary tests, on random input from a seed: SASL logins, handshakes between brokers, and messages
+//! between brokers.
 
 use super::{FRAMES, from_environment, hello_target, peer_target, sasl_target};
 use ottla_core::random::Random;

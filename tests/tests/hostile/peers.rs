@@ -1,5 +1,5 @@
-//! Sends brokers the messages of a broken broker: real messages with impossible numbers in every field. The others must drop
-//! them: no term, leader or log changes, and they still accept records.
+//! Tests that brokers drop the messages of a faulty broker: real messages with impossible numbers in their fields. No Raft term,
+//! leader or log may change, and the cluster must still accept records.
 
 use bytes::Bytes;
 use ottla_core::ids::{BrokerId, Index, LogId, Term};

@@ -1,5 +1,5 @@
-//! Passes one frame to the broker through the functions of a real connection. The fuzz target uses the same code, without a
-//! broker behind it.
+//! Decodes one client request and validates its records with the code of a real connection. The test `hostile` and the fuzz
+//! target `requests` both call this module with damaged requests.
 
 use bytes::BytesMut;
 use ottla_core::api::{self, Ask, ClientRequest, Refusal};
