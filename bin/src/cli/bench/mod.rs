@@ -11,6 +11,7 @@ mod end_to_end;
 mod figures;
 mod load;
 mod null;
+mod null_fetch;
 mod outage;
 mod pipeline;
 mod produce;
@@ -63,11 +64,12 @@ pub enum BenchCommand {
     /// transaction.
     #[command(after_help = "Example:\n  ottla bench transactions --producers 16 --records 1000 --partitions 10 --seconds 5")]
     Transactions(transactions::Transactions),
-    /// Run a dummy broker that only acknowledges produce requests. Its throughput is an upper bound for a real broker on this
-    /// machine.
+    /// Run a dummy broker that only stores and returns record batches. Its throughput is an upper bound for a real broker on
+    /// this machine.
     ///
     /// This command starts a dummy broker and prints its address. To measure it, pass that address to
-    /// `ottla bench produce --bootstrap-server`. Press Ctrl-C to stop the dummy broker.
+    /// `ottla bench produce --bootstrap-server`. In the modes with a file, `ottla bench consume` can then read the batches.
+    /// Press Ctrl-C to stop the dummy broker.
     #[command(after_help = "Example:\n  ottla bench null --port 9999 --mode durable --file null.dat")]
     Null(null::Null),
 }

@@ -1,11 +1,13 @@
 //! `ottla bench null`: a server that acknowledges produce requests without a partition log. It shows the highest throughput that
-//! this machine allows.
+//! this machine allows. In the modes with a file it also answers Fetch requests; see `null_fetch.rs`.
 //!
 //! The server of `ottla bench null` does not defend itself against bad requests, and starts a thread for each connection. So it
 //! listens on loopback only.
 
 use super::super::output::{Format, Report, Section};
 use super::super::{Failed, Print, print};
+use super::consume;
+use super::null_fetch::NullFetch;
 use bytes::Bytes;
 use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse, response as spoken};
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, response as metadata};
@@ -14,6 +16,7 @@ use ottla_core::protocol::{ApiKey, Reader, RequestHeader, encode_response};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -30,9 +33,9 @@ const READ_BYTES: usize = 1 << 18;
 enum Mode {
     /// The dummy broker discards each produce request and acknowledges it.
     Discard,
-    /// The dummy broker writes each produce request to the file named by --file, and acknowledges it without an fsync.
+    /// The dummy broker writes each batch to the file named by --file, and acknowledges it without an fsync.
     PageCache,
-    /// The dummy broker writes each produce request to the file named by --file, and acknowledges it after an fsync. One fsync
+    /// The dummy broker writes each batch to the file named by --file, and acknowledges it after an fsync. One fsync
     /// can cover requests from several connections.
     Durable,
 }
@@ -46,7 +49,7 @@ pub struct Null {
     /// Listen on this port of localhost; 0 picks a free port.
     #[arg(long, default_value_t = 0)]
     port: u16,
-    /// The dummy broker writes the produce requests that it receives to this file, and overwrites any existing content. Required
+    /// The dummy broker writes the record batches that it receives to this file, and overwrites any existing content. Required
     /// with `--mode page-cache` and `--mode durable`.
     #[arg(long, value_name = "FILE", required_if_eq_any([("mode", "page-cache"), ("mode", "durable")]))]
     file: Option<PathBuf>,
@@ -86,6 +89,8 @@ struct Server {
     mode: Mode,
     file: Option<File>,
     position: AtomicU64,
+    /// Where the first batch lies in the file. After a truncation, a gap precedes it.
+    first: AtomicU64,
     flush: Mutex<Flush>,
     flushed: Condvar,
 }
@@ -106,12 +111,14 @@ impl Null {
         let fail = |error: std::io::Error| Failed(format!("the null server can't start: {error}"));
         let listener = TcpListener::bind(("127.0.0.1", self.port)).map_err(fail)?;
         let port = listener.local_addr().map_err(fail)?.port();
-        let file = self.file.as_ref().map(File::create).transpose().map_err(fail)?;
+        let create = |path: &PathBuf| File::options().read(true).write(true).create(true).truncate(true).open(path);
+        let file = self.file.as_ref().map(create).transpose().map_err(fail)?;
         let server = Arc::new(Server {
             port,
             mode: self.mode,
             file: file.filter(|_| self.mode != Mode::Discard),
             position: AtomicU64::new(0),
+            first: AtomicU64::new(0),
             flush: Mutex::default(),
             flushed: Condvar::new(),
         });
@@ -146,6 +153,9 @@ impl Server {
         let mut filled = 0;
         // The answer to the produce request of this connection; only the correlation id differs.
         let mut answer: Vec<u8> = Vec::new();
+        // Where the batch lies in a produce request of this size. The requests of a benchmark all have one size.
+        let (mut batch, mut request_bytes) = (0..0, 0);
+        let mut fetch = NullFetch::default();
         loop {
             let read = stream.read(&mut buffer[filled..])?;
             if read == 0 {
@@ -164,9 +174,20 @@ impl Server {
                     if answer.is_empty() {
                         answer = self.answer(frame)?;
                     }
-                    wrote |= self.write(frame)?;
+                    if self.file.is_some() && size != request_bytes {
+                        (batch, request_bytes) = (batch_in(frame).unwrap_or(0..size), size);
+                    }
+                    wrote |= self.write(&frame[batch.clone()])?;
                     answer[4..8].copy_from_slice(&frame[4..8]);
                     out.extend_from_slice(&answer);
+                } else if frame.starts_with(&ApiKey::Fetch.code().to_be_bytes()) {
+                    // Answers keep the order of their requests.
+                    if std::mem::take(&mut wrote) && self.mode == Mode::Durable {
+                        self.make_durable()?;
+                    }
+                    stream.write_all(&std::mem::take(&mut out))?;
+                    let stored = self.first.load(Ordering::Relaxed)..self.position.load(Ordering::Relaxed) % FILE_BYTES_MAX;
+                    fetch.answer(frame, self.file.as_ref(), stored, &mut stream)?;
                 } else {
                     out.extend_from_slice(&self.answer(frame)?);
                 }
@@ -184,13 +205,14 @@ impl Server {
         }
     }
 
-    fn write(&self, frame: &[u8]) -> std::io::Result<bool> {
+    fn write(&self, batch: &[u8]) -> std::io::Result<bool> {
         let Some(file) = &self.file else { return Ok(false) };
-        let position = self.position.fetch_add(frame.len() as u64, Ordering::Relaxed);
-        if position % FILE_BYTES_MAX < frame.len() as u64 && position > frame.len() as u64 {
+        let position = self.position.fetch_add(batch.len() as u64, Ordering::Relaxed);
+        if position % FILE_BYTES_MAX < batch.len() as u64 && position > batch.len() as u64 {
             file.set_len(0)?;
+            self.first.store(position % FILE_BYTES_MAX, Ordering::Relaxed);
         }
-        file.write_all_at(frame, position % FILE_BYTES_MAX)?;
+        file.write_all_at(batch, position % FILE_BYTES_MAX)?;
         Ok(true)
     }
 
@@ -253,8 +275,25 @@ impl Server {
     }
 }
 
+/// Where the records lie in a produce request for one partition. The server stores other requests whole, and can't serve them.
+fn batch_in(frame: &[u8]) -> Option<Range<usize>> {
+    let mut reader = Reader::new(Bytes::copy_from_slice(frame));
+    let header = RequestHeader::decode(&mut reader).ok()?;
+    let request = ProduceRequest::decode(&mut reader, header.api_version).ok()?;
+    let [topic] = &request.topic_data[..] else { return None };
+    let [partition] = &topic.partition_data[..] else { return None };
+    // From version 9 on, the empty tags of the partition, the topic and the request follow the records.
+    let end = frame.len() - if header.api_version >= 9 { 3 } else { 0 };
+    Some(end.checked_sub(partition.records.as_ref()?.len())?..end)
+}
+
 fn versions() -> ApiVersionsResponse {
-    let speaks = [(ApiKey::Produce, 3, 9), (ApiKey::Metadata, 0, 12), (ApiKey::ApiVersions, 0, 4)];
+    let speaks = [
+        (ApiKey::Produce, 3, 9),
+        (ApiKey::Fetch, consume::VERSION, consume::VERSION),
+        (ApiKey::Metadata, 0, 12),
+        (ApiKey::ApiVersions, 0, 4),
+    ];
     let api_keys = speaks.iter().map(|(key, min_version, max_version)| spoken::ApiKeys {
         api_key: key.code(),
         min_version: *min_version,
