@@ -19,12 +19,18 @@ pub(super) const VERSION: i16 = 12;
 pub struct Consume {
     #[command(flatten)]
     reach: Reach,
-    /// The topic to read. The benchmark opens one connection per partition.
+    /// The topic to read. The benchmark opens one connection per partition and consumer.
     #[arg(long, default_value = "bench")]
     topic: String,
     /// Maximum size of a fetch response in bytes, like a consumer's fetch.max.bytes.
     #[arg(long, default_value_t = 1 << 20, value_parser = clap::value_parser!(i32).range(1..))]
     fetch_bytes: i32,
+    /// Number of consumers that read the same records at the same time. The result is the sum of all consumers.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1024))]
+    consumers: u32,
+    /// Stop at the end of the topic instead of reading it again. Add `--warm-up 0` to measure from the first record.
+    #[arg(long)]
+    once: bool,
     #[command(flatten)]
     measure: Measure,
     #[command(flatten)]
@@ -38,6 +44,9 @@ struct Reader {
     partition: i32,
     fetch_bytes: i32,
     offset: i64,
+    stops_at_end: bool,
+    /// The buffer of the last answer. The next answer reuses it.
+    buffer: Bytes,
 }
 
 impl Consume {
@@ -46,16 +55,24 @@ impl Consume {
         let mut client = self.reach.client();
         let partitions = client.persist(|client| client.partitions(&self.topic))?;
         let mut readers = Vec::new();
-        for partition in &partitions {
+        for partition in (0..self.consumers).flat_map(|_| partitions.iter()) {
             let address = client.address(partition.leader_id)?;
             let link = Link::connect(&address, client.security(), client.patience())?;
             let topic = Text::from(self.topic.as_str());
-            let reader = Reader { link, topic, partition: partition.partition_index, fetch_bytes: self.fetch_bytes, offset: 0 };
+            let reader = Reader {
+                link,
+                topic,
+                partition: partition.partition_index,
+                fetch_bytes: self.fetch_bytes,
+                offset: 0,
+                stops_at_end: self.once,
+                buffer: Bytes::new(),
+            };
             readers.push(reader);
         }
+        let load = format!("consume, {} conn, {} B at once", readers.len(), self.fetch_bytes);
         let (from, until) = self.measure.span(Instant::now());
         let threads = readers.into_iter().map(|mut reader| std::thread::spawn(move || reader.run(from, until))).collect();
-        let load = format!("consume, {} conn, {} B at once", partitions.len(), self.fetch_bytes);
         self.measure.report(&load, None, from, threads, &self.print)
     }
 }
@@ -82,6 +99,9 @@ impl Reader {
             if count == 0 {
                 if self.offset == 0 {
                     return Err(format!("partition {} is empty: produce something first", self.partition));
+                }
+                if self.stops_at_end {
+                    return Ok(figures);
                 }
                 self.offset = 0;
                 continue;
@@ -110,9 +130,13 @@ impl Reader {
         let mut size = [0; 4];
         self.link.stream().read_exact(&mut size).map_err(broken)?;
         let size = usize::try_from(i32::from_be_bytes(size)).map_err(|_| "an answer of negative size".to_owned())?;
-        let mut answer = vec![0; size];
-        self.link.stream().read_exact(&mut answer).map_err(broken)?;
-        let (_, response) = decode_response::<FetchResponse>(answer.into(), VERSION)
+        let mut buffer = std::mem::take(&mut self.buffer).try_into_mut().unwrap_or_default();
+        if buffer.len() < size {
+            buffer.resize(size, 0);
+        }
+        self.link.stream().read_exact(&mut buffer[..size]).map_err(broken)?;
+        self.buffer = buffer.freeze();
+        let (_, response) = decode_response::<FetchResponse>(self.buffer.slice(..size), VERSION)
             .map_err(|error| format!("an answer can't be read: {error:?}"))?;
         let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
         let partition = partition.ok_or("an answer without the partition")?;
