@@ -48,6 +48,13 @@ pub struct EndToEnd {
     /// Number of records that the producer sends per second.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
     rate: u32,
+    /// The consumer fetches from this broker instead of the leader. The broker must have a replica of the partition.
+    #[arg(long, value_name = "BROKER_ID")]
+    read_from: Option<i32>,
+    /// Measure each latency from the moment at which the producer receives the acknowledgement. A record that reaches the
+    /// consumer earlier counts as zero.
+    #[arg(long)]
+    after_acknowledgement: bool,
     #[command(flatten)]
     measure: Measure,
     #[command(flatten)]
@@ -61,8 +68,11 @@ impl EndToEnd {
         let topic = NewTopic { name: &self.topic, partitions: 1, replication_factor: self.replication_factor };
         let leaders = topic.leaders(&mut client)?;
         let (_, address) = leaders.first().ok_or_else(|| Failed(format!("topic {} has no partition", self.topic)))?;
-        let connect = || Wire::connect(&client, address);
-        let (to, from_broker) = (connect()?, connect()?);
+        let source = match self.read_from {
+            Some(broker) => client.address(broker)?,
+            None => address.clone(),
+        };
+        let (to, from_broker) = (Wire::connect(&client, address)?, Wire::connect(&client, &source)?);
         let offset = client.persist(|client| self.end(client))?;
         let start = Instant::now() + Duration::from_millis(50);
         let (from, until) = self.measure.span(start);
@@ -76,6 +86,8 @@ impl EndToEnd {
             from,
             until,
             offset,
+            acknowledged: self.after_acknowledgement.then(Vec::new),
+            received: 0,
             to,
             from_broker,
         };
@@ -113,6 +125,10 @@ struct Trip {
     until: Instant,
     /// The next offset of the consumer.
     offset: i64,
+    /// When each record was acknowledged, if latencies count from then.
+    acknowledged: Option<Vec<Instant>>,
+    /// Records that the consumer has received.
+    received: usize,
     to: Wire,
     from_broker: Wire,
 }
@@ -133,6 +149,9 @@ impl Trip {
             }
             while let Some(answer) = self.to.receive()? {
                 check(&answer, self.topic.len())?;
+                if let Some(acknowledged) = &mut self.acknowledged {
+                    acknowledged.push(Instant::now());
+                }
             }
             if let Some(answer) = self.from_broker.receive()? {
                 seen += self.take(&answer, &mut figures)?;
@@ -193,9 +212,11 @@ impl Trip {
                 let record = record.map_err(|fault| format!("a batch can't be read: {fault:?}"))?;
                 let due = record.value.and_then(|value| value.first_chunk()).ok_or("a record that is not ours")?;
                 let due = self.start + Duration::from_nanos(u64::from_be_bytes(*due));
+                let since = self.acknowledged.as_ref().map_or(due, |times| times.get(self.received).copied().unwrap_or(now));
+                self.received += 1;
                 seen += 1;
                 if due >= self.from {
-                    figures.count(1, batch.len() as u64, now.saturating_duration_since(due));
+                    figures.count(1, batch.len() as u64, now.saturating_duration_since(since));
                 }
             }
             self.offset = header.offset_end().0;
