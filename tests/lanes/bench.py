@@ -105,12 +105,12 @@ class Server:
         return (row, topic) if keep else row
 
 
-def warm(folder):
+def warm(folder, size=WARM_BYTES):
     """Uses and frees as much page cache as a run needs."""
     path = os.path.join(folder, "warm")
     block = b"\0" * (1 << 20)
     with open(path, "wb") as out:
-        for _ in range(WARM_BYTES >> 20):
+        for _ in range(int(size) >> 20):
             out.write(block)
     os.remove(path)
 
