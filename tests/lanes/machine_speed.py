@@ -35,7 +35,7 @@ FULL = RECORD_1K + " --connections 4 --in-flight 16 --acks "
 FULL_TEXT = "4 connections, 16 batches of 16 KiB in flight on each"
 ONE_AT_A_TIME = "--record-bytes 100 --batch-bytes 100 --connections 1 --in-flight 1 --acks all"
 # 20 MB/s.
-STEADY = RECORD_1K + " --rate 1220 --in-flight 1000 --acks "
+STEADY = RECORD_1K + " --rate 1220 --sleep --in-flight 1000 --acks "
 # Batches of 16 KiB: 1 GB in all.
 FILL = RECORD_1K + " --acks 1 --warm-up 0 --requests 60000 " + WIDE
 TOPIC_PARTITIONS_MAX = 10000
@@ -335,7 +335,7 @@ class Run:
         self.add(4, "the same", "MB/s of the consumer", *(column(found[name, "cold"], "read") for name in ("ottla", "kafka")))
 
     def beside_cold_reader(self, server, topic, load):
-        """The producer spins on core 1. So the consumer runs on the broker's core, and gets only the time that the broker leaves."""
+        """The producer has core 1. The consumer runs on the broker's core, and gets only the time that the broker leaves."""
         done, rates = threading.Event(), []
         words = ["consume", "--topic", topic, "--once", "--warm-up", "0", "--seconds", str(self.options.seconds + 2), "--bootstrap", server.bootstrap]
 

@@ -6,7 +6,8 @@
 Moves: `ottla cluster drain` moves the only replica of a partition to a second broker at a throttle, and back without one. Meanwhile a
 producer writes 20 MB/s to another partition on the second broker, in five short runs with acks=all and five with acks=1. The median
 of the five p99s leaves out single stalls of the machine. The same runs beside a plain program that writes a file at the rate of the
-throttle show the share of the disk.
+throttle show the share of the disk. The producer sleeps between requests: one that spins uses up the CPU quota of a virtual machine,
+whose host then stops the whole machine for many milliseconds.
 Deaths: three brokers have a separate controller. Leaders get SIGKILL, ten seconds apart, until one replica is left. Apache Kafka
 runs in the same layout, with its defaults.
 
@@ -65,7 +66,7 @@ def latencies(cluster, seconds, when, calm=None):
     """Says the p99s of the ten runs, which together take at most so many seconds. Returns their medians by acks."""
     runs = {"all": [], "1": []}
     for acks in 5 * list(runs):
-        load = bench(cluster, "produce --topic busy --rate 1220 --acks %s --warm-up 0 --seconds %d" % (acks, max(1, seconds / 10 - 0.5)))
+        load = bench(cluster, "produce --topic busy --rate 1220 --sleep --acks %s --warm-up 0 --seconds %d" % (acks, max(1, seconds / 10 - 0.5)))
         runs[acks].append(figure(load, "p99_us") / 1000)
     medians = {acks: statistics.median(p99s) for acks, p99s in runs.items()}
     for acks, p99s in runs.items():

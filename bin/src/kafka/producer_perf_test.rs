@@ -283,6 +283,7 @@ impl Load {
         let outcomes: Vec<Result<Figures, String>> = std::thread::scope(|scope| {
             let run = |(number, pipeline)| {
                 let schedule = Schedule {
+                    spins: true,
                     start,
                     from: start,
                     until: start + time,

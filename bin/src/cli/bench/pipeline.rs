@@ -32,6 +32,8 @@ pub struct Schedule {
     pub in_flight: usize,
     /// Time between two requests; as fast as answers come if `None`.
     pub every: Option<Duration>,
+    /// Whether a connection with a rate waits awake, for answers and for the time of its next request.
+    pub spins: bool,
     /// Nothing is sent after this many requests.
     pub requests: Option<u64>,
 }
@@ -67,10 +69,10 @@ impl Pipeline {
         mut judge: impl FnMut(&[u8]) -> Result<(u64, u64), String>,
     ) -> Result<Figures, String> {
         let broken = |error: io::Error| format!("the connection broke: {error}");
-        let mut figures = Figures::default();
+        let (mut figures, spins) = (Figures::default(), schedule.spins && schedule.every.is_some());
         let blocks = |link: &mut Link, blocks: bool| link.stream().socket().set_nonblocking(!blocks).map_err(broken);
         self.link.stream().socket().set_read_timeout(None).map_err(broken)?;
-        blocks(&mut self.link, schedule.every.is_none())?;
+        blocks(&mut self.link, !spins)?;
         let mut sent = 0u32;
         let mut left = schedule.requests.unwrap_or(u64::MAX);
         loop {
@@ -80,7 +82,7 @@ impl Pipeline {
                 }
                 blocks(&mut self.link, true)?;
                 self.link.renew_login().map_err(|failure| failure.to_string())?;
-                blocks(&mut self.link, schedule.every.is_none())?;
+                blocks(&mut self.link, !spins)?;
             }
             let now = Instant::now();
             let is_over = now >= schedule.until || left == 0;
@@ -94,6 +96,10 @@ impl Pipeline {
                     sent += 1;
                     left -= 1;
                     self.send_one(due).map_err(broken)?;
+                    if !spins && self.open.len() < BURST {
+                        // The next request may be due too, and must not wait for this answer.
+                        continue;
+                    }
                 }
                 None | Some(_) => {}
             }
@@ -102,7 +108,7 @@ impl Pipeline {
                     return Ok(figures);
                 }
                 let rest = due.unwrap_or(now).min(schedule.until).saturating_duration_since(now);
-                std::thread::sleep(rest.saturating_sub(AWAKE));
+                std::thread::sleep(if spins { rest.saturating_sub(AWAKE) } else { rest });
                 continue;
             }
             self.receive(schedule.from, &mut figures, &mut judge)?;

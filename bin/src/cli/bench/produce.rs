@@ -48,6 +48,10 @@ pub struct Produce {
     /// Total number of produce requests to send per second, across all connections; 0 means no limit.
     #[arg(long, default_value_t = 0)]
     rate: u32,
+    /// With --rate, sleep between requests, as an application does. A late answer then also delays the next request. By default
+    /// the benchmark spins, which measures more exactly but takes a whole core.
+    #[arg(long)]
+    sleep: bool,
     /// Stop after this many produce requests in total. The benchmark stops earlier if the time set by --seconds runs out.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     requests: Option<u64>,
@@ -90,7 +94,7 @@ impl Produce {
         let (from, until) = self.measure.span(start);
         let every = (self.rate > 0).then(|| Duration::from_secs(1) * self.connections / self.rate);
         let requests = self.requests.map(|all| all.div_ceil(u64::from(self.connections)));
-        let schedule = Schedule { start, from, until, in_flight: self.in_flight as usize, every, requests };
+        let schedule = Schedule { start, from, until, in_flight: self.in_flight as usize, every, spins: !self.sleep, requests };
         let topic_bytes = self.topic.len();
         let mut threads = Vec::new();
         for mut pipeline in pipelines {
