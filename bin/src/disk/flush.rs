@@ -8,11 +8,13 @@
 //! - At most one thread fsyncs a file at a time, so that completions of a file arrive in the order of issue.
 //! - The engine reports `Durable` after an fdatasync that began after the last write that it covers, and, for a new file, after
 //!   an fsync of the directory.
+//! - If very many files wait, one `syncfs` makes all of them durable, where that is safe and cheap (see `whole_volume`).
 //! - At most `dirty_max` files wait for an fsync, because each of them is open. At that limit, the next append waits.
 //! - After the first failure, the engine does nothing more. It never retries a failed fsync, because the retry could succeed
 //!   without writing the lost bytes.
 
 use super::Report;
+use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
 use ottla_core::disk::{DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -29,12 +31,19 @@ const THREADS: usize = 8;
 /// Minimum time between two fsyncs of a file if no client waits for its appends.
 const REST: Duration = Duration::from_millis(2);
 
+/// The broker uses `syncfs` only if it is cheap for so many files, because appends may have to wait for it.
+const WHOLE_FILES_MAX: usize = 512;
+
 /// The system calls with which the engine makes files and folders durable.
 pub(super) trait Syncs: Debug + Send + Sync {
     /// Makes the content of a file durable.
     fn data(&self, name: FileName, file: &File) -> io::Result<()>;
     /// Makes the entries of a folder durable.
     fn folder(&self, folder: &Path) -> io::Result<()>;
+    /// Makes the whole file system durable, in place of so many files. False if the caller has to fsync each of them.
+    fn all(&self, _files: usize) -> bool {
+        false
+    }
     /// Drops a durable file from the page cache.
     fn uncache(&self, _: FileName, file: &File) {
         super::uncached::drop_pages(file);
@@ -42,8 +51,8 @@ pub(super) trait Syncs: Debug + Send + Sync {
 }
 
 /// The system itself.
-#[derive(Debug)]
-pub(super) struct Kernel;
+#[derive(Debug, Default)]
+pub(super) struct Kernel(pub WholeVolume);
 
 impl Syncs for Kernel {
     fn data(&self, _: FileName, file: &File) -> io::Result<()> {
@@ -52,6 +61,10 @@ impl Syncs for Kernel {
     }
     fn folder(&self, folder: &Path) -> io::Result<()> {
         sync_folder(folder)
+    }
+    fn all(&self, files: usize) -> bool {
+        // A plan of faults slows down or fails single fsyncs.
+        !crate::trouble::is_allowed() && is_cheap(files.min(WHOLE_FILES_MAX)) && self.0.sync()
     }
 }
 
@@ -90,6 +103,8 @@ struct State {
     /// Files that were synced not long ago, and until when they rest; first those whose rest is over first.
     resting: VecDeque<(Instant, FileName)>,
     syncing: BTreeSet<FileName>,
+    /// So many of the next files get an fsync of their own, because a `syncfs` is running or was refused.
+    singles: usize,
     /// A thread wakes when the next rest is over.
     is_timed: bool,
     is_closed: bool,
@@ -209,6 +224,10 @@ fn work(shared: &Shared) {
             let is_closed = state.is_closed;
             state.end_rests(if is_closed { None } else { Some(now) });
         }
+        if state.queue.len() >= FILES_MIN && state.singles == 0 {
+            state = sync_all(shared, state);
+            continue;
+        }
         let Some(name) = state.queue.pop_front() else {
             if state.is_closed {
                 return;
@@ -218,6 +237,7 @@ fn work(shared: &Shared) {
         };
         let dirty = state.dirty.remove(&name).expect("a queued file is dirty");
         state.syncing.insert(name);
+        state.singles = state.singles.saturating_sub(1);
         if !state.is_timed && state.next_rest_end().is_some() {
             shared.work.notify_one();
         }
@@ -241,6 +261,37 @@ fn work(shared: &Shared) {
         state.resting.push_back((Instant::now() + REST, name));
         state.enqueue(name);
     }
+}
+
+/// Makes all queued files durable with one call. If the system refuses, the files get an fsync each.
+fn sync_all<'a>(shared: &'a Shared, mut state: MutexGuard<'a, State>) -> MutexGuard<'a, State> {
+    // The files stay in `dirty`, where they count against the bound of open files. Appends from now on need another fsync.
+    let queued = std::mem::take(&mut state.queue);
+    let covered: Vec<(FileName, usize)> = queued.into_iter().map(|name| (name, state.dirty[&name].appends.len())).collect();
+    state.singles = usize::MAX;
+    drop(state);
+    let begun = Instant::now();
+    let is_durable = shared.syncs.all(covered.len());
+    if is_durable {
+        shared.report.flushed(begun.elapsed(), shared.start.elapsed().as_secs());
+    }
+    state = shared.state.lock().unwrap_or_else(PoisonError::into_inner);
+    for (name, count) in covered.into_iter().rev() {
+        let dirty = state.dirty.get_mut(&name).expect("no other thread takes a file that is not in the queue");
+        if is_durable {
+            shared.report.all(dirty.appends.drain(..count).map(|append| (append, DiskStage::Durable)));
+            dirty.folder = None;
+        }
+        if dirty.appends.is_empty() {
+            state.dirty.remove(&name);
+        } else {
+            state.queue.push_front(name);
+        }
+    }
+    state.singles = if is_durable { 0 } else { state.queue.len() };
+    shared.room.notify_one();
+    shared.work.notify_all();
+    state
 }
 
 /// Waits for work. At most one thread waits for the end of a rest.
@@ -271,6 +322,9 @@ pub fn sync_folder(folder: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use ottla_core::input::Input;
+    use ottla_net::Inbox;
+    use std::sync::mpsc::{Receiver, Sender, channel};
 
     const NAME: FileName = FileName::Meta(1);
 
@@ -315,5 +369,59 @@ mod tests {
         state.is_closed = true;
         state.enqueue(NAME);
         assert_eq!(state.queue, [NAME]);
+    }
+
+    /// Counts the fsyncs of files and folders. Reports each `syncfs`, and then waits for its result.
+    #[derive(Debug)]
+    struct WholeSyncs {
+        singles: Arc<Mutex<usize>>,
+        begun: Sender<usize>,
+        results: Mutex<Receiver<bool>>,
+    }
+
+    impl Syncs for WholeSyncs {
+        fn data(&self, _: FileName, _: &File) -> io::Result<()> {
+            self.folder(Path::new(""))
+        }
+        fn folder(&self, _: &Path) -> io::Result<()> {
+            *self.singles.lock().expect("no test panics with it") += 1;
+            Ok(())
+        }
+        fn all(&self, files: usize) -> bool {
+            self.begun.send(files).expect("the test listens");
+            self.results.lock().expect("no test panics with it").recv().expect("the test answers")
+        }
+    }
+
+    #[test]
+    fn one_syncfs_covers_the_earlier_appends_to_many_new_files_unless_it_fails() {
+        for (succeeds, expected) in [(true, 1), (false, 2 * FILES_MIN)] {
+            let ((inbox, mut done), (begun, files), (result, results)) = (Inbox::new(), channel(), channel());
+            let singles = Arc::<Mutex<usize>>::default();
+            let syncs = WholeSyncs { singles: singles.clone(), begun, results: Mutex::new(results) };
+            let flusher = Flusher::start(Report::first(inbox), FILES_MIN, Box::new(syncs)).expect("threads start");
+            let file = Arc::new(File::open("/dev/null").expect("it is there"));
+            // With one lock, so that no thread takes the first file alone.
+            let mut state = flusher.shared.state.lock().expect("no thread panics");
+            for number in (0..).take(FILES_MIN) {
+                let (file, folder, appends) = (file.clone(), Some(PathBuf::new()), vec![DiskId(number.into())]);
+                state.dirty.insert(
+                    FileName::Meta(number),
+                    Dirty { file, folder, appends, is_awaited: true, is_cold: false, is_queued: false },
+                );
+                state.enqueue(FileName::Meta(number));
+            }
+            drop(state);
+            flusher.go();
+            assert_eq!(files.recv_timeout(Duration::from_secs(30)), Ok(FILES_MIN));
+            flusher.written(DiskId(999), NAME, &file, None, Hints { is_awaited: true, is_cold: false });
+            flusher.go();
+            result.send(succeeds).expect("it waits");
+            let stages = std::iter::from_fn(|| crate::disk::tests::next(&mut done));
+            assert!(
+                stages.take(FILES_MIN + 1).all(|input| matches!(input, Input::Disk(done) if done.stage == DiskStage::Durable))
+            );
+            assert_eq!(*singles.lock().expect("no test panics with it"), expected, "the last append came after the syncfs began");
+        }
     }
 }

@@ -17,6 +17,7 @@ use super::flush::Kernel;
 use super::layout::name_of;
 use super::links::Link;
 use super::room::{Room, is_no_room, volume_of};
+use super::whole_volume::WholeVolume;
 use super::{FileDisk, Flushes, Layout, Links, Report, ignore_missing, sync_folder};
 use moves::Moves;
 use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Folder, FolderNews, FolderOrder, FolderRules};
@@ -98,7 +99,13 @@ impl Folders {
             let report = if places.is_empty() { first.clone() } else { first.further() };
             let mut start = || {
                 let room = Room::watch(spec.root.clone(), reserve, inbox.clone())?;
-                FileDisk::start(layout.part(&spec.root), report.clone(), handles_max, room, Box::new(Kernel))
+                FileDisk::start(
+                    layout.part(&spec.root),
+                    report.clone(),
+                    handles_max,
+                    room,
+                    Box::new(Kernel(WholeVolume::of(&spec.root))),
+                )
             };
             let disk = spec.lock.is_some().then(&mut start).transpose()?;
             places.push(Place { spec, disk, is_full: false });
@@ -281,7 +288,7 @@ impl Disk for Folders {
         }
         self.disk(0).try_again();
         operations.into_iter().for_each(|operation| self.route(operation));
-        self.disks().for_each(|(_, disk)| disk.flusher.go());
+        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::end_round);
     }
 
     fn folders(&self) -> Vec<Folder> {
@@ -307,6 +314,7 @@ impl Disk for Folders {
 
     fn attend(&mut self) {
         (1..self.places.len()).for_each(|place| self.look_for_failure(place));
+        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(|disk| disk.reads.expire());
         self.run_moves();
         self.look_for_room();
     }

@@ -9,6 +9,7 @@
 //! ext4 on Linux 7.3). A bad sector under acknowledged records gives the same error. So if log recovery gets EIO, the broker
 //! refuses to start. Truncating the log there, as after an incomplete write, could lose acknowledged records.
 
+use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
 use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
 use bytes::Bytes;
 use ottla_core::RecoveryStep;
@@ -16,6 +17,7 @@ use ottla_core::disk::{FileName, Inventory};
 use ottla_core::error::Fatal;
 use rustix::fs::{Advice, OFlags, fadvise};
 use rustix::io::Errno;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
@@ -38,12 +40,22 @@ impl<'a> FoundDisk<'a> {
     /// # Errors
     /// A file or folder can't be synced.
     pub fn settle(layout: &'a Layout, inventory: &Inventory) -> io::Result<FoundDisk<'a>> {
-        for (name, _) in &inventory.files {
+        let is_many = inventory.files.len() >= FILES_MIN && is_cheap(inventory.files.len());
+        let mut synced: BTreeMap<&Path, bool> = BTreeMap::new();
+        let mut unsynced = BTreeSet::new();
+        for (log_id, folder) in layout.logs() {
+            let root = folder.parent().unwrap_or(folder);
+            if !*synced.entry(root).or_insert_with(|| is_many && WholeVolume::of(root).sync()) {
+                unsynced.insert(log_id);
+            }
+        }
+        for (name, _) in inventory.files.iter().filter(|(name, _)| name.log_id().is_none_or(|log_id| unsynced.contains(&log_id)))
+        {
             if let Some(path) = layout.path(*name) {
                 File::open(&path).and_then(|file| file.sync_all()).map_err(PathError::at(&path))?;
             }
         }
-        for (_, folder) in layout.logs() {
+        for folder in unsynced.into_iter().filter_map(|log_id| layout.log_folder(log_id)) {
             ignore_missing(sync_folder(folder)).map_err(PathError::at(folder))?;
         }
         Links::of(layout.root()).sync()?;

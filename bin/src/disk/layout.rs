@@ -59,7 +59,7 @@ impl Layout {
             if is_folder && name == META {
                 scan_files(&path, &mut inventory, parse_meta)?;
             } else if let Some(log_id) = parse_log(&name).filter(|log_id| is_folder && !linked.contains_key(log_id))
-                && !is_foreign(log_id, &path)?
+                && scan_own(log_id, &path, &mut inventory).map_err(PathError::at(&path))?
                 && let Some(other) = layout.logs.insert(log_id, path.clone())
             {
                 return Err(io::Error::other(format!("{} and {} are both log {log_id}", other.display(), path.display())));
@@ -72,9 +72,9 @@ impl Layout {
                 Some(folder) => _ = layout.logs.insert(*log_id, folder.join(&link.name)),
             }
         }
-        for (log_id, path) in &layout.logs {
+        for (log_id, path) in layout.logs.iter().filter(|(log_id, _)| linked.contains_key(log_id)) {
             // After a power cut, the link of a new log may exist without its folder.
-            let scanned = ignore_missing(scan_files(path, &mut inventory, |name| parse_log_file(*log_id, name)));
+            let scanned = ignore_missing(scan_files(path, &mut inventory, |name| parse_log_file(*log_id, name)).map(drop));
             scanned.map_err(PathError::at(path))?;
         }
         inventory.logs = layout.logs.keys().chain(&inventory.offline).chain(&inventory.lost).copied().collect();
@@ -148,19 +148,24 @@ impl Layout {
     }
 }
 
-fn scan_files(folder: &Path, inventory: &mut Inventory, parse: impl Fn(&str) -> Option<FileName>) -> io::Result<()> {
-    for (name, path, is_folder) in entries(folder)? {
-        if !is_folder && let Some(file) = parse(&name) {
-            inventory.files.push((file, fs::metadata(path)?.len()));
+/// Adds the files whose names `parse` knows. Returns whether the folder is empty.
+fn scan_files(folder: &Path, inventory: &mut Inventory, parse: impl Fn(&str) -> Option<FileName>) -> io::Result<bool> {
+    let mut is_empty = true;
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        is_empty = false;
+        if let Some(file) = entry.file_name().to_str().and_then(&parse) {
+            let found = if entry.file_type()?.is_symlink() { fs::metadata(entry.path())? } else { entry.metadata()? };
+            inventory.files.extend((!found.is_dir()).then_some((file, found.len())));
         }
     }
-    Ok(())
+    Ok(is_empty)
 }
 
-/// Whether a folder with the name of a log has files, but none of that log.
-fn is_foreign(log_id: LogId, folder: &Path) -> io::Result<bool> {
-    let found = entries(folder).map_err(PathError::at(folder))?;
-    Ok(!found.is_empty() && found.iter().all(|(name, ..)| parse_log_file(log_id, name).is_none()))
+/// Adds the files of a log. False if the folder only has the name of a log: it has files, but none of that log.
+fn scan_own(log_id: LogId, folder: &Path, inventory: &mut Inventory) -> io::Result<bool> {
+    let before = inventory.files.len();
+    Ok(scan_files(folder, inventory, |name| parse_log_file(log_id, name))? || inventory.files.len() > before)
 }
 
 /// The folders in `root` that have the name of a partition's log, with their logs.

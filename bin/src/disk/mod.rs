@@ -2,7 +2,7 @@
 //! folder of `log.dirs`.
 //!
 //! `FileDisk` does not interpret the content of files. It gives the guarantees that [`ottla_core::disk`] lists. An append writes
-//! to the page cache on the caller's thread, which takes microseconds. Other threads wait for the device: some do the fsyncs, and
+//! to the page cache on the caller's thread, which takes microseconds. So does a read from the page cache. Other threads wait for the device: some do the fsyncs, and
 //! a small pool reads, creates and deletes files. An append blocks its caller only while `handles_max` files already wait for an
 //! fsync.
 //! - `FileDisk` performs and reports the appends to one file in the order in which the broker issued them.
@@ -19,9 +19,11 @@ mod handles;
 mod layout;
 mod links;
 mod path_error;
+mod reads;
 mod report;
 mod room;
 mod uncached;
+mod whole_volume;
 
 pub use flush::sync_folder;
 pub use folders::{FolderSpec, Folders};
@@ -37,6 +39,7 @@ use flush::{Flusher, Hints, Syncs};
 use handles::Handles;
 use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
+use reads::Reads;
 use report::Report;
 use room::{Room, is_no_room};
 use rustix::buffer::spare_capacity;
@@ -61,6 +64,7 @@ struct FileDisk {
     /// Length of each file after the last append, to check the positions of the core.
     lengths: BTreeMap<FileName, u64>,
     flusher: Flusher,
+    reads: Reads,
     pool: Sender<(DiskId, Job, Arc<()>)>,
     /// Each job since the last fence has a clone of it.
     era: Arc<()>,
@@ -126,8 +130,8 @@ impl FileDisk {
             let (jobs, report, handles) = (jobs.clone(), report.clone(), handles.clone());
             thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
         }
-        let (lengths, waiting, era) = Default::default();
-        Ok(FileDisk { layout, report, handles, lengths, flusher, pool, era, room, waiting })
+        let (lengths, waiting, era, reads) = Default::default();
+        Ok(FileDisk { layout, report, handles, lengths, flusher, reads, pool, era, room, waiting })
     }
 
     /// The only folder of a test.
@@ -212,15 +216,25 @@ impl FileDisk {
                 })
             }
             DiskAction::Read { file, position, length, is_cold } => {
+                if !is_cold && let Some(data) = self.read_at_once(*file, *position, *length) {
+                    self.report.all(std::iter::once((id, DiskStage::Read(data))));
+                    return Ok(());
+                }
                 let path = self.path(*file)?;
                 self.hand(id, Job::Read { name: *file, path, position: *position, length: *length, is_cold: *is_cold })
             }
             DiskAction::CreateLog { log_id, label } => {
+                let is_known = self.layout.log_folder(*log_id).is_some();
                 let folder = self.layout.add_log(*log_id, label);
                 match fs::create_dir(&folder) {
                     Err(error) if is_no_room(&error) => Err(Trouble::NoRoom),
                     Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
                         Err(Trouble::Failed(format!("{} can't be made: {error}", folder.display())))
+                    }
+                    // The start has found the folder and made it durable.
+                    Err(_) if is_known => {
+                        self.report.all(std::iter::once((id, DiskStage::Durable)));
+                        Ok(())
                     }
                     Ok(()) | Err(_) => self.hand(id, Job::SyncFolder(self.layout.root().to_path_buf())),
                 }
@@ -233,18 +247,18 @@ impl FileDisk {
                 }
             }
             DiskAction::Truncate { file, length } => {
-                self.forget(|name| name == *file);
+                self.forget_files([*file]);
                 let path = self.path(*file)?;
                 self.hand(id, Job::Truncate { path, length: *length })
             }
             DiskAction::Remove { files } => {
-                self.forget(|name| files.contains(&name));
+                self.forget_files(files.iter().copied());
                 // A log without a folder has no files.
                 let paths = files.iter().filter_map(|file| self.layout.path(*file)).collect();
                 self.hand(id, Job::Remove(paths))
             }
             DiskAction::Rename { files } => {
-                self.forget(|name| files.iter().any(|(from, to)| name == *from || name == *to));
+                self.forget_files(files.iter().flat_map(|(from, to)| [*from, *to]));
                 let paths: Result<Vec<_>, String> =
                     files.iter().map(|(from, to)| Ok((self.path(*from)?, self.path(*to)?))).collect();
                 self.hand(id, Job::Rename(paths?))
@@ -270,7 +284,11 @@ impl FileDisk {
         };
         let length = match self.lengths.get(&name) {
             Some(length) => *length,
-            None => file.metadata()?.len(),
+            None => {
+                // A read during a truncation may have kept bytes that this append replaces.
+                self.reads.forget(|other| other == name);
+                file.metadata()?.len()
+            }
         };
         if length != position {
             return Err(io::Error::other(format!("it has {length} bytes, {position} were expected")));
@@ -290,6 +308,13 @@ impl FileDisk {
         let is_cold = hints.is_cold && uncached::is_due(position, added);
         self.flusher.written(id, name, &file, new_in, Hints { is_cold, ..hints });
         Ok(())
+    }
+
+    fn read_at_once(&mut self, name: FileName, position: u64, length: u32) -> Option<Bytes> {
+        self.reads.at_once(name, position, usize::try_from(length).ok()?, || {
+            let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(name);
+            kept.or_else(|| reads::open_cached(&self.layout.path(name)?).map(Arc::new))
+        })
     }
 
     /// Undoes an append to a full volume: truncates the file to its old length. A new file counts as new again.
@@ -313,14 +338,30 @@ impl FileDisk {
 
     fn forget(&mut self, is_meant: impl Fn(FileName) -> bool) {
         self.lengths.retain(|name, _| !is_meant(*name));
+        self.reads.forget(&is_meant);
         self.handles.lock().unwrap_or_else(PoisonError::into_inner).remove_all(is_meant);
+    }
+
+    /// As [`FileDisk::forget`], without a look at all other files.
+    fn forget_files(&mut self, files: impl IntoIterator<Item = FileName>) {
+        let mut handles = self.handles.lock().unwrap_or_else(PoisonError::into_inner);
+        for file in files {
+            self.lengths.remove(&file);
+            self.reads.forget(|name| name == file);
+            handles.remove(file);
+        }
+    }
+
+    fn end_round(&mut self) {
+        self.reads.end_round();
+        self.flusher.go();
     }
 
     /// Takes the operations of one round.
     fn submit(&mut self, operations: Vec<DiskOp>) {
         self.try_again();
         operations.into_iter().for_each(|operation| self.take(operation));
-        self.flusher.go();
+        self.end_round();
     }
 }
 
@@ -387,7 +428,11 @@ fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
             if *is_cold && let Some(data) = uncached::read(&file, *position, *length) {
                 return Ok(DiskStage::Read(data));
             }
-            return read_exact(&file, *position, *length).map(DiskStage::Read);
+            let data = read_exact(&file, *position, *length)?;
+            if !is_cold {
+                reads::read_ahead(&file, position + u64::from(*length), *length);
+            }
+            return Ok(DiskStage::Read(data));
         }
         Job::SyncFolder(folder) => sync_folder(folder)?,
         Job::Chore(Chore(chore)) => chore()?,

@@ -66,7 +66,7 @@ pub(super) fn next(inbox: &mut InboxReceiver) -> Option<Input> {
 
 fn open(folder: &Path) -> (FileDisk, InboxReceiver) {
     let (inbox, receiver) = Inbox::new();
-    (FileDisk::of_test(folder, inbox, Box::new(flush::Kernel)), receiver)
+    (FileDisk::of_test(folder, inbox, Box::new(flush::Kernel::default())), receiver)
 }
 
 #[test]
@@ -317,4 +317,23 @@ fn an_append_to_a_full_volume_is_truncated() {
     let file = File::options().write(true).open(&path).expect("it is ours");
     fixture.disk.take_back(segment(0), &file, 3).expect("it can be cut");
     assert_eq!(fs::read(&path).expect("a file"), b"abc");
+}
+
+#[test]
+fn consumers_that_share_a_block_never_get_truncated_bytes() {
+    const HALF: usize = 100_000;
+    let mut fixture = Fixture::new();
+    let (file, length) = (segment(0), u32::try_from(HALF).expect("small"));
+    fixture.append(file, 0, &[&[b'a'; 2 * HALF]]);
+    fixture.stages(2);
+    // The core goes on reading the first half while the pool has not truncated the file yet.
+    fixture.disk.forget_files([file]);
+    for _ in 0..3 {
+        assert_eq!(fixture.read(file, 0, length), DiskStage::Read(Bytes::from_static(&[b'a'; HALF])));
+    }
+    let path = fixture.disk.layout.path(file).expect("it has a folder");
+    run(&Job::Truncate { path, length: length.into() }, &fixture.disk.handles).expect("it is truncated");
+    fixture.append(file, length.into(), &[&[b'b'; HALF]]);
+    fixture.stages(2);
+    assert!(fixture.read(file, length.into(), length) == DiskStage::Read(Bytes::from_static(&[b'b'; HALF])));
 }
