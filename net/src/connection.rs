@@ -59,6 +59,9 @@ impl ConnectionFault {
     }
 }
 
+/// Small replies are joined up to this size.
+const JOINED_BYTES_MAX: usize = 64 * 1024;
+
 /// A request in the core, or a reply that waits for earlier ones.
 #[derive(Debug)]
 struct Slot {
@@ -97,6 +100,8 @@ pub struct Connection {
     next: Option<(usize, Box<ClientRequest>)>,
     /// The replies to write next, in order.
     ready: VecDeque<Bytes>,
+    /// The small replies that follow them, in one piece: the kernel copies that faster than many slices.
+    joined: BytesMut,
     /// Bytes of finished replies that the client has not read.
     answered_bytes: usize,
     /// Maximum bytes of the replies to open requests.
@@ -135,6 +140,7 @@ impl Connection {
             slot_bytes: 0,
             next: None,
             ready: VecDeque::new(),
+            joined: BytesMut::new(),
             answered_bytes: 0,
             expected_bytes: 0,
             taken_bytes: 0,
@@ -199,7 +205,7 @@ impl Connection {
     /// Whether all requests have their replies.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.slots.is_empty() && self.next.is_none() && self.ready.is_empty()
+        self.slots.is_empty() && self.next.is_none() && !self.has_writes()
     }
 
     /// The next complete request. `None` if there is none, or if a bound is reached: call again after a reply and after a write. A fault
@@ -287,6 +293,7 @@ impl Connection {
     /// The next bytes to write, about [`WRITE_BYTES`] at most; empty if no reply is ready. The caller has finished the previous write.
     pub fn take_writes(&mut self) -> Vec<Bytes> {
         self.wrote();
+        self.close_joined();
         let mut slices = Vec::new();
         let mut bytes = 0;
         while bytes < WRITE_BYTES
@@ -308,7 +315,7 @@ impl Connection {
     /// Whether anything can be written.
     #[must_use]
     pub fn has_writes(&self) -> bool {
-        !self.ready.is_empty()
+        !self.ready.is_empty() || !self.joined.is_empty()
     }
 
     /// The reason to close the connection, as soon as all replies are written.
@@ -343,13 +350,22 @@ impl Connection {
     fn queue(&mut self, frame: Vec<Bytes>) {
         let size: usize = frame.iter().map(Bytes::len).sum();
         let field = i32::try_from(size).expect("a response is far below 2 GiB: fetches are bounded by fetch.max.bytes");
-        if let [small] = frame.as_slice()
-            && size < SLICE_BYTES_MIN
-        {
-            return self.ready.push_back([&field.to_be_bytes()[..], &small[..]].concat().into());
+        self.joined.reserve(SLICE_BYTES_MIN);
+        self.joined.extend_from_slice(&field.to_be_bytes());
+        for slice in frame.into_iter().filter(|slice| !slice.is_empty()) {
+            if slice.len() < SLICE_BYTES_MIN && self.joined.len() < JOINED_BYTES_MAX {
+                self.joined.extend_from_slice(&slice);
+            } else {
+                self.close_joined();
+                self.ready.push_back(slice);
+            }
         }
-        self.ready.push_back(Bytes::copy_from_slice(&field.to_be_bytes()));
-        self.ready.extend(frame.into_iter().filter(|slice| !slice.is_empty()));
+    }
+
+    fn close_joined(&mut self) {
+        if !self.joined.is_empty() {
+            self.ready.push_back(std::mem::take(&mut self.joined).freeze());
+        }
     }
 }
 
@@ -464,7 +480,7 @@ mod tests {
         assert!((WRITE_BYTES..2 * WRITE_BYTES).contains(&bytes), "{bytes} bytes");
         let (slices, _) = answered(900, SLICE_BYTES_MIN);
         assert_eq!(slices, WRITE_SLICES, "two of each answer: its size and itself");
-        assert_eq!(answered(900, 1), (900, 900 * (SIZE_BYTES + 1)), "a small answer shares a slice with its size");
+        assert_eq!(answered(900, 1), (1, 900 * (SIZE_BYTES + 1)), "small answers share one slice");
     }
 
     /// Fetch v4 of nothing, for that many bytes.

@@ -6,7 +6,7 @@
 //! a client.
 
 use super::{Bytes, Format, Records, Text, Uuid};
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 
 /// Kafka writes the length of a string as int16, and refuses longer strings in flexible versions too.
 pub(super) const STRING_BYTES_MAX: usize = 32767;
@@ -93,59 +93,59 @@ impl Writer {
     /// One byte.
     #[inline]
     pub fn boolean(&mut self, value: bool) {
-        self.tail.put_u8(u8::from(value));
+        self.tail.extend_from_slice(&[u8::from(value)]);
     }
 
     /// One byte.
     #[inline]
     pub fn i8(&mut self, value: i8) {
-        self.tail.put_i8(value);
+        self.tail.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Two bytes, big endian.
     #[inline]
     pub fn i16(&mut self, value: i16) {
-        self.tail.put_i16(value);
+        self.tail.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Two bytes, big endian.
     #[inline]
     pub fn u16(&mut self, value: u16) {
-        self.tail.put_u16(value);
+        self.tail.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Four bytes, big endian.
     #[inline]
     pub fn i32(&mut self, value: i32) {
-        self.tail.put_i32(value);
+        self.tail.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Eight bytes, big endian.
     #[inline]
     pub fn i64(&mut self, value: i64) {
-        self.tail.put_i64(value);
+        self.tail.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Eight bytes, big endian.
     #[inline]
     pub fn f64(&mut self, value: f64) {
-        self.tail.put_f64(value);
+        self.tail.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Sixteen bytes, big endian.
     #[inline]
     pub fn uuid(&mut self, value: Uuid) {
-        self.tail.put_u128(value.0);
+        self.tail.extend_from_slice(&value.0.to_be_bytes());
     }
 
     /// Seven bits a byte, lowest first.
     #[inline]
     pub fn unsigned_varint(&mut self, mut value: u32) {
         while value >= 0x80 {
-            self.tail.put_u8(u8::try_from(value & 0x7f).expect("seven bits") | 0x80);
+            self.tail.extend_from_slice(&[u8::try_from(value & 0x7f).expect("seven bits") | 0x80]);
             value >>= 7;
         }
-        self.tail.put_u8(u8::try_from(value).expect("seven bits"));
+        self.tail.extend_from_slice(&[u8::try_from(value).expect("seven bits")]);
     }
 
     fn length(&mut self, length: Option<usize>) {
@@ -167,7 +167,7 @@ impl Writer {
             Format::Fixed => self.u16(length),
             Format::Compact => self.unsigned_varint(u32::from(length) + 1),
         }
-        self.tail.put_slice(&value.as_bytes()[..end]);
+        self.tail.extend_from_slice(&value.as_bytes()[..end]);
     }
 
     /// A string, or null.
@@ -214,7 +214,7 @@ impl Writer {
 
     fn slice(&mut self, value: &Bytes) {
         if value.len() < SLICE_BYTES_MIN {
-            self.tail.put_slice(value);
+            self.tail.extend_from_slice(value);
             return;
         }
         if !self.tail.is_empty() {
@@ -228,7 +228,7 @@ impl Writer {
         let Some(value) = value else { return self.i16(-1) };
         let end = value.len().min(STRING_BYTES_MAX);
         self.u16(u16::try_from(end).expect("cut above"));
-        self.tail.put_slice(&value[..end]);
+        self.tail.extend_from_slice(&value[..end]);
     }
 
     /// An array.

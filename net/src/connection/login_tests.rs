@@ -62,6 +62,12 @@ fn feed(connection: &mut Connection, ms: u64, mut bytes: &[u8]) -> Result<Vec<(u
     }
 }
 
+fn written_frames(connection: &mut Connection) -> Vec<BytesMut> {
+    let mut frames = FrameBuffer::new(SizeOrder::Big, usize::MAX);
+    frames.space().extend_from_slice(&connection.take_writes().concat());
+    std::iter::from_fn(|| frames.next_frame().expect("the sizes are right")).collect()
+}
+
 #[test]
 fn logins_take_no_request_numbers_and_their_answers_keep_their_places() {
     let mut connection = stranger(&reception(1));
@@ -72,8 +78,8 @@ fn logins_take_no_request_numbers_and_their_answers_keep_their_places() {
     for number in 0..2 {
         connection.reply(RequestNumber(number), Some(vec![Bytes::from_static(b"core")]));
         assert_eq!(feed(&mut connection, 0, &[]), Ok(vec![(number + 1, "User:alice".to_string())]));
-        let writes = connection.take_writes();
-        assert!(writes.len() == 3 && writes[0].ends_with(b"core"), "{writes:?}");
+        let writes = written_frames(&mut connection);
+        assert!(writes.len() == 3 && writes[0] == b"core"[..], "{writes:?}");
     }
     assert_eq!(feed(&mut connection, 5000, &metadata), Ok(Vec::new()));
     connection.reply(RequestNumber(2), None);
@@ -106,7 +112,7 @@ fn scram_waits_for_a_starting_broker_and_all_brokers_invent_the_same_salt() {
         }
         reception.learn_logins(Arc::new(ottla_core::security::Logins { decoy_key, ..Default::default() }));
         feed(&mut connection, ms + LOGIN_RETRY_MS_MAX, &[]).expect("legal");
-        let text = String::from_utf8_lossy(&connection.take_writes()[1]).into_owned();
+        let text = String::from_utf8_lossy(&written_frames(&mut connection)[1]).into_owned();
         text.split_once(",s=").map(|(nonce, salt)| (nonce.to_string(), salt.to_string())).expect("a challenge")
     };
     let (one, other) = (challenge(1, Some([7; 32])), challenge(2, Some([7; 32])));
