@@ -5,6 +5,9 @@
 //! replica's requests for parts of a snapshot wait in the same way. Each receiving broker has one queue of waiting messages, and
 //! the queues take turns.
 //!
+//! A throttled replica gets small pieces, because the producers on its broker wait while the disk writes one. The pieces grow only
+//! if the round trips are too slow for the rate.
+//!
 //! Invariant: the throttle holds back at most one message from each throttled replica. The queue for a receiving broker lists
 //! exactly those of its replicas that have such a message.
 
@@ -18,6 +21,9 @@ use std::collections::{BTreeMap, VecDeque};
 const CREDIT_US: u64 = 200_000;
 /// Microseconds between two rounds of releases. The leader reads the records first, so it counts their bytes a little later.
 const GAP_US: u64 = 1_000;
+
+/// Bytes that the leader reads for one append request while it keeps up with the rate.
+const PIECE_BYTES_MIN: u64 = 256 * 1024;
 
 /// The limits for one learner, in bytes per second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -114,6 +120,16 @@ impl Throttle {
         }
     }
 
+    /// How many bytes to send to a replica next: a quarter of what its rates allow at once. `None` if it is not throttled.
+    pub(super) fn piece_bytes(&self, now: Instant, log_id: LogId, to: BrokerId) -> Option<u64> {
+        let rates = self.rates.get(&(log_id, to))?;
+        let paid = [(rates.leader, self.paid_at), (rates.follower, self.queues.get(&to).map_or(now, |queue| queue.paid_at))];
+        let credit = |(rate, paid_at): (Option<u64>, Instant)| {
+            Some(rate?.saturating_mul(now.0.saturating_sub(paid_at.0).min(CREDIT_US)) / 1_000_000)
+        };
+        paid.into_iter().filter_map(credit).min().map(|bytes| (bytes / 4).max(PIECE_BYTES_MIN))
+    }
+
     /// The broker whose turn is next, and when.
     fn next(&self) -> Option<(Instant, BrokerId)> {
         let turns = self.queues.iter().filter_map(|(broker, queue)| {
@@ -143,9 +159,36 @@ impl Throttle {
         if let Held::Ask(_, CopyMessage::Ask { length, .. }) = &mut message {
             // A part takes a tenth of a second at most, so that the snapshot's lease does not end between two of them.
             let rate = self.rates.get(&(log_id, from)).and_then(|rates| rates.leader.into_iter().chain(rates.follower).min());
-            *length = rate.and_then(|rate| u32::try_from(rate / 10 + 1).ok()).unwrap_or(u32::MAX).min(*length);
+            let bytes = rate.zip(self.piece_bytes(now, log_id, from)).map(|(rate, piece)| piece.min(rate / 10 + 1));
+            *length = bytes.and_then(|bytes| u32::try_from(bytes).ok()).unwrap_or(u32::MAX).min(*length);
             self.count(now, log_id, from, u64::from(*length));
         }
         Some((log_id, from, message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends to one replica for ten seconds at a throttle of 100 MB/s. Returns the last piece, and the megabytes.
+    fn send(round_trip_us: u64) -> (u64, u64) {
+        let (log_id, to, mut throttle) = (LogId(7), BrokerId(2), Throttle::default());
+        throttle.set(BTreeMap::from([((log_id, to), Rates { leader: Some(100_000_000), follower: None })]));
+        let (mut now, mut piece, mut sent) = (Instant(1_000_000), 0, 0);
+        while now < Instant(11_000_000) {
+            piece = throttle.piece_bytes(now, log_id, to).expect("it is throttled");
+            throttle.count(now, log_id, to, piece);
+            sent += piece;
+            now = Instant(now.0 + round_trip_us).max(throttle.paid_at);
+        }
+        (piece, sent / 1_000_000)
+    }
+
+    #[test]
+    fn pieces_stay_small_unless_slow_round_trips_would_miss_the_rate() {
+        let ((fast_piece, fast), (slow_piece, slow)) = (send(1_000), send(9_000));
+        assert_eq!((fast_piece, slow_piece / 1_000), (PIECE_BYTES_MIN, 900));
+        assert!([fast, slow].iter().all(|megabytes| (1_000..=1_025).contains(megabytes)), "{fast} and {slow} MB");
     }
 }

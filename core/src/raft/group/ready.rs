@@ -309,7 +309,10 @@ impl RaftGroup {
             if is_under_way || low > self.log().last_index() || low < self.log().first_index() || self.log().has_in_tail(low) {
                 continue;
             }
-            let plan = self.log().plan_catch_up(low, round.config.raft.message_bytes_max as u64);
+            let waits = |peer: &BrokerId| self.raw.raft.prs().get(peer.peer()).is_some_and(|progress| progress.next_idx == low.0);
+            let piece =
+                self.members.learners().filter(waits).find_map(|to| round.throttle.piece_bytes(round.now.monotonic, self.id, to));
+            let plan = self.log().plan_catch_up(low, piece.unwrap_or(u64::MAX).min(round.config.raft.message_bytes_max as u64));
             let action = DiskAction::Read { file: plan.file, position: plan.position, length: plan.length, is_cold: true };
             let id = round.disk.issue(Owner::Group(self.id), action, round.out);
             self.catch_up_reads.push((id, low, self.raw.raft.term, plan));
