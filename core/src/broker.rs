@@ -143,6 +143,8 @@ pub struct Broker {
     leader_rebalance_at: Instant,
     /// When to run the next upkeep.
     upkeep_at: Instant,
+    /// The last command of the controller when the upkeep last looked at the voters of all replicas.
+    voters_checked: Option<Index>,
     /// Logs whose new replica waits until the folder of the old one is deleted.
     postponed: BTreeSet<LogId>,
     /// The settings of data folders, as the host knows them.
@@ -245,6 +247,12 @@ impl Broker {
         due(Some(self.retention_at), "a look at retention");
         due(self.stopping.deadline(), "leaderships to be taken over before the stop");
         first
+    }
+
+    /// How often a replica of this broker has gone to sleep because its partition was idle.
+    #[must_use]
+    pub fn sleeps(&self) -> u64 {
+        self.local.replicas.sleeps()
     }
 
     /// The birth number of the cluster that the data folder belongs to; 0 for an empty folder.

@@ -51,7 +51,7 @@ pub enum FileName {
         index: Index,
     },
     /// The index of a complete segment or an archived file. Startup reads it instead of the file. Path like that of the segment,
-    /// with `.idx` for `.log`.
+    /// with `.idx` for `.log`. The index of a segment up to a recovery point has that entry in place of the base index.
     Index {
         /// The log.
         log_id: LogId,

@@ -167,6 +167,9 @@ pub const SNAPSHOT_RETRY_MS: u64 = 1_000;
 /// Bytes of entries that all logs of a broker keep in memory. Above it, they keep fewer from the next tick on, and readers get
 /// the rest from the disk.
 pub const TAILS_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Written entries that one log keeps in memory. With many more small ones, the broker frees memory that has left the processor's
+/// cache, and allocates it again.
+pub const TAIL_ENTRIES_MAX: usize = 2_048;
 /// Brokers and controllers of a cluster. The controller registers no further one. It remembers as many that it has unregistered.
 pub const BROKERS_MAX: usize = 1_000;
 /// Data folders of a broker. Each has 13 threads.

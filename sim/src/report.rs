@@ -190,6 +190,10 @@ counters! {
     unsaved,
     /// Complete segments that a start did not read, because their index file was there.
     passed_over,
+    /// Segments that a start read only from a recovery point on.
+    recovery_points,
+    /// Replicas of idle partitions that went to sleep.
+    sleeps,
     /// DeleteRecords answered.
     records_deleted,
     /// Consumers that restarted from the log start because their offset was out of range.

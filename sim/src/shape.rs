@@ -68,6 +68,10 @@ impl Shape {
                 meta_bytes_max: plan.get(Setting::MetaBytesMax),
                 segment_bytes_cap: plan.get(Setting::SegmentBytesCap),
                 controller_segment_bytes_min: plan.get(Setting::ControllerSegmentBytesMin),
+                recovery_point_bytes: plan.get(Setting::RecoveryPointBytes),
+                commit_news_ms: plan.get(Setting::RaftCommitNewsMs),
+                idle_ticks: plan.get(Setting::RaftIdleTicks),
+                sleep_ticks: plan.get(Setting::RaftSleepTicks),
             },
             settings: plan.configs.clone().into_iter().collect(),
             net: NetSettings {

@@ -267,6 +267,11 @@ fn ours(node: &NodeMetrics, page: &mut Exposition) {
             "Elections that this broker won, for partitions and as controller.",
             broker.elections_won,
         ),
+        (
+            "ottla_raft_sleeps_total",
+            "How often a replica on this broker went to sleep, because its partition was idle.",
+            broker.sleeps,
+        ),
         ("ottla_compactions_total", "Compactions of partitions that this broker completed.", broker.compactions.count),
         (
             "ottla_compactions_bytes_before_total",

@@ -43,6 +43,8 @@ impl Broker {
             return;
         }
         self.spread_at = now.monotonic.plus_ms(SPREAD_MS);
+        // The in-sync replicas of a sleeping partition do not change, but they may have changed just before.
+        let fallen_asleep = self.local.replicas.take_fallen_asleep();
         let has_news = |raft: &&RaftGroup| {
             // Without followers nothing can change.
             raft.is_leader()
@@ -52,14 +54,16 @@ impl Broker {
                         && raft.is_in_sync_as(now, self.settings.replica_lag_time_max_ms, &known.in_sync)
                 })
         };
-        let led: Vec<LogId> = self.local.replicas.groups().filter(has_news).map(RaftGroup::id).collect();
+        let replicas = &self.local.replicas;
+        let groups = replicas.awake_groups().chain(fallen_asleep.into_iter().filter_map(|log_id| replicas.group(log_id)));
+        let led: Vec<LogId> = groups.filter(has_news).map(RaftGroup::id).collect();
         for log_id in led {
             self.observe_leadership(now, log_id);
         }
         let mut news = if self.local.leaders.has_news() { self.local.leaders.take_delta() } else { None };
         if now.monotonic >= self.repeat_at && !self.config.mutant.is(Mutant::LeadersNotRepeated) {
             self.repeat_at = now.monotonic.plus_ms(REPEAT_MS);
-            news = self.local.leaders.full(self.config.broker);
+            news = if self.peers_up.is_empty() { None } else { self.local.leaders.full(self.config.broker) };
         }
         if let Some(news) = news {
             for peer in &self.peers_up {

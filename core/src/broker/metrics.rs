@@ -76,6 +76,8 @@ pub struct BrokerMetrics {
     pub groups_left_out: usize,
     /// Leaderships won, over all logs.
     pub elections_won: u64,
+    /// How often a replica has gone to sleep.
+    pub sleeps: u64,
     /// New leaders heard of, over all logs with a replica here.
     pub leader_changes: u64,
     /// Compactions of replicas here.
@@ -150,6 +152,7 @@ impl Broker {
             brokers_fenced: cluster.brokers().count() - brokers_active,
             producers: local.partitions.iter().map(|partition| partition.producers().committed().iter().count()).sum(),
             traffic: local.partitions.traffic(),
+            sleeps: self.sleeps(),
             elections_won: self.elections_won,
             leader_changes: self.leader_changes,
             compactions: self.compactions.totals,

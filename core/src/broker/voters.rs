@@ -22,8 +22,17 @@ impl Broker {
         let next = |raft: &RaftGroup| {
             Some((raft.id(), raft.members().epoch, self.next_change(now, raft).or_else(|| self.report_recovery(raft))?))
         };
-        let changes: Vec<_> = self.local.replicas.groups().filter_map(next).collect();
+        // Only a change of the cluster's state can give a sleeping replica something to ask for.
+        let replicas = &self.local.replicas;
+        let applied = replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
+        let changes: Vec<_> = if applied == self.voters_checked {
+            replicas.awake_groups().filter_map(next).collect()
+        } else {
+            replicas.groups().filter_map(next).collect()
+        };
+        self.voters_checked = applied;
         for (log_id, epoch, next) in changes {
+            self.local.replicas.keep_awake(now, log_id);
             match next {
                 NextChange::Ask(change) => requests.push(VoterRequest { log_id, epoch, change }),
                 NextChange::HandOver(to) => self.local.replicas.transfer_leadership(log_id, to),

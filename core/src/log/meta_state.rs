@@ -101,7 +101,7 @@ pub(crate) struct LogMeta {
     /// The last entry that the file with the producer state includes. Older entries may be deleted.
     pub producers: Option<Index>,
     /// An open install.
-    pub install: Option<Install>,
+    pub install: Option<Box<Install>>,
     /// Open truncations, with their numbers and first dropped entries.
     pub truncations: Vec<(u64, Index)>,
     /// Which of its promises the replica knows.
@@ -134,7 +134,7 @@ impl LogMeta {
 /// The result of all records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MetaState {
-    pub logs: BTreeMap<LogId, LogMeta>,
+    pub logs: BTreeMap<LogId, Box<LogMeta>>,
     /// Removed logs. Startup may apply the command that created such a log again, and must not create it. The broker forgets them
     /// when a snapshot of the cluster's state includes the removal (see `Replicas::forget_removed`), so their number is bounded.
     pub removed: BTreeSet<LogId>,
@@ -160,13 +160,15 @@ impl MetaState {
         match record {
             MetaRecord::Created { log_id, label, members, is_asking, term } => {
                 let promises = if *is_asking { Promises::Unknown } else { Promises::Known };
-                self.logs.entry(*log_id).or_insert(LogMeta::empty(label.clone(), members.clone(), *term, promises));
+                self.logs
+                    .entry(*log_id)
+                    .or_insert_with(|| Box::new(LogMeta::empty(label.clone(), members.clone(), *term, promises)));
                 self.left.remove(log_id);
             }
             MetaRecord::Emptied { log_id } => {
                 if let Some(meta) = self.logs.get_mut(log_id) {
                     let empty = LogMeta::empty(meta.label.clone(), meta.members.clone(), meta.term, Promises::Unknown);
-                    *meta = LogMeta { vote: meta.vote, ..empty };
+                    **meta = LogMeta { vote: meta.vote, ..empty };
                 }
             }
             MetaRecord::Members { log_id, members } => {
@@ -232,7 +234,7 @@ impl MetaState {
                     meta.producers = install.producers;
                     // The install replaces the entries that these truncations would drop.
                     meta.truncations.clear();
-                    meta.install = Some(install.clone());
+                    meta.install = Some(Box::new(install.clone()));
                 }
             }
             MetaRecord::Promises { log_id, promises } => {
@@ -283,7 +285,9 @@ impl MetaState {
                 records.push(MetaRecord::Born { log_id, with: meta.born_with.clone() });
             }
             records.push(MetaRecord::Vote { log_id, term: meta.term, vote: meta.vote });
-            records.extend(meta.install.iter().map(|install| MetaRecord::InstallOpened { log_id, install: install.clone() }));
+            records.extend(
+                meta.install.iter().map(|install| MetaRecord::InstallOpened { log_id, install: Install::clone(install) }),
+            );
             // Truncations come before the mark, because opening one lowers it.
             records.extend(meta.truncations.iter().map(|(number, from)| MetaRecord::TruncationOpened {
                 log_id,

@@ -22,6 +22,7 @@ mod by_time;
 mod checked;
 mod copy;
 mod reading;
+mod recovery_point;
 mod sealed;
 mod start;
 
@@ -30,6 +31,7 @@ pub use by_time::TimedStretch;
 pub(crate) use reading::CatchUpPlan;
 pub use reading::{ReadPlan, RecordRun, Stretch};
 
+use self::recovery_point::RecoveryPoint;
 use super::archive::Archive;
 use super::batch::{self, Batch, BatchError, compact_command, start_command};
 use super::epochs::Epochs;
@@ -93,6 +95,7 @@ pub struct ReplicaLog {
     written_index: Index,
     /// How many segments, from the first, have an index file (see `sealed`).
     indexed: usize,
+    recovery_point: Option<Box<RecoveryPoint>>,
 }
 
 impl ReplicaLog {
@@ -122,6 +125,7 @@ impl ReplicaLog {
             unsettled: VecDeque::new(),
             written_index: before,
             indexed: 0,
+            recovery_point: None,
         }
     }
 
@@ -392,6 +396,14 @@ impl ReplicaLog {
     /// Sets the budget of the entries in memory, and returns their bytes.
     pub(crate) fn limit_tail(&mut self, bytes_max: usize) -> usize {
         self.tail.limit(bytes_max, self.written_index)
+    }
+
+    /// Drops the written entries from memory, because the log is idle.
+    pub(crate) fn rest(&mut self) {
+        self.tail.rest(self.written_index);
+        self.unsettled.shrink_to_fit();
+        self.segments.shrink_to_fit();
+        self.segments.iter_mut().rev().take(1).for_each(|active| active.rows.shrink_to_fit());
     }
 
     /// Whether the entry `low` is in memory.

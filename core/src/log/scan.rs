@@ -11,7 +11,7 @@
 //! log ends where that truncation begins. The scan changes no file: it plans repairs, which run before the first append.
 //!
 //! **Complete segments.** A complete, committed segment has an index file. Startup reads that file instead of the segment, if all
-//! earlier segments have one too and the stored producer state covers them. So the broker finds damage in such a segment only
+//! earlier segments have one too and the stored producer state covers them. A large active segment has an index of its first part. So the broker finds damage in such a segment only
 //! when it reads the segment for a client or follower.
 //!
 //! **The controller's log.** This log stores a snapshot of the cluster's metadata where a partition stores its producer state. At
@@ -21,6 +21,7 @@
 //! from the copied files, under their temporary or final names. The same code validates segments while a follower copies them.
 
 mod archive;
+mod indexes;
 mod repairs;
 
 use self::archive::ArchiveScan;
@@ -34,7 +35,6 @@ use super::producer_bytes::decode_producers;
 use super::producer_entry::ProducerEntry;
 use super::producer_table::{ProducerRules, ProducerTable};
 use super::replica_log::ReplicaLog;
-use super::segment_index::decode_index;
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset};
 use crate::mutant::Mutant;
@@ -132,8 +132,8 @@ pub(crate) struct LogScan {
     produced: Vec<ProducerEntry>,
     /// Index files and their lengths, by the first entry of their segment.
     indexes: BTreeMap<(Index, Offset), u64>,
-    /// Whether the last requested read was an index file.
-    is_index_asked: bool,
+    /// If the last requested read was an index file: the entry after which it is named.
+    index_asked: Option<Index>,
     /// Whether the log is being copied. Then the scan can't read anything twice.
     is_copying: bool,
     mutant: Mutant,
@@ -171,7 +171,7 @@ impl LogScan {
                 }
                 FileName::Copy { log_id: owner, .. } if owner == log_id => {
                     let is_listed = |install: &Install| install.files.iter().any(|range| range.copy(log_id) == *file);
-                    if !meta.install.as_ref().is_some_and(is_listed) {
+                    if !meta.install.as_deref().is_some_and(is_listed) {
                         repairs.remove.push(*file);
                     }
                 }
@@ -281,7 +281,7 @@ impl LogScan {
             producer_rules: producers,
             produced: Vec::new(),
             indexes: BTreeMap::new(),
-            is_index_asked: false,
+            index_asked: None,
             is_copying: false,
             mutant,
         }
@@ -324,8 +324,7 @@ impl LogScan {
                     self.end_here();
                     continue;
                 }
-                if let Some((file, length)) = self.index_of(self.at) {
-                    self.is_index_asked = true;
+                if let Some((file, length)) = self.ask_for_index() {
                     return ScanStep::Read { file, position: 0, length, is_from_disk: false };
                 }
                 if !self.log.found_segment(found.base_offset, found.base_index) {
@@ -351,37 +350,6 @@ impl LogScan {
             }
             self.next_file();
         }
-    }
-
-    /// The index file that can be read instead of the segment.
-    fn index_of(&self, number: usize) -> Option<(FileName, u32)> {
-        let Found { base_offset, base_index, .. } = self.files[number];
-        // It can if the meta log says that the segment is committed and durable, and the recorded producer state includes it.
-        let is_covered = base_index <= self.producers_last.min(self.commit).min(self.durable);
-        let length = self.indexes.get(&(base_index, base_offset)).filter(|_| is_covered)?;
-        let file = FileName::Index { log_id: self.log_id, base_offset, base_index };
-        u32::try_from(*length).ok().map(|length| (file, length))
-    }
-
-    /// Takes the content of an index file. If it does not fit, the scan reads the segment.
-    fn index_read(&mut self, data: Bytes) {
-        let Found { base_offset, base_index, length, .. } = self.files[self.at];
-        let covered = self.producers_last.min(self.commit).min(self.durable);
-        let index =
-            decode_index(data, base_offset, base_index).filter(|index| index.segment.length == length && index.last <= covered);
-        if index.is_some_and(|index| self.log.adopt(index)) {
-            self.indexes.remove(&(base_index, base_offset));
-            self.next_file();
-        } else {
-            // Later index files can't be used either.
-            self.forget_indexes();
-        }
-    }
-
-    fn forget_indexes(&mut self) {
-        let log_id = self.log_id;
-        let files = core::mem::take(&mut self.indexes).into_keys();
-        self.remove.extend(files.map(|(base_index, base_offset)| FileName::Index { log_id, base_offset, base_index }));
     }
 
     fn next_file(&mut self) {
@@ -417,9 +385,8 @@ impl LogScan {
         if self.archive.is_reading() {
             return self.archive.read_done(data);
         }
-        if core::mem::take(&mut self.is_index_asked) {
-            self.index_read(data);
-            return;
+        if let Some(named) = self.index_asked.take() {
+            return self.index_read(named, data);
         }
         let mut data = if self.rest.is_empty() {
             data

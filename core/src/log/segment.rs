@@ -167,6 +167,11 @@ impl Segment {
 
     /// Keeps about every eighth row, because sealed segments are read in long runs. A second call changes nothing.
     pub(crate) fn seal(&mut self) {
+        *self = self.sealed();
+    }
+
+    /// A copy with the rows that [`Segment::seal`] keeps.
+    pub(crate) fn sealed(&self) -> Segment {
         let mut thin: Vec<Row> = Vec::with_capacity(self.rows.len() / 8 + 1);
         for row in &self.rows {
             let last = thin.last_mut().filter(|last| row.position - last.position < 8 * INDEX_INTERVAL_BYTES);
@@ -184,7 +189,7 @@ impl Segment {
                 last.max_timestamp_offset = row.max_timestamp_offset;
             }
         }
-        self.rows = thin;
+        Segment { rows: thin, ..*self }
     }
 }
 

@@ -4,6 +4,7 @@
 //! the broker drops the oldest ones, but never one that is not in the page cache yet.
 
 use crate::ids::{Index, Offset};
+use crate::limits::TAIL_ENTRIES_MAX;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
@@ -43,6 +44,14 @@ impl Tail {
         self.bytes
     }
 
+    /// Drops all entries up to `written`, and frees their places. The budget stays.
+    pub(crate) fn rest(&mut self, written: Index) {
+        let bytes_max = self.bytes_max;
+        self.limit(0, written);
+        self.entries.shrink_to_fit();
+        self.bytes_max = bytes_max;
+    }
+
     /// Index of the first entry. If the run is empty, that of the next one.
     pub(crate) fn first(&self) -> Index {
         Index(self.first)
@@ -56,7 +65,7 @@ impl Tail {
 
     /// Drops the oldest entries while the run exceeds its budget. Entries up to `written` are in the page cache.
     pub(crate) fn evict(&mut self, written: Index) {
-        while self.bytes > self.bytes_max && self.first <= written.0 {
+        while (self.bytes > self.bytes_max || self.entries.len() > TAIL_ENTRIES_MAX) && self.first <= written.0 {
             let Some(entry) = self.entries.pop_front() else { break };
             self.bytes -= entry.data.len();
             self.start = entry.end;
@@ -127,6 +136,17 @@ mod tests {
         tail.evict(Index(5));
         tail.check(Index(5));
         assert_eq!((tail.first(), tail.bytes), (Index(6), 0));
+    }
+
+    #[test]
+    fn many_small_entries_leave_memory_only_after_they_are_written() {
+        let mut tail = Tail::new(Index(1), Offset(0), usize::MAX);
+        for _ in 0..TAIL_ENTRIES_MAX + 9 {
+            tail.push(TailEntry { data: Bytes::new(), end: Offset(1), is_private: false }, Index(4));
+        }
+        assert_eq!(tail.first(), Index(5));
+        tail.evict(Index(100));
+        assert_eq!(tail.first(), Index(10));
     }
 
     #[test]

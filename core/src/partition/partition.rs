@@ -150,7 +150,7 @@ impl Partition {
     /// Takes what one proposal may carry: at least one batch, then while they fit.
     pub fn take_pending(&mut self) -> Vec<PendingBatch> {
         let mut bytes = 0;
-        let mut taken = Vec::new();
+        let mut taken = Vec::with_capacity(self.pending.len());
         while let Some(next) = self.pending.front() {
             bytes += next.batch.bytes.len();
             if bytes > ROUND_PROPOSE_BYTES_MAX && !taken.is_empty() {

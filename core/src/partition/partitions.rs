@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// All partitions of a broker.
 #[derive(Debug)]
 pub struct Partitions {
-    by_log: BTreeMap<LogId, Partition>,
+    by_log: BTreeMap<LogId, Box<Partition>>,
     /// Producers of logs whose topic is not known yet.
     early: BTreeMap<LogId, Producers>,
     collecting: BTreeSet<LogId>,
@@ -44,24 +44,24 @@ impl Partitions {
     /// The partition of a log.
     #[must_use]
     pub fn get(&self, log_id: LogId) -> Option<&Partition> {
-        self.by_log.get(&log_id)
+        self.by_log.get(&log_id).map(Box::as_ref)
     }
 
     /// The partition of a log.
     pub fn get_mut(&mut self, log_id: LogId) -> Option<&mut Partition> {
-        self.by_log.get_mut(&log_id)
+        self.by_log.get_mut(&log_id).map(Box::as_mut)
     }
 
     /// All of them, by log, ascending.
     pub fn iter(&self) -> impl Iterator<Item = &Partition> {
-        self.by_log.values()
+        self.by_log.values().map(Box::as_ref)
     }
 
     /// The topic of a log is known: makes the partition, unless there is one, and gives it the log's producers.
     pub fn add(&mut self, partition: Partition) -> &mut Partition {
         let log_id = partition.log_id;
         let early = self.early.remove(&log_id);
-        let partition = self.by_log.entry(log_id).or_insert(partition);
+        let partition = self.by_log.entry(log_id).or_insert_with(|| Box::new(partition));
         if let Some(producers) = early {
             *partition.producers_mut() = producers;
         }
@@ -79,13 +79,13 @@ impl Partitions {
         self.early.remove(&log_id);
         self.collecting.remove(&log_id);
         self.gated.remove(&log_id);
-        self.by_log.remove(&log_id)
+        self.by_log.remove(&log_id).map(|partition| *partition)
     }
 
     /// The producers of a log, if this broker knows any.
     #[must_use]
     pub fn producers(&self, log_id: LogId) -> Option<&Producers> {
-        self.by_log.get(&log_id).map(Partition::producers).or_else(|| self.early.get(&log_id))
+        self.get(log_id).map(Partition::producers).or_else(|| self.early.get(&log_id))
     }
 
     /// The producers of a log, if this broker knows any.

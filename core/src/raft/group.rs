@@ -17,6 +17,7 @@
 //!
 //! Source: Raft thesis chapters 3, 9.6 and 10.2; raft-rs 0.7.0 `raw_node.rs`.
 
+mod commit_news;
 mod compacting;
 mod continuity;
 mod copying;
@@ -30,17 +31,20 @@ mod promises;
 mod ready;
 mod report;
 mod side_files;
+mod sleep;
 mod start;
 mod vacancy;
 
 pub use events::{LogEvent, LogView, Proposal, ProposeError, Proposed, Role};
 pub use next_change::{Goal, NextChange, VoterChange};
 
+use self::commit_news::CommitNews;
 use self::compacting::Compacting;
 use self::copying::Copies;
 use self::lending::Lending;
 use self::membership::Membership;
 use self::side_files::SideFiles;
+use self::sleep::Sleep;
 use self::start::{StartDue, Starting};
 use self::vacancy::Vacancy;
 use super::ReplicasConfig;
@@ -157,7 +161,7 @@ pub struct RaftGroup {
     /// Archived files that did not become part of the log, to be deleted with the next ones.
     unused: Vec<FileName>,
     /// A log start that the meta log does not have yet.
-    start_due: Option<StartDue>,
+    start_due: Option<Box<StartDue>>,
     /// The last entry that the recorded file with producer state includes.
     producers_file: Option<Index>,
     /// Whether the group needs the producer state, and whether it has asked for it.
@@ -203,12 +207,14 @@ pub struct RaftGroup {
     /// Ticks for which the preferred leader keeps running for leader.
     eager: usize,
     vacancy: Option<Vacancy>,
+    commit_news: CommitNews,
+    sleep: Sleep,
     /// The last term whose leader asked this replica to take over.
     handed_in: Option<Term>,
     ticks: u64,
     lag: Lag,
     /// Bug 2 of the mutation catalogue: a vote that is recorded too late.
-    late: Option<MetaRecord>,
+    late: Option<Box<MetaRecord>>,
     events: Vec<LogEvent>,
     /// Whether the engine will visit the group in this round.
     pub(crate) is_dirty: bool,
@@ -300,6 +306,8 @@ impl RaftGroup {
             imposed: ((0, StateRole::Follower, 0), 0),
             eager: if start.campaign { config.raft.election_ticks } else { 0 },
             vacancy: None,
+            commit_news: CommitNews::default(),
+            sleep: Sleep::default(),
             handed_in: None,
             ticks: 0,
             lag: Lag::default(),
@@ -456,6 +464,11 @@ impl RaftGroup {
     /// Bytes that leaders sent and that are not fsynced yet.
     pub(crate) fn unsynced(&self) -> usize {
         if self.is_leader() { 0 } else { self.pipeline.unsynced() }
+    }
+
+    /// When the group needs a visit before its next tick.
+    pub(crate) fn alarm(&self, now: Instant) -> Option<Instant> {
+        self.asks_at(now).into_iter().chain(self.commit_news.at).min()
     }
 
     /// Raft role.

@@ -28,6 +28,8 @@ struct Follower {
 #[derive(Debug, Default)]
 pub(crate) struct Lag {
     followers: Vec<Follower>,
+    /// The group sleeps, so its followers do not fall behind.
+    is_suspended: bool,
 }
 
 impl Lag {
@@ -52,6 +54,17 @@ impl Lag {
                 self.followers.push(Follower { broker, heard_at: now, mark: None, caught_up_at: now, is_behind: true });
             }
         }
+    }
+
+    /// The group goes to sleep with all followers caught up.
+    pub(crate) fn suspend(&mut self) {
+        self.is_suspended = true;
+    }
+
+    /// The group wakes. Its followers were caught up until now.
+    pub(crate) fn resume(&mut self, now: Instant) {
+        self.is_suspended = false;
+        self.followers.iter_mut().for_each(|follower| (follower.heard_at, follower.caught_up_at) = (now, now));
     }
 
     fn follower(&mut self, broker: BrokerId) -> Option<&mut Follower> {
@@ -104,7 +117,7 @@ impl Lag {
 
     /// Followers that were caught up within the last `lag_ms_max`.
     pub(crate) fn in_sync(&self, now: Instant, lag_ms_max: u64) -> impl Iterator<Item = BrokerId> {
-        let lag_us_max = lag_ms_max.saturating_mul(1000);
+        let lag_us_max = if self.is_suspended { u64::MAX } else { lag_ms_max.saturating_mul(1000) };
         self.followers
             .iter()
             .filter(move |follower| !follower.is_behind && now.since_us(follower.caught_up_at) <= lag_us_max)

@@ -31,6 +31,8 @@ pub enum MessageKind {
     UncleanElections = 13,
     /// The replicas of the sender whose data folder has failed.
     Offline = 14,
+    /// Idle partitions that sleep, and the signs of life that replace their heartbeats.
+    Sleep = 15,
 }
 
 impl MessageKind {
@@ -44,7 +46,7 @@ impl MessageKind {
     #[must_use]
     pub fn of(number: u8) -> Option<MessageKind> {
         use MessageKind::{
-            Compaction, Controller, Copy, Elections, GroupLag, Joining, Leaders, Markers, Members, Offline, Recall, Sizes,
+            Compaction, Controller, Copy, Elections, GroupLag, Joining, Leaders, Markers, Members, Offline, Recall, Sizes, Sleep,
             UncleanElections, Verification,
         };
         [
@@ -62,6 +64,7 @@ impl MessageKind {
             Sizes,
             UncleanElections,
             Offline,
+            Sleep,
         ]
         .into_iter()
         .find(|kind| kind.number() == number)

@@ -11,6 +11,7 @@
 //! | `throttle`, `tail_budget` | how fast learners may copy; how many entries all logs keep in memory |
 //! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which code waits for each |
 //! | `frame`, `outbox`, `intake` | messages between brokers, and how much memory they may take |
+//! | `sleepers` | which idle groups sleep, and what wakes them |
 //! | `lag`, `quorum` | which followers are in sync, and what DescribeQuorum shows |
 //! | `recovery`, `term_repair` | loads the groups at startup; lowers Raft terms that no election can reach |
 //! | `recalls`, `recall` | a broker that lost its disk asks the others which votes and acknowledgements it may have given |
@@ -33,6 +34,7 @@ mod recalls;
 mod recovery;
 mod replicas;
 mod settings;
+mod sleepers;
 mod storage;
 mod tail_budget;
 mod term_repair;

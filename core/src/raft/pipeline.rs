@@ -244,6 +244,13 @@ impl Pipeline {
         }
     }
 
+    /// Frees the memory of empty queues.
+    pub(crate) fn rest(&mut self) {
+        self.queue.shrink_to_fit();
+        self.flights.shrink_to_fit();
+        self.removals.shrink_to_fit();
+    }
+
     /// Whether a barrier is open.
     pub(crate) fn is_waiting(&self) -> bool {
         self.barrier.is_some()

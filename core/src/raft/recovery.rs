@@ -75,7 +75,7 @@ pub struct ReplicasRecovery {
     /// Groups to scan.
     queue: VecDeque<LogId>,
     scan: Option<(LogId, LogScan)>,
-    scanned: BTreeMap<LogId, Scanned>,
+    scanned: BTreeMap<LogId, Box<Scanned>>,
     /// Whether a later step repairs terms that no election reaches.
     takes_any_term: bool,
 }
@@ -167,7 +167,7 @@ impl ReplicasRecovery {
                         ScanStep::Done => {
                             let log_id = *log_id;
                             let (_, scan) = self.scan.take().expect("it was just polled");
-                            self.scanned.insert(log_id, scan.finish());
+                            self.scanned.insert(log_id, Box::new(scan.finish()));
                         }
                     }
                 }

@@ -17,6 +17,7 @@ mod members;
 mod offline;
 mod recalling;
 mod removing;
+mod sleeping;
 mod throttling;
 
 pub use making::NewReplica;
@@ -33,6 +34,7 @@ use super::group::{Round, Start};
 use super::intake::Intake;
 use super::outbox::Outbox;
 use super::recalls::Recalls;
+use super::sleepers::Sleepers;
 use super::tail_budget::TailBudget;
 use super::throttle::{Held, Throttle};
 use super::{LogEvent, LogView, Proposal, ProposeError, Proposed, RaftGroup, ReplicasConfig};
@@ -87,7 +89,9 @@ pub struct Dropped {
 pub struct Replicas {
     config: ReplicasConfig,
     logger: slog::Logger,
-    groups: BTreeMap<LogId, RaftGroup>,
+    /// Boxed, because a map keeps half of its places empty.
+    groups: BTreeMap<LogId, Box<RaftGroup>>,
+    sleepers: Sleepers,
     offline: BTreeMap<LogId, Offline>,
     removing: BTreeMap<LogId, Removing>,
     /// Groups that this broker had removed when it took a snapshot of the cluster's state, with the snapshot's last entry. The
@@ -99,8 +103,8 @@ pub struct Replicas {
     dirty: Vec<LogId>,
     waiting: VecDeque<(u64, LogId)>,
     copies: BTreeSet<LogId>,
-    /// Followers that lost their leader, by the time at which they ask for pre-votes.
-    candidates: BTreeSet<(Instant, LogId)>,
+    /// Groups that need a visit before their next tick, by its time.
+    alarms: BTreeSet<(Instant, LogId)>,
     cleaner: Cleaner,
     throttle: Throttle,
     /// Logs that may read ahead for a follower that catches up.
@@ -140,7 +144,8 @@ impl Replicas {
             dirty: Vec::new(),
             waiting: VecDeque::new(),
             copies: BTreeSet::new(),
-            candidates: BTreeSet::new(),
+            alarms: BTreeSet::new(),
+            sleepers: Sleepers::default(),
             cleaner: Cleaner::default(),
             meta,
             disk: DiskQueue::new(),
@@ -158,7 +163,8 @@ impl Replicas {
         self.waiting.push_back((start.round, id));
         let group = RaftGroup::new(id, &self.config, &self.logger, self.folder(), start);
         self.begin_recall(&group);
-        let before = self.groups.insert(id, group);
+        let before = self.groups.insert(id, Box::new(group));
+        self.sleepers.awake.insert(id);
         assert!(before.is_none(), "a group is added once: {id}");
         self.touch(id);
     }
@@ -195,12 +201,12 @@ impl Replicas {
     /// The group with this id, if this broker has a replica.
     #[must_use]
     pub fn group(&self, log_id: LogId) -> Option<&RaftGroup> {
-        self.groups.get(&log_id)
+        self.groups.get(&log_id).map(Box::as_ref)
     }
 
     /// All groups, ascending by id.
     pub fn groups(&self) -> impl Iterator<Item = &RaftGroup> {
-        self.groups.values()
+        self.groups.values().map(Box::as_ref)
     }
 
     /// How many groups this broker copies from their leaders at the moment (snapshots).
@@ -260,7 +266,7 @@ impl Replicas {
     /// # Errors
     /// The group would refuse a proposal.
     pub fn next_place(&self, log_id: LogId) -> Result<Proposed, ProposeError> {
-        self.groups.get(&log_id).and_then(RaftGroup::next_place).ok_or(ProposeError::NotLeader)
+        self.group(log_id).and_then(RaftGroup::next_place).ok_or(ProposeError::NotLeader)
     }
 
     /// Transfers the leadership of a group that this broker leads to `to`.
@@ -288,6 +294,9 @@ impl Replicas {
                 }
                 PeerMessage::Other(message) if message.kind == MessageKind::Members.number() => {
                     self.members_message(now, from, message.body)
+                }
+                PeerMessage::Other(message) if message.kind == MessageKind::Sleep.number() => {
+                    self.sleep_message(from, message.body)
                 }
                 PeerMessage::Other(message) => others.push(message),
                 PeerMessage::Raft(id, message) if self.is_throttled(id, from) && Held::is_answer(&message) => {
@@ -369,18 +378,9 @@ impl Replicas {
             self.phase = (phase + 1) % phases;
             if phase == 0 {
                 self.tails.adjust();
+                self.tick_sleepers();
             }
-            for (id, group) in &mut self.groups {
-                if phases > 1 && id.0 % phases != phase {
-                    continue;
-                }
-                if group.tick(&self.config, now.monotonic) && !group.is_dirty {
-                    group.is_dirty = true;
-                    self.dirty.push(*id);
-                }
-                group.mark(&mut self.meta, self.config.mutant);
-                self.tails.count(group.limit_tail(self.tails.share()));
-            }
+            self.tick_phase(now, phase);
         }
         if self.next_tick <= now.monotonic {
             self.next_tick = Instant(now.monotonic.0 + step_us);
@@ -388,7 +388,10 @@ impl Replicas {
         if let Some(log_id) = self.cleaner.take_due(now.monotonic) {
             self.touch(log_id);
         }
-        self.wake_candidates(now);
+        while let Some((_, log_id)) = self.alarms.first().copied().filter(|(at, _)| *at <= now.monotonic) {
+            self.alarms.pop_first();
+            self.touch(log_id);
+        }
         self.release_throttled(now);
         self.tick_recalls(now);
         if self.next_lazy <= now.monotonic {
@@ -397,6 +400,24 @@ impl Replicas {
                 self.meta.hurry();
             }
         }
+    }
+
+    fn tick_phase(&mut self, now: Now, phase: u64) {
+        let mut sleepy = Vec::new();
+        for id in self.sleepers.awake.iter().filter(|id| id.0 % self.config.raft.tick_phases == phase) {
+            let group = self.groups.get_mut(id).expect("only groups are awake");
+            if group.is_sleepy(&self.config, now.monotonic) && self.sleepers.hears(&self.config, group) {
+                sleepy.push(*id);
+                continue;
+            }
+            if group.tick(&self.config, now.monotonic) && !group.is_dirty {
+                group.is_dirty = true;
+                self.dirty.push(*id);
+            }
+            group.mark(&mut self.meta, self.config.mutant);
+            self.tails.count(group.limit_tail(self.tails.share()));
+        }
+        sleepy.into_iter().for_each(|log_id| self.put_to_sleep(log_id));
     }
 
     /// Visits each dirty group once, writes the meta log, and hands out disk operations and frames. The caller handles the
@@ -411,6 +432,9 @@ impl Replicas {
         for &id in &dirty {
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.is_dirty = false;
+            if group.is_asleep() {
+                self.sleepers.wake(&self.config, now.monotonic, group, &mut self.outbox);
+            }
             group.visit(&mut Round {
                 now,
                 config: &self.config,
@@ -425,8 +449,8 @@ impl Replicas {
                 throttle: &mut self.throttle,
                 events: &mut events,
             });
-            if let Some(at) = group.asks_at(now.monotonic) {
-                self.candidates.insert((at, id));
+            if let Some(at) = group.alarm(now.monotonic) {
+                self.alarms.insert((at, id));
             }
             let unsynced = group.unsynced();
             self.intake.recount(core::mem::replace(&mut group.counted, unsynced), unsynced);
@@ -463,14 +487,14 @@ impl Replicas {
     /// When the caller has to call [`Replicas::tick`].
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let next = self.candidates.first().map_or(self.next_tick, |(at, _)| self.next_tick.min(*at));
+        let next = self.alarms.first().map_or(self.next_tick, |(at, _)| self.next_tick.min(*at));
         let next = self.throttle.next_deadline().map_or(next, |at| at.min(next));
         Some(self.cleaner.next_deadline().map_or(next, |at| at.min(next)))
     }
 
     /// All groups that take part in raft, ascending by id, for the simulator's checks.
     pub fn views(&self) -> impl Iterator<Item = LogView> {
-        self.groups.values().filter(|group| group.is_open() && !group.is_installing()).map(RaftGroup::view)
+        self.groups().filter(|group| group.is_open() && !group.is_installing()).map(RaftGroup::view)
     }
 }
 

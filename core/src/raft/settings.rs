@@ -35,6 +35,15 @@ pub struct RaftSettings {
     pub segment_bytes_cap: u64,
     /// The controller's log grows by at least this much between two snapshots of the cluster's state.
     pub controller_segment_bytes_min: u64,
+    /// An active segment grows by this much between two recovery points. Startup reads only what follows the last one.
+    pub recovery_point_bytes: u64,
+    /// Milliseconds after which a leader tells its followers of a commit, if no append has done so. `u64::MAX`: only with the
+    /// next heartbeat.
+    pub commit_news_ms: u64,
+    /// Ticks without a new entry after which a group goes to sleep. `u64::MAX`: never.
+    pub idle_ticks: u64,
+    /// Ticks after which a sleeping group wakes by itself; each group adds up to as many again.
+    pub sleep_ticks: u64,
 }
 
 impl Default for RaftSettings {
@@ -52,6 +61,11 @@ impl Default for RaftSettings {
             meta_bytes_max: 16 * 1024 * 1024,
             segment_bytes_cap: u64::MAX,
             controller_segment_bytes_min: crate::limits::CONTROLLER_SEGMENT_BYTES_MIN,
+            // A quarter less than 32 MiB: the log grows on while the files of a recovery point are written.
+            recovery_point_bytes: 24 * 1024 * 1024,
+            commit_news_ms: 4,
+            idle_ticks: 30,
+            sleep_ticks: 6_000,
         }
     }
 }

@@ -29,7 +29,7 @@ pub(crate) struct Catchup {
     /// Peers that need a snapshot.
     pub snapshot_wanted: BTreeSet<u64>,
     /// The snapshot. Present only while raft takes it.
-    pub snapshot: Option<Snapshot>,
+    pub snapshot: Option<Box<Snapshot>>,
 }
 
 /// The storage of one group.
@@ -124,7 +124,7 @@ impl Storage for Store {
     fn snapshot(&self, _request_index: u64, to: u64) -> Result<Snapshot> {
         let mut catchup = self.catchup.borrow_mut();
         match &catchup.snapshot {
-            Some(snapshot) => Ok(snapshot.clone()),
+            Some(snapshot) => Ok(Snapshot::clone(snapshot)),
             None => {
                 catchup.snapshot_wanted.insert(to);
                 Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable))

@@ -119,6 +119,14 @@ settings! {
         "Upper bound for the size of a segment, whatever the topic says.";
     ControllerSegmentBytesMin "log.controller_bytes_min" Limit 128 * 1_024, 100, u64::MAX, CALM,
         "The controller's log grows by at least so many bytes between two snapshots.";
+    RecoveryPointBytes "log.recovery_point_bytes" Limit u64::MAX, 100, u64::MAX, CALM,
+        "An active segment grows by so many bytes between two recovery points.";
+    RaftCommitNewsMs "raft.commit_news_ms" Limit u64::MAX, 1, u64::MAX, CALM,
+        "Milliseconds after which a leader tells its followers of a commit, if no append has done so.";
+    RaftIdleTicks "raft.idle_ticks" Limit u64::MAX, 1, u64::MAX, CALM,
+        "Ticks without a new entry after which a raft group goes to sleep.";
+    RaftSleepTicks "raft.sleep_ticks" Number 20, 1, MILLION, CALM,
+        "Ticks after which a sleeping raft group wakes by itself.";
     NetDelayMin "net.delay_min" Time 50, 1, 10_000, CALM,
         "Shortest delay of a message.";
     NetDelayMax "net.delay_max" Time 300, 1, 10 * SECOND, CALM,

@@ -72,13 +72,16 @@ impl Cluster {
         // that lost its end.
         let mut is_met = disk.is_shortened();
         self.counters.unsaved += u64::from(disk.has_failed_syncs());
-        let mut passed_over = 0;
+        let (mut passed_over, mut recovery_points) = (0, 0);
+        let mut is_after_index = false;
         let born = catch(|| {
             let mut recovery = Recovery::new(config, inventory);
             loop {
                 match recovery.poll() {
                     RecoveryStep::Read { file, position, length, is_from_disk } => {
-                        passed_over += u64::from(matches!(file, FileName::Index { .. }));
+                        recovery_points += u64::from(is_after_index && position > 0);
+                        is_after_index = matches!(file, FileName::Index { .. });
+                        passed_over += u64::from(is_after_index);
                         is_met |= disk.is_damaged(file, position, length);
                         recovery.read_done(if is_from_disk {
                             disk.read_from_disk(file, position, length)?
@@ -95,6 +98,7 @@ impl Cluster {
         disk.evict();
         self.look_at_disk(node);
         self.counters.passed_over += passed_over;
+        self.counters.recovery_points += recovery_points;
         match born {
             Ok(Ok(_)) if is_met => self.fail(
                 FailureKind::Safety,

@@ -74,6 +74,7 @@ impl Cluster {
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.sees(self.now, node, &inputs);
         }
+        let sleeps = broker.sleeps();
         let result = catch(|| {
             for input in inputs.drain(..) {
                 broker.step(now, input, outputs);
@@ -85,6 +86,7 @@ impl Cluster {
             checked.check_round(broker);
             views::look(broker, seen, views);
         });
+        self.counters.sleeps += broker.sleeps() - sleeps;
         if let Err(what) = result {
             self.fail(FailureKind::Safety, "panic", format!("An assertion of broker {node} failed: {what}."));
             return;

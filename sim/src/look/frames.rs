@@ -87,6 +87,7 @@ fn of_module(kind: u8) -> &'static str {
         Some(MessageKind::Joining) => "a message about the search for the controller",
         Some(MessageKind::Sizes) => "the sizes of partitions",
         Some(MessageKind::UncleanElections) => "a message about an unclean election",
+        Some(MessageKind::Sleep) => "a sign of life, or news of a sleeping partition",
         Some(MessageKind::Offline) => "the replicas whose data folder has failed",
         None => "a message of an unknown kind",
     }

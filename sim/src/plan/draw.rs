@@ -183,6 +183,19 @@ fn raft(plan: &mut Plan, theme: Theme) {
     if dice.below(2) == 0 {
         plan.set(Setting::ControllerSegmentBytesMin, dice.log_between(100, 4 * 1024));
     }
+    if dice.below(2) == 0 {
+        plan.set(Setting::RecoveryPointBytes, dice.log_between(200, 4 * 1024));
+    }
+    if dice.below(3) == 0 {
+        plan.set(Setting::RaftCommitNewsMs, dice.log_between(2, 50));
+    }
+    if dice.below(2) == 0 {
+        plan.set(Setting::RaftIdleTicks, dice.log_between(1, 10));
+        // The simulated network also loses frames without breaking the connection. Then only the end of the sleep helps.
+        let is_lossy =
+            [Setting::NetLossPpm, Setting::NetFlipPpm, Setting::NetReplayPpm].into_iter().any(|rate| plan.get(rate) > 0);
+        plan.set(Setting::RaftSleepTicks, if is_lossy { dice.between(3, 10) } else { 6_000 });
+    }
 }
 
 /// The usual delays of network, disks and brokers.

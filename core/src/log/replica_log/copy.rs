@@ -38,7 +38,7 @@ impl ReplicaLog {
     /// The log's files.
     pub(crate) fn files(&self) -> Vec<FileName> {
         let archived = Archive::names(&self.archive.files, self.log_id);
-        archived.into_iter().chain(self.files_of(self.segments.len())).collect()
+        archived.into_iter().chain(self.files_of(self.segments.len())).chain(self.recovery_point_file()).collect()
     }
 
     /// How many bytes of a file can be read. `None` if the file is not part of the log.

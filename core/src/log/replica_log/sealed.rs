@@ -48,9 +48,15 @@ impl ReplicaLog {
 
     /// Adds a whole segment from its index file, at startup. False if it does not continue the log.
     pub(crate) fn adopt(&mut self, index: SegmentIndex) -> bool {
+        let is_adopted = self.indexed == self.segments.len() && self.continue_with(index);
+        self.indexed += usize::from(is_adopted);
+        is_adopted
+    }
+
+    /// Begins a segment with the entries that an index describes. False if they do not continue the log.
+    pub(super) fn continue_with(&mut self, index: SegmentIndex) -> bool {
         let SegmentIndex { segment, chain, end, last, terms } = index;
-        let is_next = self.indexed == self.segments.len()
-            && self.unsettled.is_empty()
+        let is_next = self.unsettled.is_empty()
             && (segment.base_offset, segment.base_index.0) == (self.log_end, self.last_index.0 + 1)
             && segment.base_chain == self.settled_chain;
         let mut term = self.last_term();
@@ -66,8 +72,10 @@ impl ReplicaLog {
         self.settled_chain = chain;
         self.settled_position_end = segment.length;
         self.tail = Tail::new(Index(last.0 + 1), end, self.tail.bytes_max());
+        if let Some(before) = self.segments.get_mut(self.indexed..).and_then(<[_]>::last_mut) {
+            before.seal();
+        }
         self.segments.push(segment);
-        self.indexed += 1;
         true
     }
 }

@@ -76,7 +76,7 @@ pub(super) struct Compacted {
 pub(super) struct Compacting {
     /// Compact entries that the replica has not handled yet.
     commands: VecDeque<(Index, CompactCommand)>,
-    job: Option<Job>,
+    job: Option<Box<Job>>,
     result: Option<Compacted>,
     numbers: u64,
 }
@@ -172,7 +172,7 @@ impl RaftGroup {
                 continue;
             };
             self.compacting.numbers += 1;
-            self.compacting.job = Some(Job {
+            self.compacting.job = Some(Box::new(Job {
                 number: needs.number,
                 sources: compaction.reads(),
                 held: None,
@@ -182,7 +182,7 @@ impl RaftGroup {
                 bytes: 0,
                 next_at: None,
                 is_abandoned: false,
-            });
+            }));
             return;
         }
     }

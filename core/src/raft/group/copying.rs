@@ -103,9 +103,10 @@ struct Installing {
 /// All copies of one group on this broker.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
-    now: Option<Copying>,
-    taken: Option<Taken>,
-    installing: Option<Installing>,
+    // Boxed, because every group has these fields and few use them.
+    now: Option<Box<Copying>>,
+    taken: Option<Box<Taken>>,
+    installing: Option<Box<Installing>>,
     /// Copied files, with their durable lengths and the hash over all entries before them.
     files: BTreeMap<Place, (u64, u64)>,
     operations: BTreeMap<DiskId, Operation>,
@@ -130,7 +131,12 @@ impl Copies {
     pub(super) fn is_due(&self, now: Instant) -> bool {
         let is_due =
             |copying: &Copying| matches!(copying.step, Step::Queued) || now >= copying.asked_at.plus_ms(SNAPSHOT_RETRY_MS);
-        self.now.as_ref().is_some_and(is_due) || self.until.is_some_and(|until| now >= until)
+        self.now.as_deref().is_some_and(is_due) || self.until.is_some_and(|until| now >= until)
+    }
+
+    /// Whether the group has no copy to make, install or give up.
+    pub(super) fn is_idle(&self) -> bool {
+        self.now.is_none() && self.until.is_none() && self.taken.is_none() && !self.is_installing()
     }
 
     /// Whether a copy is in progress.
@@ -193,8 +199,17 @@ impl RaftGroup {
         );
         let step = Step::Queued;
         self.copies.until = None;
-        self.copies.now =
-            Some(Copying { leader: from, name, message, manifest, producers, scan, step, asked_at: now, heard_at: now });
+        self.copies.now = Some(Box::new(Copying {
+            leader: from,
+            name,
+            message,
+            manifest,
+            producers,
+            scan,
+            step,
+            asked_at: now,
+            heard_at: now,
+        }));
         true
     }
 
@@ -435,7 +450,7 @@ impl RaftGroup {
     fn take_snapshot(&mut self, round: &mut Round<'_>) {
         let now = round.now.monotonic;
         let Some(copying) = self.copies.now.take() else { return };
-        let Copying { leader, name, mut message, manifest, producers, scan, .. } = copying;
+        let Copying { leader, name, mut message, manifest, producers, scan, .. } = *copying;
         let scanned = scan.finish();
         if !scanned.log.is_listed_by(&manifest) {
             self.said.push((leader, name, CopyMessage::Over { is_done: false }));
@@ -457,7 +472,7 @@ impl RaftGroup {
         let _ = self.raw.step(message);
         self.impose_timeout(round.config);
         if self.raw.snap().is_some() {
-            self.copies.taken = Some(Taken { leader, name, manifest, producers, scanned });
+            self.copies.taken = Some(Box::new(Taken { leader, name, manifest, producers, scanned }));
         } else {
             self.copies.until = Some(now);
         }
@@ -467,7 +482,7 @@ impl RaftGroup {
     /// the install is durable.
     pub(super) fn install(&mut self, round: &mut Round<'_>) {
         let taken = self.copies.taken.take().expect("raft gets only complete copies");
-        let Taken { leader, name, manifest, producers, scanned } = taken;
+        let Taken { leader, name, manifest, producers, scanned } = *taken;
         let log_id = self.id;
         let names: Vec<(FileName, FileName)> =
             manifest.all_files().map(|range| (range.copy(log_id), range.file(log_id))).collect();
@@ -496,7 +511,7 @@ impl RaftGroup {
         self.shown_written = last;
         self.copies.files.clear();
         self.copies.unapplied = Some(last);
-        self.copies.installing = Some(Installing { leader, name, number, start, files });
+        self.copies.installing = Some(Box::new(Installing { leader, name, number, start, files }));
         let producers = Some(producers).filter(|producers| !producers.is_empty()).map(Box::new);
         let state = (log_id == LogId::CONTROLLER).then_some(bytes);
         self.events.push(LogEvent::Restored { last, producers, state });
@@ -506,7 +521,7 @@ impl RaftGroup {
     fn finish_install(&mut self, round: &mut Round<'_>) {
         let closed = self.truncations_closed;
         let Some(installing) = self.copies.installing.take_if(|installing| installing.number <= closed) else { return };
-        let Installing { leader, name, start, files, .. } = installing;
+        let Installing { leader, name, start, files, .. } = *installing;
         self.log_mut().reveal(&files);
         let old = self.side_files.forget_producers(self.producers_file, self.shown_commit, self.id);
         self.pipeline.remove(old, round.disk);

@@ -252,13 +252,19 @@ impl RaftGroup {
 
     /// Every ten ticks, records how far the log is durable. Recovery then knows damage from a torn tail.
     pub(crate) fn mark(&mut self, meta: &mut MetaLog, mutant: Mutant) {
+        if self.is_open && self.ticks.is_multiple_of(10) {
+            self.record_mark(meta, mutant);
+        }
+    }
+
+    pub(super) fn record_mark(&mut self, meta: &mut MetaLog, mutant: Mutant) {
         let durable = self.pipeline.durable();
         // Uses the commit index of the last visit, not raft's. Raft's may already include entries that will replace others when
         // the next visit truncates the log. A crash can keep this record and lose the one of the truncation.
         let commit =
             if mutant.is(Mutant::CommitMarkedEarly) { Index(self.raw.raft.raft_log.committed) } else { self.shown_commit };
         let commit = commit.min(durable);
-        if self.is_open && self.ticks.is_multiple_of(10) && (durable, commit) != self.marked {
+        if (durable, commit) != self.marked {
             self.marked = (durable, commit);
             meta.record_lazily(&MetaRecord::Mark { log_id: self.id, durable, commit });
         }

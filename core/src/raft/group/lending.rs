@@ -52,13 +52,18 @@ pub(super) struct Lending {
     /// Raft ids of peers that need a snapshot.
     wanted: BTreeSet<u64>,
     /// The manifest, until all its entries are in the page cache.
-    offer: Option<Manifest>,
+    offer: Option<Box<Manifest>>,
     loans: Vec<Loan>,
     /// Segments that retention removed from the log while they were on loan.
     kept: Vec<FileName>,
 }
 
 impl Lending {
+    /// Whether no follower copies the log.
+    pub(super) fn is_idle(&self) -> bool {
+        self.loans.is_empty()
+    }
+
     /// Whether the group needs a visit at `now` though nothing happened.
     pub(super) fn is_due(&self, now: Instant) -> bool {
         self.loans.iter().any(|loan| now >= loan.until)
@@ -108,7 +113,8 @@ impl RaftGroup {
         self.is_asking_producers = false;
         self.start_producers(kept);
         if !self.lending.wanted.is_empty() {
-            self.lending.offer = self.log().manifest(lent).filter(|manifest| manifest.all_files().count() <= SNAPSHOT_FILES_MAX);
+            self.lending.offer =
+                self.log().manifest(lent).filter(|manifest| manifest.all_files().count() <= SNAPSHOT_FILES_MAX).map(Box::new);
             if self.lending.offer.is_none() {
                 // There is no manifest to send. Raft asks again when the follower answers.
                 self.lending.wanted.clear();
@@ -164,7 +170,7 @@ impl RaftGroup {
         (metadata.index, metadata.term) = (manifest.last.0, manifest.term.0);
         metadata.set_conf_state(self.raw.raft.store().conf_state());
         snapshot.data = manifest.encode();
-        self.raw.raft.store().catchup.borrow_mut().snapshot = Some(snapshot);
+        self.raw.raft.store().catchup.borrow_mut().snapshot = Some(Box::new(snapshot));
         for peer in core::mem::take(&mut self.lending.wanted) {
             // The replica may have moved away since it asked.
             let Some(to) = BrokerId::from_peer(peer).filter(|to| self.members.get(*to).is_some()) else { continue };

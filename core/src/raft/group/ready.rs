@@ -28,6 +28,7 @@ impl RaftGroup {
             if !self.is_leader() && self.is_only_voter() {
                 self.campaign(round.config);
             }
+            self.spread_commit(round.config, round.now.monotonic);
             self.handle_readies(round);
             self.impose_timeout(round.config);
             self.next_offset = self.log().log_end();
@@ -163,7 +164,7 @@ impl RaftGroup {
             self.recorded = (state.term, state.vote);
             let record = MetaRecord::Vote { log_id: self.id, term: Term(state.term), vote: BrokerId::from_peer(state.vote) };
             if mutant.is(Mutant::HardStateAfterSend) {
-                self.late = Some(record);
+                self.late = Some(Box::new(record));
             } else {
                 let recorded = round.meta.record(&record);
                 round.waiting.push_back((recorded, self.id));
@@ -250,6 +251,9 @@ impl RaftGroup {
                 self.events.extend(ProducerEntry::read(index, &data).map(LogEvent::Replicated));
             }
         }
+        if self.id != LogId::CONTROLLER {
+            self.log_mut().plan_recovery_point(round.config.raft.recovery_point_bytes);
+        }
         // A replica votes when it has caught up. Only in the controller's log do brokers remain learners.
         let is_cold = self.id != LogId::CONTROLLER && !self.members.is_voter(round.config.broker);
         self.pipeline.append(writes, is_awaited, is_cold);
@@ -264,6 +268,9 @@ impl RaftGroup {
         let recorded = round.meta.record(&MetaRecord::TruncationOpened { log_id: self.id, number, from });
         round.waiting.push_back((recorded, self.id));
         let truncation = self.log_mut().truncate(from);
+        if !round.config.mutant.is(Mutant::RecoveryPointTruncated) {
+            self.log_mut().truncate_recovery_point(from);
+        }
         self.pipeline.truncate(number, recorded, from, truncation);
         while self.commands.back().is_some_and(|(index, _)| *index >= from) {
             self.commands.pop_back();

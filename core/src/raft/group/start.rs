@@ -97,9 +97,9 @@ impl RaftGroup {
         self.starts.push_back((index, command));
     }
 
-    /// Writes the index of the next complete segment, so that the next startup need not read the segment. Its entries must be
-    /// committed and durable, and the meta log must have their log start entries. The controller's commands are read at every
-    /// start.
+    /// Writes the index of the next complete segment or recovery point, so that the next startup need not read those entries. They
+    /// must be committed and durable, and the meta log must have their log start entries. The controller's commands are read at
+    /// every start.
     pub(super) fn write_index(&mut self, round: &mut Round<'_>) {
         if !self.is_start_settled() || self.truncations != self.truncations_closed || self.side_files.is_index_under_way() {
             return;
@@ -109,12 +109,22 @@ impl RaftGroup {
             self.starts.front().is_none_or(|(index, _)| *index > last) && self.compacting.is_done_until(last) && last <= durable
         };
         let is_due = self.log().index_due().is_some_and(|last| is_recorded(last) && !is_controller);
-        let index = self.log_mut().write_archive_index().or_else(|| if is_due { self.log_mut().write_index() } else { None });
+        let is_point_due =
+            self.log().recovery_point_due().is_some_and(|last| is_recorded(last) && self.producers_file >= Some(last));
+        let mut index = self.log_mut().write_archive_index().or_else(|| if is_due { self.log_mut().write_index() } else { None });
+        let mut outdated = self.log_mut().take_outdated_recovery_point();
+        if is_point_due
+            && index.is_none()
+            && let Some((file, data, replaced)) = self.log_mut().write_recovery_point()
+        {
+            (index, outdated) = (Some((file, data)), outdated.or(replaced));
+        }
         if let Some((file, data)) = index {
             let id = self.side_files.write_index(file, data, self.id, round.disk, round.out);
             // Counts as a read, so that the pipeline does not delete the file while it is written.
             self.pipeline.read_started(id);
         }
+        self.pipeline.remove(outdated.into_iter().collect(), round.disk);
     }
 
     /// Decides and records the new start, from log start entries that are committed and durable on this broker.
@@ -179,18 +189,18 @@ impl RaftGroup {
                 self.unused.extend(Archive::names(&compacted.archive.files, self.id));
             }
         }
-        let end = self.log().sealed_end();
-        let is_segment_complete = end <= last && end > self.producers_file.unwrap_or(before.index);
-        if start == before && !is_segment_complete {
+        let end = self.log().recovery_point_due().filter(|point| *point <= last).unwrap_or_else(|| self.log().sealed_end());
+        let is_index_due = end <= last && end > self.producers_file.unwrap_or(before.index);
+        if start == before && !is_index_due {
             return;
         }
-        let is_wanted = start.index > before.index || is_segment_complete;
+        let is_wanted = start.index > before.index || is_index_due;
         let producers = if is_wanted { Due::Wanted } else { Due::Written(self.producers_file) };
         if matches!(producers, Due::Wanted) {
             self.ask_producers();
         }
         // Segments after the entry that decided the start may go too, if they have no records.
-        self.start_due = Some(StartDue { start, commit: last, producers, archive });
+        self.start_due = Some(Box::new(StartDue { start, commit: last, producers, archive }));
     }
 
     /// Plans the start of the controller's log: its last complete segment, once a snapshot includes all of it. Behind that
@@ -207,7 +217,7 @@ impl RaftGroup {
         }
         let start = self.log().plan_start(self.log().log_start(), first);
         self.ask_producers();
-        self.start_due = Some(StartDue { start, commit: last, producers: Due::Wanted, archive: None });
+        self.start_due = Some(Box::new(StartDue { start, commit: last, producers: Due::Wanted, archive: None }));
     }
 
     /// The last entry of the snapshot that the meta log has on disk.

@@ -92,7 +92,7 @@ impl RaftGroup {
     }
 
     /// When the follower needs a visit to ask for pre-votes.
-    pub(crate) fn asks_at(&self, now: Instant) -> Option<Instant> {
+    pub(super) fn asks_at(&self, now: Instant) -> Option<Instant> {
         self.vacancy(now).map(|vacancy| vacancy.asks_at).filter(|at| *at > now)
     }
 

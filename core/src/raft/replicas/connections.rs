@@ -10,6 +10,8 @@ impl Replicas {
     /// holds.
     pub fn peer_up(&mut self, now: Now, peer: BrokerId) {
         self.recalls.peer_up(peer);
+        self.sleepers.peer_up(peer, &mut self.outbox);
+        self.wake_partners_of(peer);
         let mut led: Vec<LogId> = Vec::new();
         for (log_id, group) in &mut self.groups {
             group.peer_up(&self.config, now.monotonic, peer);
@@ -23,6 +25,8 @@ impl Replicas {
     /// The connection to a peer broke, and the groups that it led begin to replace it. If the shell has only dropped frames, its
     /// next input is that the peer is up, which ends that before any answer can count.
     pub fn peer_down(&mut self, now: Now, peer: BrokerId) {
+        self.sleepers.peer_down(peer);
+        self.wake_partners_of(peer);
         let mut vacant: Vec<LogId> = Vec::new();
         for (log_id, group) in &mut self.groups {
             group.peer_down(&self.config, peer);
@@ -31,13 +35,5 @@ impl Replicas {
             }
         }
         vacant.into_iter().for_each(|log_id| self.touch(log_id));
-    }
-
-    /// Wakes the followers whose turn it is to ask for pre-votes.
-    pub(super) fn wake_candidates(&mut self, now: Now) {
-        while let Some((_, log_id)) = self.candidates.first().copied().filter(|(at, _)| *at <= now.monotonic) {
-            self.candidates.pop_first();
-            self.touch(log_id);
-        }
     }
 }

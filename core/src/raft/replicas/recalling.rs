@@ -163,7 +163,7 @@ impl Replicas {
         }
         let (mut asking, mut below, mut waits_for) = (0, 0, None);
         for id in self.recalls.groups().collect::<Vec<_>>() {
-            match self.groups.get(&id).map_or(Promises::Known, RaftGroup::promises) {
+            match self.group(id).map_or(Promises::Known, RaftGroup::promises) {
                 Promises::Known => {
                     self.recalls.end(id);
                     self.recalling.recalled += 1;

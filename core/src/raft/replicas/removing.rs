@@ -66,6 +66,7 @@ impl Replicas {
     pub(super) fn drop_group(&mut self, log_id: LogId) -> bool {
         let Some(dropped) = self.groups.remove(&log_id) else { return false };
         self.intake.recount(dropped.counted, 0);
+        self.sleepers.remove(&self.config, &dropped, &mut self.outbox);
         self.copies.remove(&log_id);
         self.cleaner.end(log_id);
         self.recalls.end(log_id);
@@ -111,7 +112,7 @@ impl Replicas {
         if self.covered.is_none() {
             return;
         }
-        let recorded = self.groups.get(&LogId::CONTROLLER).and_then(RaftGroup::snapshot_recorded);
+        let recorded = self.group(LogId::CONTROLLER).and_then(RaftGroup::snapshot_recorded);
         if let Some((_, groups)) = self.covered.take_if(|(index, _)| recorded.is_some_and(|recorded| *index <= recorded)) {
             // While the folder exists, the record has to stay: without it the next startup would not delete the folder.
             let removing = &self.removing;

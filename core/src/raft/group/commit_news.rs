@@ -1,0 +1,52 @@
+//! Tells followers of a commit a few milliseconds after it, so that a consumer that reads from a follower sees the records soon.
+//!
+//! Under load, the leader's next append request carries the commit index, and this module sends nothing. After the last append
+//! request, followers would learn of the commit only with the next heartbeat. So the leader then sends an empty append request to
+//! each voter that has acknowledged all entries sent to it, and has not confirmed the commit.
+
+use super::RaftGroup;
+use crate::ids::BrokerId;
+use crate::raft::ReplicasConfig;
+use crate::time::Instant;
+use raft::ProgressState;
+
+/// When the leader tells its followers next, and what it told them last.
+#[derive(Debug, Default)]
+pub(super) struct CommitNews {
+    pub at: Option<Instant>,
+    /// The sum of the commit indexes in the last requests. The leader does not repeat them: heartbeats do.
+    told: u64,
+}
+
+impl RaftGroup {
+    /// Sends the news if it is time, or sets that time.
+    pub(super) fn spread_commit(&mut self, config: &ReplicasConfig, now: Instant) {
+        if config.raft.commit_news_ms == u64::MAX || self.commit_news.at.is_some_and(|at| at > now) {
+            return;
+        }
+        let is_due = self.commit_news.at.take().is_some();
+        let news = self.uninformed().fold(0, |sum: u64, (_, commit)| sum.wrapping_add(commit));
+        if news == 0 || news == self.commit_news.told {
+            return;
+        }
+        if !is_due {
+            self.commit_news.at = Some(now.plus_ms(config.raft.commit_news_ms));
+            return;
+        }
+        self.commit_news.told = news;
+        for (follower, _) in self.uninformed().collect::<Vec<_>>() {
+            self.raw.raft.send_append(follower.peer());
+        }
+    }
+
+    /// The voters that only lack a commit index, each with that index.
+    fn uninformed(&self) -> impl Iterator<Item = (BrokerId, u64)> {
+        let raft = &self.raw.raft;
+        self.members.voters().filter(|voter| self.is_leader() && *voter != self.me).filter_map(|voter| {
+            let progress = raft.prs().get(voter.peer())?;
+            let commit = progress.matched.min(raft.raft_log.committed);
+            let is_waiting = progress.state == ProgressState::Replicate && progress.matched + 1 == progress.next_idx;
+            (is_waiting && progress.committed_index < commit).then_some((voter, commit))
+        })
+    }
+}

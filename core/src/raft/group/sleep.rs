@@ -1,0 +1,111 @@
+//! Decides when one replica of an idle partition may sleep. A sleeping replica gets no timer ticks, sends no heartbeats, and keeps
+//! no records in memory. `raft/sleepers.rs` puts replicas to sleep and wakes them.
+//!
+//! A leader may sleep when its log has not grown for a while, and each follower has all entries and knows that they are
+//! committed. A follower sleeps only when its leader says so. Sleep stops timers and nothing else, so it can delay an election
+//! but never change who may win.
+
+use super::{RaftGroup, Role};
+use crate::ids::{BrokerId, Index, LogId, Term};
+use crate::log::{MetaLog, Promises};
+use crate::raft::ReplicasConfig;
+use crate::time::Instant;
+use raft::ProgressState;
+
+/// Whether a replica sleeps, and since when it is idle.
+#[derive(Debug, Default)]
+pub(super) struct Sleep {
+    /// The engine's tick at which the replica wakes by itself. `None` while it is awake.
+    until: Option<u64>,
+    /// The last entry, and the replica's tick at which it saw that entry or woke.
+    last: (Index, u64),
+}
+
+impl RaftGroup {
+    /// Whether the replica sleeps.
+    #[must_use]
+    pub fn is_asleep(&self) -> bool {
+        self.sleep.until.is_some()
+    }
+
+    /// The engine's tick at which a sleeping replica wakes by itself.
+    pub(crate) fn sleeps_until(&self) -> Option<u64> {
+        self.sleep.until
+    }
+
+    /// The brokers whose heartbeats or responses this replica would wait for: its followers, or its leader.
+    pub(crate) fn partners(&self) -> impl Iterator<Item = BrokerId> {
+        self.members.brokers().filter(|broker| *broker != self.me && (self.is_leader() || self.leader() == Some(*broker)))
+    }
+
+    /// Whether this replica leads, and it and its followers have had nothing to do for long enough. Called at each tick.
+    pub(crate) fn is_sleepy(&mut self, config: &ReplicasConfig, now: Instant) -> bool {
+        let last = self.last_proposed();
+        if self.sleep.last.0 != last {
+            self.sleep.last = (last, self.ticks);
+        }
+        let is_ready = |broker: BrokerId| {
+            self.raw.raft.prs().get(broker.peer()).is_some_and(|progress| {
+                progress.state == ProgressState::Replicate && (progress.matched, progress.committed_index) == (last.0, last.0)
+            })
+        };
+        // Without both, a follower that missed the leader's word would depose it.
+        let is_safe = !self.has_followers() || (config.raft.pre_vote && config.raft.check_quorum);
+        self.ticks - self.sleep.last.1 >= config.raft.idle_ticks
+            && is_safe
+            && self.is_serving()
+            && self.raw.raft.lead_transferee.is_none()
+            && self.members.pending.is_none()
+            && self.is_steady(config, now, config.raft.tick_ms * config.raft.election_ticks as u64)
+            && self.partners().all(is_ready)
+            && self.is_quiet()
+    }
+
+    /// Whether this follower may sleep because its leader does, whose log ends with `last`.
+    pub(crate) fn may_sleep_with(&self, leader: BrokerId, term: Term, last: Index) -> bool {
+        (self.role(), self.leader(), self.term(), self.last_proposed()) == (Role::Follower, Some(leader), term, last)
+            && self.vacancy.is_none()
+            && self.is_quiet()
+    }
+
+    /// Whether the replica has no work, and waits for no timer but raft's.
+    fn is_quiet(&self) -> bool {
+        self.id != LogId::CONTROLLER
+            && self.is_open
+            && !self.is_dirty
+            && self.promises == Promises::Known
+            && self.shown_commit == self.last_proposed()
+            && self.tickets.is_empty()
+            && self.late.is_none()
+            && self.membership.recording.is_none()
+            && self.copies.is_idle()
+            && self.lending.is_idle()
+            && !self.is_compacting()
+    }
+
+    /// Records that the whole log is durable, and frees the memory that only a busy replica needs.
+    pub(crate) fn fall_asleep(&mut self, config: &ReplicasConfig, until: u64, meta: &mut MetaLog) {
+        self.sleep.until = Some(until);
+        self.record_mark(meta, config.mutant);
+        self.lag.suspend();
+        self.log_mut().rest();
+        self.pipeline.rest();
+        self.tickets.shrink_to_fit();
+        self.events.shrink_to_fit();
+        self.raw.raft.msgs.shrink_to_fit();
+        self.raw.raft.raft_log.unstable.entries.shrink_to_fit();
+        self.raw.raft.maybe_free_inflight_buffers();
+    }
+
+    /// Ends the sleep, or begins the idle time again. The replica's leader, or each of its followers, has been silent for so many
+    /// ticks; they count towards its election timeout.
+    pub(crate) fn wake(&mut self, config: &ReplicasConfig, now: Instant, silence: u64) {
+        self.sleep.last.1 = self.ticks;
+        if self.sleep.until.take().is_none() {
+            return;
+        }
+        self.lag.resume(now);
+        let silence = usize::try_from(silence).unwrap_or(usize::MAX).min(config.raft.election_ticks - 1);
+        self.raw.raft.election_elapsed = self.raw.raft.election_elapsed.max(silence);
+    }
+}

@@ -1,0 +1,81 @@
+//! Connects the replication engine to `raft/sleepers.rs`, which puts the replicas of idle partitions to sleep. The engine wakes a
+//! replica by marking it as having work.
+
+use super::Replicas;
+use crate::ids::{BrokerId, LogId};
+use crate::mutant::Mutant;
+use crate::raft::RaftGroup;
+use crate::raft::sleepers::SleepMessage;
+use crate::time::Now;
+use bytes::Bytes;
+
+impl Replicas {
+    /// The groups that do not sleep, ascending by id.
+    pub fn awake_groups(&self) -> impl Iterator<Item = &RaftGroup> {
+        self.sleepers.awake.iter().map(|log_id| &*self.groups[log_id])
+    }
+
+    /// Takes out the logs whose leader on this broker has gone to sleep, with its followers, since the last call.
+    pub fn take_fallen_asleep(&mut self) -> Vec<LogId> {
+        core::mem::take(&mut self.sleepers.newcomers)
+    }
+
+    /// How often a replica has gone to sleep since the start.
+    #[must_use]
+    pub fn sleeps(&self) -> u64 {
+        self.sleepers.sleeps
+    }
+
+    /// Wakes a group, or begins its idle time again.
+    pub fn keep_awake(&mut self, now: Now, log_id: LogId) {
+        match self.groups.get_mut(&log_id) {
+            Some(group) if group.is_asleep() => self.touch(log_id),
+            Some(group) => group.wake(&self.config, now.monotonic, 0),
+            None => {}
+        }
+    }
+
+    /// Sends the pulses, and wakes the replicas whose sleep is over. Runs once per tick.
+    pub(super) fn tick_sleepers(&mut self) {
+        for peer in self.sleepers.tick(&self.config, &mut self.outbox) {
+            self.wake_partners_of(peer);
+        }
+        self.sleepers.rested().into_iter().for_each(|log_id| self.touch(log_id));
+    }
+
+    /// Wakes the replicas whose leader or follower is on this broker.
+    pub(super) fn wake_partners_of(&mut self, peer: BrokerId) {
+        if self.config.mutant.is(Mutant::SleepsWithoutLeader) {
+            return;
+        }
+        let depends = |group: &&RaftGroup| group.is_asleep() && group.partners().any(|partner| partner == peer);
+        let logs: Vec<LogId> = self.groups().filter(depends).map(RaftGroup::id).collect();
+        logs.into_iter().for_each(|log_id| self.touch(log_id));
+    }
+
+    /// Puts an idle leader to sleep.
+    pub(super) fn put_to_sleep(&mut self, log_id: LogId) {
+        if let Some(group) = self.groups.get_mut(&log_id) {
+            self.sleepers.sleep(&self.config, group, &mut self.meta, &mut self.outbox);
+        }
+    }
+
+    pub(super) fn sleep_message(&mut self, from: BrokerId, body: Bytes) {
+        match SleepMessage::decode(body) {
+            None => self.dropped.frames += 1,
+            Some(SleepMessage::Pulse) => self.sleepers.pulse(from),
+            Some(SleepMessage::Wake(log_id)) if self.group(log_id).is_some_and(RaftGroup::is_asleep) => self.touch(log_id),
+            Some(SleepMessage::Wake(_)) => {}
+            Some(SleepMessage::WakeAll) => self.wake_partners_of(from),
+            Some(SleepMessage::Sleep(log_id, term, last)) => {
+                let willing =
+                    |group: &&RaftGroup| group.may_sleep_with(from, term, last) && self.sleepers.hears(&self.config, group);
+                match self.group(log_id).filter(willing) {
+                    Some(group) if group.is_asleep() => {}
+                    Some(_) => self.put_to_sleep(log_id),
+                    None => SleepMessage::Wake(log_id).send([from], &mut self.outbox),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! [`Sleepers`]: puts the replicas of idle partitions to sleep, so that they cost no CPU time, and wakes them.
+//!
+//! Each broker sends one *pulse* to each other broker per heartbeat interval. While a partition sleeps, these pulses replace the
+//! heartbeats of its leader and the responses of its followers. A leader sleeps only if the brokers of all its followers send
+//! pulses, which earlier versions do not. `raft/group/sleep.rs` says when a replica may sleep.
+//!
+//! A sleeping replica wakes, and wakes its leader or its followers, when:
+//! - it has any work, such as a record or a Raft message, or is removed;
+//! - the connection to the broker of its leader or of a follower breaks, or that broker's pulses stop;
+//! - it has slept for some minutes. So a lost message never leaves a partition without a leader for ever.
+//!
+//! A message about sleep begins with a u8. 0 is a pulse, 1 says that the leader sleeps, 2 wakes one replica, and 3 wakes all that
+//! depend on the sender. After 1 and 2 follows the log (u64); after 1 also the leader's term and last entry (u64 each). All numbers
+//! are little-endian.
+//!
+//! Invariant: each replica is either in `awake` or has one entry in `alarms`.
+//!
+//! Source: `core/decisions/2026-12-26-idle-partitions-sleep.md`.
+
+use super::outbox::Outbox;
+use super::{MessageKind, RaftGroup, ReplicasConfig};
+use crate::ids::{BrokerId, Index, LogId, Term};
+use crate::log::MetaLog;
+use crate::random::keyed_below;
+use crate::time::Instant;
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A message between brokers about sleep.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SleepMessage {
+    Pulse,
+    Sleep(LogId, Term, Index),
+    Wake(LogId),
+    /// The sender has connected, so its last messages may be lost.
+    WakeAll,
+}
+
+impl SleepMessage {
+    pub(super) fn encode(self) -> Bytes {
+        let (kind, numbers): (u8, &[u64]) = match self {
+            SleepMessage::Pulse => (0, &[]),
+            SleepMessage::Sleep(log_id, term, last) => (1, &[log_id.0, term.0, last.0]),
+            SleepMessage::Wake(log_id) => (2, &[log_id.0]),
+            SleepMessage::WakeAll => (3, &[]),
+        };
+        let mut out = BytesMut::with_capacity(1 + 8 * numbers.len());
+        out.put_u8(kind);
+        numbers.iter().for_each(|number| out.put_u64_le(*number));
+        out.freeze()
+    }
+
+    pub(super) fn decode(mut body: Bytes) -> Option<SleepMessage> {
+        let kind = body.try_get_u8().ok()?;
+        let mut number = || body.try_get_u64_le().ok();
+        match kind {
+            0 => Some(SleepMessage::Pulse),
+            1 => Some(SleepMessage::Sleep(LogId(number()?), Term(number()?), Index(number()?))),
+            2 => Some(SleepMessage::Wake(LogId(number()?))),
+            3 => Some(SleepMessage::WakeAll),
+            _ => None,
+        }
+    }
+
+    pub(super) fn send(self, to: impl IntoIterator<Item = BrokerId>, outbox: &mut Outbox) {
+        to.into_iter().for_each(|broker| outbox.other(broker, MessageKind::Sleep.number(), self.encode()));
+    }
+}
+
+/// Which replicas of a broker are awake, and which other brokers live.
+#[derive(Debug, Default)]
+pub(super) struct Sleepers {
+    /// The replicas that get ticks.
+    pub awake: BTreeSet<LogId>,
+    /// The other replicas, by the tick at which they wake by themselves.
+    alarms: BTreeSet<(u64, LogId)>,
+    /// The connected brokers, each with the tick of its last pulse on this connection.
+    pulses: BTreeMap<BrokerId, Option<u64>>,
+    ticks: u64,
+    /// Leaders with followers that have gone to sleep, until the broker takes them.
+    pub newcomers: Vec<LogId>,
+    /// How often a replica has gone to sleep.
+    pub sleeps: u64,
+}
+
+impl Sleepers {
+    pub(super) fn peer_up(&mut self, peer: BrokerId, outbox: &mut Outbox) {
+        self.pulses.insert(peer, None);
+        // Only the sender learns that a connection has lost messages.
+        SleepMessage::WakeAll.send((self.sleeps > 0).then_some(peer), outbox);
+    }
+
+    pub(super) fn peer_down(&mut self, peer: BrokerId) {
+        self.pulses.remove(&peer);
+    }
+
+    pub(super) fn pulse(&mut self, from: BrokerId) {
+        self.pulses.entry(from).and_modify(|at| *at = Some(self.ticks));
+    }
+
+    fn silence(&self, peer: BrokerId) -> Option<u64> {
+        self.pulses.get(&peer).copied().flatten().map(|at| self.ticks - at)
+    }
+
+    /// Whether pulses arrive from all brokers that a replica depends on.
+    pub(super) fn hears(&self, config: &ReplicasConfig, group: &RaftGroup) -> bool {
+        group.partners().all(|peer| self.silence(peer).is_some_and(|ticks| ticks < silence_max(config)))
+    }
+
+    /// Sends the pulses. Returns the brokers that have just fallen silent.
+    pub(super) fn tick(&mut self, config: &ReplicasConfig, outbox: &mut Outbox) -> Vec<BrokerId> {
+        self.ticks += 1;
+        if config.raft.idle_ticks != u64::MAX && self.ticks.is_multiple_of(config.raft.heartbeat_ticks as u64) {
+            SleepMessage::Pulse.send(self.pulses.keys().copied(), outbox);
+        }
+        self.pulses.keys().copied().filter(|peer| self.silence(*peer) == Some(silence_max(config))).collect()
+    }
+
+    /// The replicas that have slept long enough.
+    pub(super) fn rested(&self) -> Vec<LogId> {
+        self.alarms.iter().take_while(|(at, _)| *at <= self.ticks).map(|(_, log_id)| *log_id).collect()
+    }
+
+    /// Puts a replica to sleep. A leader tells its followers.
+    pub(super) fn sleep(&mut self, config: &ReplicasConfig, group: &mut RaftGroup, meta: &mut MetaLog, outbox: &mut Outbox) {
+        // Logs that go to sleep together wake at different times. The replicas of one log wake together.
+        let ticks = config.raft.sleep_ticks + keyed_below(group.id().0, &[], config.raft.sleep_ticks);
+        self.awake.remove(&group.id());
+        self.alarms.insert((self.ticks + ticks, group.id()));
+        self.sleeps += 1;
+        group.fall_asleep(config, self.ticks + ticks, meta);
+        if group.is_leader() && group.has_followers() {
+            self.newcomers.push(group.id());
+            SleepMessage::Sleep(group.id(), group.term(), group.last_proposed()).send(group.partners(), outbox);
+        }
+    }
+
+    /// Wakes a sleeping replica, and the other replicas of its log.
+    pub(super) fn wake(&mut self, config: &ReplicasConfig, now: Instant, group: &mut RaftGroup, outbox: &mut Outbox) {
+        self.remove(config, group, outbox);
+        self.awake.insert(group.id());
+        let silence = group.partners().map(|partner| self.silence(partner).unwrap_or(0)).min();
+        group.wake(config, now, silence.unwrap_or(0));
+    }
+
+    /// Forgets a replica. If it sleeps, wakes the other replicas of its log.
+    pub(super) fn remove(&mut self, config: &ReplicasConfig, group: &RaftGroup, outbox: &mut Outbox) {
+        self.awake.remove(&group.id());
+        if let Some(until) = group.sleeps_until() {
+            self.alarms.remove(&(until, group.id()));
+            SleepMessage::Wake(group.id()).send(group.members().brokers().filter(|broker| *broker != config.broker), outbox);
+        }
+    }
+}
+
+/// Ticks without a pulse after which replicas wake: just before a follower would miss its leader.
+fn silence_max(config: &ReplicasConfig) -> u64 {
+    (config.raft.election_ticks - 1).max(config.raft.heartbeat_ticks + 1) as u64
+}
