@@ -63,7 +63,8 @@ pub struct Dev {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
     nodes: u16,
     /// Folder for the brokers' data, configuration files and log output. If you run `ottla dev` again with the same folder, the
-    /// brokers keep their data. With `--plan` the default is `ottla-plan-data`, because a plan can destroy records.
+    /// brokers keep their data. With `--plan`, the default is `ottla-plan-data`, so that the injected faults can't destroy your
+    /// usual data.
     #[arg(long, value_name = "DIR", default_value = "ottla-data")]
     #[arg(default_value_if("plan", clap::builder::ArgPredicate::IsPresent, "ottla-plan-data"))]
     data: PathBuf,

@@ -362,7 +362,7 @@ pub(crate) mod tests {
             tells(at, 1),
             [
                 "INFO the broker registered with the controller and now serves clients",
-                "INFO the cluster has an active controller"
+                "INFO this broker has learned which node is now the active controller"
             ]
         );
         assert_eq!(tells(at, 1), Vec::<String>::new());

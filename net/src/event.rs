@@ -112,7 +112,8 @@ events! {
     PeerFenced "peer_fenced" Warning Timeline { peer: i32 } "the controller fenced broker {peer}";
     PeerUnfenced "peer_unfenced" Info Timeline { peer: i32 } "the controller unfenced broker {peer}";
 
-    ControllerChanged "controller_changed" Info Both { controller: i32 } "the cluster has an active controller";
+    ControllerChanged "controller_changed" Info Both { controller: i32 }
+        "this broker has learned which node is now the active controller";
     ControllerLost "controller_lost" Warning Both {}
         "this broker knows no active controller: it can't create or change topics until there is one";
     ControllerHere "controller_here" Info Log {} "this broker is the active controller";
@@ -125,10 +126,10 @@ events! {
         { partitions: u64, from: Option<i32>, to: i32, without_leader_ms: u64, cause: &'static str }
         "broker {to} leads {partitions} more partitions, after up to {without_leader_ms} ms without a leader ({cause})";
     Leaderless "leaderless" Error Timeline { partitions: u64, without_leader_ms: u64 }
-        "{partitions} partitions on this broker have had no known leader for up to {without_leader_ms} ms";
+        "this broker knows no leader for {partitions} of its partitions; the longest wait so far is {without_leader_ms} ms";
     LeadersKnown "leaders_known" Info Timeline {} "this broker knows the leaders of its partitions again";
     Elections "elections" Info Log { elected_here: u64, elected_elsewhere: u64 }
-        "partitions with a replica on this broker elected new leaders";
+        "new leaders were elected for some partitions that this broker replicates";
 
     IsrShrank "isr_shrank" Warning Timeline { topic: String, partition: i32, peer: i32 }
         "broker {peer} left the ISR of {topic}-{partition}";
@@ -144,7 +145,7 @@ events! {
     ReplicaWarning "replica_warning" Warning Both { detail: String } "{detail}";
     ReplicaNote "replica_note" Info Log { detail: String } "{detail}";
     ReplicaNotesLeftOut "replica_notes_left_out" Warning Log { count: u64 }
-        "the broker skipped some log messages about its replicas, because too many came at once";
+        "the broker did not log some events of its replicas, because too many happened at once";
     Compacted "compacted" Info Log { compactions: u64, bytes_before: u64, bytes_after: u64 } "the broker compacted partitions";
 
     DiskSlow "disk_slow" Warning Timeline { took_ms: u64, queue: u64 }
@@ -154,13 +155,14 @@ events! {
     DiskFull "disk_full" Warning Both {}
         "the volume of log.dirs is almost full: the broker refuses new records with KAFKA_STORAGE_ERROR until there is space";
     DiskRoom "disk_room" Info Both {} "the volume of log.dirs has space again: the broker accepts new records";
-    FolderFull "folder_full" Warning Timeline { partitions: u64 } "a data folder with {partitions} replicas is almost full";
+    FolderFull "folder_full" Warning Timeline { partitions: u64 }
+        "the disk of a data folder is almost full; the folder holds {partitions} replicas";
     FolderRoom "folder_room" Info Timeline {} "all data folders have space again";
     FolderFailed "folder_failed" Error Timeline { partitions: u64 } "a data folder has failed: {partitions} replicas are offline";
     Damage "damage_found" Error Timeline { detail: String } "the broker stops, because its log is damaged: {detail}";
     FolderEmpty "folder_empty" Warning Both { waits_for: Option<i32>, replicas: u64 }
-        "the data folder is empty, but this broker was in the cluster before, so it has lost its data; the broker is recovering \
-         its Raft state (votes and acknowledgements) from the other replicas";
+        "the data folder is empty, but this broker was in the cluster before, so it has lost its data; the broker is asking \
+         the other replicas which Raft votes and acknowledgements it may have sent before the loss";
     RecordsLost "records_lost" Warning Both { partitions: u64 }
         "partitions whose only replica was on this broker lost all their records";
     StateRecovered "state_recovered" Info Both { replicas: u64 }
@@ -202,14 +204,14 @@ events! {
         "{who} deleted offsets of group {group} for topic {topic}";
 
     More "more" Info Timeline { count: u64, of: &'static str, peer: Option<i32> }
-        "the timeline omits {count} more events of kind {of}, because too many came at once";
+        "the console's timeline omits {count} more events of kind {of}, because too many came at once";
     Dropped "events_dropped" Warning Timeline { count: u64 }
         "the broker dropped {count} events of the console's timeline, because it could not write them to disk";
 
     Fault "fault" Warning Simulator { fault: String } "{fault}";
     Crashed "broker_crashed" Warning Simulator { how: &'static str } "the broker's process ended: {how}";
     PromiseBroken "promise_broken" Error Simulator { check: String, evidence: String }
-        "the simulator's check {check} failed: {evidence}";
+        "the simulated cluster violated a guarantee (check {check}): {evidence}";
 }
 
 impl Event {

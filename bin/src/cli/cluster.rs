@@ -39,8 +39,8 @@ pub enum ClusterCommand {
     Wait(wait::Wait),
     /// Move all replicas off a broker, and report when it is safe to stop the broker.
     ///
-    /// The command sets cordoned.log.dirs on the broker, if the broker is running. The broker then gets no new replicas until you
-    /// delete that setting.
+    /// If the broker to drain is running, the command sets its cordoned.log.dirs, so that the controller assigns it no new
+    /// replicas. To use the broker again, delete that setting.
     ///
     /// If you interrupt the command, the reassignments that it has started continue. Run it again to move the remaining replicas.
     #[command(after_help = "Examples:\n  ottla cluster drain 3 --dry-run\n  ottla cluster drain 3")]

@@ -10,8 +10,8 @@ use std::process::ExitCode;
 /// Meaning of the columns, and examples.
 pub const HELP: &str = "\
 The output has one row per setting, or two if a broker setting and a topic setting share a name. For a topic or group setting,
-the column BROKER SETTING names the broker setting that supplies its default. The column EFFECT says whether the setting changes
-anything in this version of Ottla. If the column CAN BE SET says \"at start\", a change needs a restart of the broker.
+the column BROKER SETTING names the broker setting that supplies its default. Ottla accepts some Kafka settings but ignores them;
+the column EFFECT shows which. If the column CAN BE SET says \"at start\", a change needs a restart of the broker.
 
 Examples:
   ottla config explain retention.ms

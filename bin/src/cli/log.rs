@@ -52,8 +52,9 @@ pub enum LogCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Repair brokers that refuse to start because a partition is "in a term that no election reaches". Such a Raft term (leader
-    /// epoch) comes from a program that posed as a broker.
+    /// Repair brokers that refuse to start because a partition is "in a term that no election reaches". This error means that the
+    /// partition's Raft term (leader epoch) is impossibly high. Earlier releases of Ottla stored such a term if a program that
+    /// posed as a broker sent it.
     ///
     /// Stop all brokers of the cluster first. Then run this command on the data folder of every broker.
     #[command(after_help = "Example:\n  ottla log repair ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
@@ -68,7 +69,7 @@ pub enum LogCommand {
     /// only replica was in the lost folder loses all its records.
     #[command(after_help = "Example:\n  ottla log give-up /disk1/data /disk2/data")]
     GiveUp {
-        /// The first folder in the broker's log.dirs setting. The command records the loss in this folder.
+        /// The first folder in the broker's log.dirs setting. The command notes here that the data folder LOST is gone for good.
         first: PathBuf,
         /// The path of the lost data folder, as listed in log.dirs. It can't be the first folder of that list.
         lost: PathBuf,

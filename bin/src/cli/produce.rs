@@ -41,7 +41,7 @@ pub struct Produce {
     /// If a key or value in the input equals this text, send null instead. In a compacted topic, a null value is a tombstone.
     #[arg(long, value_name = "TEXT")]
     null_marker: Option<String>,
-    /// Which replicas must have a record before the leader acknowledges it.
+    /// The producer's acks setting: which replicas must have a record before the leader acknowledges it.
     #[arg(long, value_enum, default_value_t = Acks::All, allow_negative_numbers = true)]
     acks: Acks,
     /// Maximum number of records in a batch.

@@ -31,7 +31,7 @@ pub struct Reach {
     /// The client's properties.
     #[command(flatten)]
     pub config: CommandConfig,
-    /// Stop retrying a failed request to the cluster after this many milliseconds.
+    /// If a request to the cluster fails, retry it for at most this many milliseconds.
     #[arg(long, value_name = "MS", default_value_t = 30_000, value_parser = clap::value_parser!(u64).range(1..))]
     patience_ms: u64,
 }

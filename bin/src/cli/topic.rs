@@ -32,8 +32,8 @@ pub enum TopicCommand {
     /// Create a topic.
     ///
     /// If the replication factor exceeds the number of running brokers, the command waits up to 10 seconds for more brokers to
-    /// start. It fails without waiting if your --replication-factor also exceeds the number of controllers, because such a
-    /// cluster is probably too small.
+    /// start. It fails at once if --replication-factor also exceeds the size of the controller quorum. The command then assumes
+    /// that no more brokers will start.
     #[command(
         visible_long_flag_alias = "create",
         after_help = "Examples:\n  ottla topic create orders --partitions 3\n  \

@@ -17,7 +17,8 @@ Example:
 /// The command line of `ottla install-links`.
 #[derive(Debug, clap::Args)]
 pub struct InstallLinks {
-    /// Folder in which to create the links, such as kafka-topics. Add the folder to your PATH to run these commands by name.
+    /// Folder in which to create a link to `ottla` for each Kafka command, such as kafka-topics. Add the folder to your PATH to
+    /// run these commands by name.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
 }

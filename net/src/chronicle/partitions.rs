@@ -224,7 +224,7 @@ mod tests {
     fn a_partition_that_stays_without_a_leader_is_reported_until_it_has_one() {
         let mut rig = Rig::new(1);
         rig.leader(2_500, 1, None, 2);
-        assert_eq!(rig.told(), ["1 partitions on this broker have had no known leader for up to 1500 ms"]);
+        assert_eq!(rig.told(), ["this broker knows no leader for 1 of its partitions; the longest wait so far is 1500 ms"]);
         assert_eq!(rig.told(), Vec::<String>::new());
         rig.leader(3_000, 1, Some(OLD), 2);
         assert_eq!(rig.told(), ["this broker knows the leaders of its partitions again"]);

@@ -98,7 +98,7 @@ pub struct Removal {
     name: String,
     #[command(flatten)]
     rules: Rules,
-    /// Remove the principal's ACLs for all resources. This also revokes the roles that were granted to the principal.
+    /// Remove the principal's ACLs for all resources. The principal also loses the roles that it got with `ottla role grant`.
     #[arg(long, conflicts_with_all = ["resources", "producer", "consumer", "prefixed"], required_unless_present = "resources")]
     all: bool,
     /// Remove only ALLOW ACLs. This is the default with --producer and --consumer.

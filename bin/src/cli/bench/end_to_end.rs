@@ -39,7 +39,7 @@ pub struct EndToEnd {
     /// Replication factor, used only if the benchmark creates the topic; -1 means the broker's default.replication.factor.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
-    /// Which replicas must have a record before the leader acknowledges it.
+    /// The producer's acks setting: which replicas must have a record before the leader acknowledges it.
     #[arg(long, value_enum, default_value = "1")]
     acks: Acks,
     /// Size of a record's value in bytes, at least 8.

@@ -40,8 +40,8 @@ const LOOK: Duration = Duration::from_millis(20);
 pub enum BenchCommand {
     /// Measure producer throughput and latency.
     ///
-    /// The benchmark creates its topic if the topic does not exist. If you give a broker's process id with --pid, it also reports
-    /// the broker's CPU time per request.
+    /// The benchmark creates its topic if the topic does not exist. If you give a broker's process id with --pid, the benchmark
+    /// also reports the broker's CPU time per request.
     #[command(
         after_help = "Examples:\n  ottla bench produce --acks all --in-flight 16 --seconds 5\n  ottla bench produce --rate 500 --record-bytes 100 --batch-bytes 100 --connections 4 --seconds 5"
     )]
@@ -68,8 +68,8 @@ pub enum BenchCommand {
     /// this machine.
     ///
     /// This command starts a dummy broker and prints its address. To measure it, pass that address to
-    /// `ottla bench produce --bootstrap-server`. In the modes with a file, `ottla bench consume` can then read the batches.
-    /// Press Ctrl-C to stop the dummy broker.
+    /// `ottla bench produce --bootstrap-server`. With `--mode page-cache` or `--mode durable`, the dummy broker stores the
+    /// produced batches, so `ottla bench consume` can read them. Press Ctrl-C to stop the dummy broker.
     #[command(after_help = "Example:\n  ottla bench null --port 9999 --mode durable --file null.dat")]
     Null(null::Null),
 }

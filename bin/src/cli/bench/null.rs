@@ -43,7 +43,8 @@ enum Mode {
 /// Runs the server.
 #[derive(Debug, clap::Args)]
 pub struct Null {
-    /// Choose whether the dummy broker discards, writes or fsyncs each produce request before it acknowledges the request.
+    /// Choose what the dummy broker does with produced batches before it acknowledges them: discard them, write them, or write
+    /// and fsync them.
     #[arg(long, value_enum, default_value = "discard")]
     mode: Mode,
     /// Listen on this port of localhost; 0 picks a free port.

@@ -29,8 +29,8 @@ pub struct Outage {
     /// Name of the topic. The command writes with acks=all, and creates the topic if it does not exist.
     #[arg(long, default_value = "bench-outage")]
     topic: String,
-    /// Number of partitions to write to. When a broker fails, the benchmark measures the time until all partitions that the
-    /// broker led accept records again.
+    /// Number of partitions to write to. When a broker fails, the benchmark measures the time until it can write again to every
+    /// partition that this broker led.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     partitions: i32,
     /// Send at most this many records per second (default: no limit). A low rate inflates the result, because the pause between
@@ -50,8 +50,8 @@ pub struct Outage {
     /// to measure failover when a broker hangs.
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     request_timeout_ms: Option<u64>,
-    /// Exit as soon as each partition has acknowledged one record, and report how long that took. Use this flag to time a
-    /// cluster's startup.
+    /// Exit as soon as the brokers have acknowledged one record for each partition, and report how long that took. Use this flag
+    /// to time a cluster's startup.
     #[arg(long)]
     until_acknowledged: bool,
     #[command(flatten)]

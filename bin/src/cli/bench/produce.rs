@@ -26,7 +26,7 @@ pub struct Produce {
     /// Replication factor, used only if the benchmark creates the topic; -1 means the broker's default.replication.factor.
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
-    /// Which replicas must have a batch before the leader acknowledges it.
+    /// The producer's acks setting: which replicas must have a batch before the leader acknowledges it.
     #[arg(long, value_enum, default_value = "all")]
     acks: Acks,
     /// Size of a record's value in bytes.
@@ -48,8 +48,8 @@ pub struct Produce {
     /// Total number of produce requests to send per second, across all connections; 0 means no limit.
     #[arg(long, default_value_t = 0)]
     rate: u32,
-    /// With --rate, sleep between requests, as an application does. A late answer then also delays the next request. By default
-    /// the benchmark spins, which measures more exactly but takes a whole core.
+    /// With --rate, sleep until the next request is due, as an application does. A late response then also delays the next
+    /// request. By default the benchmark busy-waits, which is more precise but uses a whole CPU core.
     #[arg(long)]
     sleep: bool,
     /// Stop after this many produce requests in total. The benchmark stops earlier if the time set by --seconds runs out.
