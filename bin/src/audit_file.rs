@@ -1,4 +1,5 @@
-//! [`AuditFile`]: the file of the audit log. When it is full, it becomes `FILE.1`, and the oldest of the earlier files is deleted.
+//! [`AuditFile`]: writes the audit log to a file, and rotates that file when it is full. The full file gets the suffix `.1`,
+//! the previous one `.2`, and so on. The broker keeps nine full files.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};

@@ -3,7 +3,7 @@
 //! The background thread has a low priority, so the broker's other threads get a processor at once when they need one. Even on a
 //! busy machine, the background thread gets about a tenth of a processor. So compaction, which runs there, still makes progress.
 //!
-//! The broker starts the background thread only when there is a first task for it.
+//! The broker starts its low-priority background thread only when the first task for that thread arrives.
 
 use futures_channel::oneshot;
 use rustix::process::{getpriority_process, setpriority_process};

@@ -1,8 +1,9 @@
 //! [`DataFolders`]: opens all folders of `log.dirs`, and finds out which of them are new, offline or in the wrong place.
 //!
-//! The first data folder keeps a list of the other ones (see `disk::links`). If a listed folder is missing or empty, the broker
-//! treats it as offline and never formats it: its disk may just not be mounted. The folder stays offline until it is back, or
-//! until the operator gives it up with [`give_up`].
+//! A broker must not mistake an unmounted disk for a new one. So the first data folder of `log.dirs` lists the other data
+//! folders (see `disk::links`). If a listed folder is missing or empty, the broker treats it as offline and does not format it.
+//! The folder stays offline until its files are back, or until the operator declares it lost with `ottla log give-up`
+//! ([`give_up`]).
 
 use crate::configuration::id_text;
 use crate::data_folder::{self, DataFolder, FIRST_ID, IN_USE, identity_of, identity_value};

@@ -1,4 +1,4 @@
-//! [`entropy`]: random numbers from the system, and the secrets and salts that consist of them.
+//! [`entropy`]: gets random numbers from the operating system. This module also generates secrets and salts from them.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -1,4 +1,5 @@
-//! The SCRAM users that `kafka-storage format --add-scram` leaves in a data folder.
+//! Stores the SCRAM users that the operator gives to Ottla's version of `kafka-storage format --add-scram`, in a file in the
+//! data folder.
 //!
 //! The file `first-users` lists the SCRAM users that a new cluster has from the start, one on each line, without their
 //! passwords. A line has the same form as a user in the setting `ottla.scram.first.users`. The broker creates the users of both

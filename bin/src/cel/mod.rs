@@ -8,8 +8,9 @@
 //! | `operators`, `functions` | implement the operators and functions that a filter can use |
 //! | `evaluation` | evaluates the syntax tree for one record |
 //!
-//! A filter has at most [`TEXT_BYTES_MAX`] bytes and nests at most [`LEVELS_MAX`] levels deep, which bounds all recursion. Its
-//! evaluation has a budget of [`STEPS_MAX`] steps, and pays for each operation and allocation in advance.
+//! Limits keep a user's record filter from overloading the broker. A filter has at most [`TEXT_BYTES_MAX`] bytes and nests at
+//! most [`LEVELS_MAX`] levels deep. Its evaluation for one record may take [`STEPS_MAX`] steps, and fails before an operation
+//! or allocation would exceed that limit.
 //!
 //! A record filter can't read topics or the clock. Its language follows the CEL definition in google/cel-spec, and
 //! `bin/book/src/search.md` lists where Ottla differs. `core/decisions/2026-12-26-filters-have-a-budget.md` says why Ottla

@@ -1,7 +1,7 @@
 //! [`Value`]: a value that a filter computes. [`Budget`]: limits how much work the filter may do with such values.
 //!
-//! A value borrows from the record or the expression where it can, and a clone takes constant time. A JSON object or array stays
-//! text until the filter asks for a part of it.
+//! A filter avoids copying data: a `Value` points into the record or the filter's expression where possible, and cloning it
+//! takes constant time. The filter does not parse a JSON object or array until it needs one of its fields or elements.
 
 use super::{Fault, STEPS_MAX};
 use crate::decode::json::{self, Parts};

@@ -1,6 +1,7 @@
 //! `ottla user`: creates, lists and deletes SCRAM users, and changes their passwords.
 //!
-//! No option takes a password itself: other users of the machine can read command lines.
+//! `ottla user` never takes a password as a command line argument, because other users of the machine can see those arguments.
+//! It reads the password from a file or standard input, or generates one.
 
 use super::output::{Format, Report, Section};
 use super::{Failed, Print, Reach, print};

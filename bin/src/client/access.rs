@@ -1,5 +1,5 @@
-//! Parses the names of principals, roles and operations that a user types. Refuses ACLs that could never apply, because such a
-//! DENY would protect nothing.
+//! Parses the names of principals, roles and operations that a user types. Refuses ACLs that could never match, such as one for
+//! the topic `orders*`, because a DENY with such a name would protect nothing.
 //!
 //! The cluster stores a role only as ACLs. The role's permissions are the ACLs of the principal `Role:NAME`. A user is a member
 //! of the role if an ACL allows it ALL on the resource of type USER with the name `Role:NAME`.

@@ -1,8 +1,8 @@
 //! [`ConsumerMember`]: a member of a consumer group in the protocol `consumer` (KIP-848).
 //!
-//! The coordinator assigns the partitions. In each heartbeat the member says which partitions it owns, and the response lists
-//! those that it should own. This member releases all its partitions before it takes the new ones. The protocol would let it keep
-//! some, but this way is simpler.
+//! In the consumer protocol (KIP-848), the group coordinator assigns the partitions. Each heartbeat lists the partitions that
+//! the member owns, and the response lists those that it should own. When the assignment changes, Ottla's client releases all
+//! its partitions before it takes the new ones. That is simpler than the incremental rebalance that the protocol allows.
 
 use super::heartbeats::Heartbeats;
 use super::member::{Assignment, Member, Standing};

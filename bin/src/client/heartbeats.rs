@@ -1,7 +1,8 @@
 //! [`Heartbeats`]: keeps a member in its group while the tool reads and prints.
 //!
-//! A separate thread with its own connection sends the heartbeats, because the tool may block for a long time on its output, for
-//! example in a pipe. The thread ends when [`Heartbeats`] is dropped, or at the first failure.
+//! `ottla consume` may block for a long time while it prints records, for example into a full pipe. So a separate thread with
+//! its own connection sends the heartbeats to the group coordinator. The thread ends when [`Heartbeats`] is dropped, or when a
+//! heartbeat fails.
 
 use super::{Client, Failure, Link};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

@@ -1,5 +1,5 @@
-//! [`Mistake`]: a reason why TLS or a login fails, and its remedy. Every tool prints these messages, and `ottla doctor` shows
-//! them in a table.
+//! [`Mistake`]: explains why a TLS handshake or a login has failed, and how to fix it. Every command line tool prints these
+//! explanations, and `ottla doctor` shows them in a table.
 //!
 //! Wrong TLS or login settings cause errors that no retry can fix, so the user must change the settings. The messages for these
 //! errors never contain a password or a token.

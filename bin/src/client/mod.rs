@@ -3,8 +3,9 @@
 //! The client finds the cluster through any bootstrap server and sends each request to the right broker. It retries while an error is
 //! retriable, up to `--patience-ms`. It works with Kafka as well as with Ottla.
 //!
-//! If a request keeps failing, the client says once on standard error that it is retrying. The calling tool prints the results
-//! and chooses the exit code. The client does not pipeline requests: it waits for each response.
+//! The client waits for each response before it sends the next request. If a request keeps failing, the client prints one
+//! notice on standard error that it is retrying. It leaves all other output, and the exit code, to the command line tool that
+//! uses it.
 
 pub mod access;
 mod acls;

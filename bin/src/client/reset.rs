@@ -1,7 +1,7 @@
 //! Chooses new committed offsets for a group. Nothing changes until the caller commits them.
 //!
-//! The new offset of a partition is one that a consumer can read next: it lies between the log start offset and the log end
-//! offset. Only [`Goal::Current`] may keep an offset outside of that range.
+//! A reset keeps a group's new offset between the partition's log start offset and log end offset. The exception is a reset to
+//! the current offset ([`Goal::Current`]), which leaves a committed offset unchanged even outside that range.
 
 use super::{Client, Committed, EARLIEST, Failure, LATEST, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,11 +1,11 @@
-//! Reads settings from environment variables, as Kafka's container images do.
+//! Reads a broker's settings from environment variables such as `KAFKA_LOG_DIRS`, as Kafka's container images do.
 //!
-//! The variable `KAFKA_LOG_DIRS` sets `log.dirs`. The broker removes the prefix and changes the rest to lower case. Then `_`
-//! stands for a dot, `__` for an underscore, and `___` for a dash.
+//! The name of an environment variable says which setting it sets: `KAFKA_LOG_DIRS` sets `log.dirs`. The broker removes the
+//! prefix `KAFKA_` and changes the rest to lower case. Then `_` stands for a dot, `__` for an underscore, and `___` for a dash.
 //!
-//! The naming rule, and the list of variables that are no settings, come from Apache's container image
-//! (`kafka.docker.KafkaDockerWrapper`). Bitnami's image uses the prefix `KAFKA_CFG_` instead of `KAFKA_`, and
-//! `KAFKA_KRAFT_CLUSTER_ID` instead of `CLUSTER_ID`.
+//! Ottla maps environment variables to settings as Apache Kafka's container image does (`kafka.docker.KafkaDockerWrapper`), and
+//! skips the same variables that are not broker settings. Ottla also accepts the names of Bitnami's image: the prefix
+//! `KAFKA_CFG_` for `KAFKA_`, and `KAFKA_KRAFT_CLUSTER_ID` for `CLUSTER_ID`.
 
 use super::{Entry, Finding, Origin};
 

@@ -4,7 +4,7 @@
 //! org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" user_alice="secret";
 //! ```
 //!
-//! A JAAS configuration contains passwords, so neither `Debug` nor an error shows any part of the line.
+//! The value of `sasl.jaas.config` contains passwords, so no error message or `Debug` output shows any part of it.
 //!
 //! Source: Kafka's `JaasConfig`, which parses with Java's `StreamTokenizer`. Ottla accepts more: a word without quotes may begin
 //! with a digit, and may contain any character except blanks, quotes, `=` and `;`.

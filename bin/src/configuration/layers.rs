@@ -1,8 +1,9 @@
 //! [`Layers`]: merges the settings from the file, the environment and the command line, and validates them.
 //!
-//! A broker warns about an unknown setting in a file or an environment variable and ignores it, because Kafka's plugins and
-//! container images use such names. An unknown setting is an error on the command line and for `ottla config check`. A Kafka
-//! setting that has no effect in Ottla is never an error. The broker logs its name, so that the operator does not rely on it.
+//! If its configuration file or environment has an unknown setting, the broker only warns, because Kafka's plugins and
+//! container images have settings of their own. An unknown setting on the command line is an error, and `ottla config check`
+//! treats every unknown setting as one. The broker accepts Kafka settings that have no effect in Ottla, but logs their names,
+//! so that the operator does not rely on them.
 
 use super::listener_settings::why_prefix_is_idle;
 use super::{Entry, Finding, NodeConfiguration, OWN_SETTINGS, Origin, own_setting, setting_behind_prefix};

@@ -1,8 +1,8 @@
-//! [`NodeConfiguration`]: the settings of the network and storage layer: ids, listeners, controller quorum and data folders. All
-//! other settings go to the broker's state machine in `core/`.
+//! [`NodeConfiguration`]: the settings that a broker needs to open its sockets and files: ids, listeners, controller quorum and
+//! data folders. The broker passes all other settings to its Kafka logic in `core/`.
 //!
-//! Source: Kafka's `KafkaConfig` for names and defaults. Difference: `cluster.id` may be set in the configuration; otherwise the
-//! broker derives it from the voters of the controller quorum.
+//! The names and defaults of the settings come from Kafka's `KafkaConfig`. Unlike Kafka, Ottla reads `cluster.id` from the
+//! configuration. If it is not set, the broker derives the id from the voters of the controller quorum.
 
 use super::address::{Address, Listener};
 use super::authorization::read_authorization;

@@ -1,8 +1,8 @@
 //! [`ProtocolMap`]: the protocols that `listener.security.protocol.map` gives to listeners.
 //!
-//! Kafka refuses a listener that has no protocol in `listener.security.protocol.map`. Ottla uses PLAINTEXT for such a listener,
-//! but refuses it too if any setting asks for TLS or SASL. So a misspelt listener name can't open an unprotected port on a
-//! secured broker.
+//! Kafka refuses to start if a listener has no protocol in `listener.security.protocol.map`. Ottla uses PLAINTEXT for such a
+//! listener, unless some setting asks for TLS or SASL: then Ottla refuses to start too. So a misspelt listener name can't open
+//! an unprotected port on a secured broker.
 
 use super::Protocol;
 use super::address::Listener;

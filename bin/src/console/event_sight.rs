@@ -1,8 +1,8 @@
 //! Hides those events of the timeline that the user's ACLs do not allow the user to see.
 //!
-//! A user who may alter the cluster sees all events, because that user could create any ACL. Other users see an event about a
-//! topic or group only if they may describe it, and a setting only if they may describe its settings. They never see the field
-//! `detail`, whose text may name any resource.
+//! A user with ALTER on the cluster sees all events in the console, because that user could create any ACL. Other users need
+//! DESCRIBE on a topic or group to see its events. They need DESCRIBE_CONFIGS to see that a topic's or broker's setting has
+//! changed. They never see an event's field `detail`, because its free text may name any resource.
 
 use crate::client::Target;
 use crate::http::{Call, Refusal};

@@ -1,7 +1,7 @@
 //! Judges the health of each partition for the console, and sums up the health of the cluster in one sentence.
 //!
-//! The state *ill* means that some clients can't work. *Warning* means that all clients can work, but the cluster has less
-//! redundancy or disk space than it should.
+//! The console reports the cluster's health as *ill* if some clients can't produce or consume. It reports *warning* if all
+//! clients can work, but the cluster has too little redundancy or disk space.
 
 use super::nodes::{Node, State};
 use super::survey::Partition;

@@ -1,7 +1,8 @@
 //! [`Input`]: the JSON body and the query parameters of an HTTP request to the console. Invalid input gets the status 400 with an
 //! explanation.
 //!
-//! An unknown field in a request is an error: a misspelt `replication_factor` must not silently give the default.
+//! The console refuses a request that has an unknown field. Otherwise a user who misspelt `replication_factor` would get a
+//! topic with the default replication factor, without noticing.
 
 use crate::client::Client;
 use crate::http::{Call, Refusal};

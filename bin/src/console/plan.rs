@@ -1,9 +1,10 @@
 //! `GET /api/plan`: turns the cluster's events of a time range into a plan (a text file of faults that Ottla's simulator can
 //! run).
 //!
-//! The generated plan (an input file for the simulator) has as many brokers as the real cluster. It lists the faults that explain
-//! the cluster's events (`plan_faults`), but no topic, client or record. The console shortens long periods in which no fault
-//! begins or ends, because the simulator would have to run each second of them.
+//! The console turns a real cluster's events into a plan: an input file with which Ottla's simulator replays faults. The plan
+//! has the cluster's number of brokers and the faults that the console infers from the events (`plan_faults`). It has no
+//! topics, clients or records. The console shortens long periods in which no fault begins or ends, so that the simulation takes
+//! less time.
 
 use super::events;
 use super::plan_faults::{self, KINDS, Seen};

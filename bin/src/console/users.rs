@@ -1,6 +1,7 @@
 //! The console's HTTP handlers that list, create and delete SCRAM users, and replace their passwords.
 //!
-//! A response contains a password only if the broker has generated that password.
+//! If a request creates a user or replaces a password without giving one, the console generates a password and returns it. No
+//! other response contains a password.
 
 use super::input::{Input, parsed, patient};
 use super::listing::{Key, Listing};

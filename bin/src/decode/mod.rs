@@ -1,7 +1,7 @@
 //! [`Decoder`]: turns the key and the value of a record into readable text, and says which format it found.
 //!
-//! The decoder takes the first format that fits: a record of an internal topic, a JSON object or array, UTF-8 text, hex. The user
-//! may insist on one of them. JSON stays the text that the producer wrote, so no number loses a digit.
+//! The decoder tries these formats in order: a record of an internal topic, a JSON object or array, UTF-8 text, hex. The user
+//! may choose a format instead. The decoder returns JSON exactly as the producer wrote it, so large numbers are not rounded.
 //!
 //! The decoder does not use a schema registry. If a value begins with Confluent's prefix (the byte 0 and a big-endian `i32`), it
 //! only shows the schema id.

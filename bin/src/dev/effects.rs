@@ -1,8 +1,9 @@
 //! Turns one fault of a plan (a text file that lists faults and their times) into its [`Effect`] on each broker process.
 //! `ottla dev` runs these processes as a local cluster.
 //!
-//! This file does not decide when a fault happens, or which broker a fault for "the leader" hits: its caller does. A fault that
-//! names one client hits all clients, because the local cluster of `ottla dev` can't tell clients apart.
+//! A fault plan may name its target by role, such as "the leader". The caller of this module chooses that broker, and decides
+//! when the fault happens. A fault that names one client affects all clients, because the local cluster of `ottla dev` can't
+//! tell clients apart.
 
 use crate::trouble::{Link, Trouble};
 use ottla_plan::{End, FaultKind};

@@ -1,7 +1,8 @@
 //! Fsyncs files after appends, several files at once, and reports the appends as durable.
 //!
-//! This *flush engine* knows files and operation ids, but not the data. While an fdatasync of a file runs, further appends to the
-//! file wait and share the next one. So the slower the disk is, the more appends share one fsync.
+//! The flush engine (this module) decides when to fsync which file; it never sees the appended bytes. While an fdatasync of a
+//! file runs, further appends to the file wait and share the next one. So the slower the disk is, the more appends share one
+//! fsync.
 //! - If no client waits for the appends to a file (acks=1), the engine fsyncs the file at most once per [`REST`], because an
 //!   fsync costs as much CPU time as several requests. As soon as a client waits for one of them, the engine fsyncs the file at
 //!   once.

@@ -1,7 +1,8 @@
 //! [`Folders`]: all data folders (`log.dirs`) of a running broker. Routes each disk operation to the folder that holds the log.
 //!
-//! A new log goes to the folder with the most free space per log. If a folder other than the first one fails, its logs are
-//! offline until the next start, and the other folders go on.
+//! The broker puts a new log in the data folder that has the most free space relative to its number of logs. If a data folder
+//! fails, its logs are offline until the broker restarts, and the broker keeps serving the other folders. Only a failure of the
+//! first folder of `log.dirs` stops the broker.
 //!
 //! Invariant: each log that the broker knows is either in exactly one data folder, or marked as absent because its folder is
 //! offline.

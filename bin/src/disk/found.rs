@@ -1,13 +1,14 @@
 //! [`FoundDisk`]: fsyncs the files of a data folder at startup, and reads them for log recovery.
 //!
-//! When an fsync fails, Linux marks the unwritten pages as clean. Reads still return these pages, the next fsync succeeds without
-//! writing them, and a power cut loses them. So a successful fsync at startup does not prove that a file's content is on disk.
-//! Log recovery therefore bypasses the page cache for some reads. It can trust file names and lengths: a file system that can't
-//! write its journal becomes read-only until it is mounted again.
+//! Log recovery bypasses the page cache when it reads batches that may not be durable. The reason is that Linux marks unwritten
+//! pages as clean when an fsync fails. Reads still return these pages, and later fsyncs succeed without writing them, but a
+//! power cut loses them. File names and lengths need no such care: a file system that fails to write them becomes read-only
+//! until it is mounted again.
 //!
-//! After a failed write, some kernels return EIO for reads of the unwritten blocks, until the volume is mounted again (seen with
-//! ext4 on Linux 7.3). A bad sector under acknowledged records gives the same error. So if log recovery gets EIO, the broker
-//! refuses to start. Truncating the log there, as after an incomplete write, could lose acknowledged records.
+//! The broker refuses to start if a read fails with EIO during log recovery, because that error has two possible causes. One is
+//! an earlier failed write: some kernels then return EIO for the unwritten blocks until the volume is mounted again (seen with
+//! ext4 on Linux 7.3). The other is a bad sector that holds acknowledged records, which the broker would lose if it truncated
+//! the log there.
 
 use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
 use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};

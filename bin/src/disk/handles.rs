@@ -1,7 +1,7 @@
 //! A cache of open files. It closes the least recently used one first.
 //!
-//! The cache keeps at most `handles_max` files open, and does not look at their content. If it evicts a file that a thread still
-//! uses, the file stays open until that thread drops its `Arc`.
+//! The cache keeps at most `handles_max` file handles. Eviction does not close a file that a thread still uses: the file stays
+//! open until that thread drops its `Arc`.
 
 use ottla_core::disk::FileName;
 use std::collections::BTreeMap;

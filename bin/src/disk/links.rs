@@ -1,10 +1,10 @@
 //! [`Links`]: symbolic links in the first data folder. They record which of the other data folders holds each log.
 //!
-//! For each log outside the first data folder of `log.dirs`, a symbolic link in that first folder points to the log's directory.
-//! The broker completes the move of a log atomically, by replacing this link; any other directory with the log's name is a
-//! leftover. The links also tell a starting broker which logs are in a data folder that it can't read. The directory `folders`
-//! has one link to each of the other data folders. If such a link is missing, the broker treats the logs of that data folder as
-//! lost.
+//! For each log outside the first data folder of `log.dirs`, a symbolic link in that first folder points to the log's
+//! directory. So a starting broker knows which logs a data folder holds, even if it can't read that folder. To complete the
+//! move of a log, the broker replaces the log's link atomically, and treats any other copy as a leftover. The first folder also
+//! has one link to each other data folder, in its directory `folders`. If that link to a data folder is missing, the broker
+//! treats all logs of that folder as lost.
 //!
 //! ```text
 //! <first folder>/folders/<directory.id>  ->  path of a further folder

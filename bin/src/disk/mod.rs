@@ -1,10 +1,10 @@
 //! [`FileDisk`]: performs the broker's disk operations in one data folder on a real file system. [`Folders`] has one for each
 //! folder of `log.dirs`.
 //!
-//! `FileDisk` does not interpret the content of files. It gives the guarantees that [`ottla_core::disk`] lists. An append writes
-//! to the page cache on the caller's thread, which takes microseconds. So does a read from the page cache. Other threads wait for the device: some do the fsyncs, and
-//! a small pool reads, creates and deletes files. An append blocks its caller only while `handles_max` files already wait for an
-//! fsync.
+//! `FileDisk` implements the disk operations of [`ottla_core::disk`], and never interprets the content of files. Appends, and
+//! reads that hit the page cache, run on the caller's thread, because they take only microseconds. Operations that wait for the
+//! device run on other threads: fsyncs, other reads, and the creation and deletion of files. An append blocks its caller only
+//! while `handles_max` files already wait for an fsync.
 //! - `FileDisk` performs and reports the appends to one file in the order in which the broker issued them.
 //! - It reports the first failure once. After that it performs and reports nothing.
 //! - In the first data folder, a full volume does not count as a failure. `FileDisk` truncates the incomplete append, and retries

@@ -1,14 +1,16 @@
 //! [`Reads`]: serves consumers' reads from the page cache without another thread, and lets consumers of the same records share
 //! one read.
 //!
-//! A read that would wait for the disk goes to the pool of threads instead. So do all reads after the first [`ROUND_BYTES`] of one
-//! pass of the broker's main loop, so that producers do not wait for them.
+//! The broker's main loop reads records itself only if they are in the page cache; otherwise a thread pool reads them. The pool
+//! also takes over once the loop has read [`ROUND_BYTES`] in one iteration, so that consumers do not delay producers.
 //!
-//! If a read repeats most of a recent one, several consumers read that file. The broker then reads larger blocks of it, and keeps
-//! them for a second. A single consumer gets no such cache, because a buffer that is used again at once is faster.
+//! When two recent reads of a file mostly overlap, the broker assumes that several consumers are reading the same records. It
+//! then reads larger blocks of that file, and caches them for a second. For a single consumer the broker caches nothing,
+//! because reusing one buffer for each read is faster.
 //!
-//! Invariants: the blocks take little more than [`BLOCKS_BYTES_MAX`]. A block has no bytes that a truncation, deletion or renaming has
-//! changed. A response keeps at most four times its size in memory.
+//! Invariants: the file blocks that the broker caches for consumers take at most about [`BLOCKS_BYTES_MAX`] of memory. The
+//! cache never returns stale bytes after a file is truncated, deleted or renamed. A Fetch response holds on to buffers of at
+//! most four times its own size.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::disk::FileName;

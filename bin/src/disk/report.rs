@@ -1,8 +1,8 @@
 //! [`Report`]: notifies the broker's state machine when disk operations in one data folder complete.
 //!
-//! After a disk operation has failed, its data folder reports no more completions. A failure of the first data folder stops the
-//! broker. If another data folder fails, `folders.rs` receives the error and the unfinished operations, and takes that folder's
-//! logs offline.
+//! After one disk operation in a data folder has failed, `Report` reports no later operation in that folder as complete. If the
+//! folder is the first one of `log.dirs`, the broker stops. For any other folder, `folders.rs` receives the error and the
+//! unfinished operations, and takes the folder's logs offline.
 
 use ottla_core::disk::{DiskDone, DiskStage};
 use ottla_core::ids::DiskId;

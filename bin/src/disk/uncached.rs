@@ -1,8 +1,8 @@
 //! Keeps old records out of the page cache while a broker copies them to a new replica, for example in a partition reassignment.
 //!
-//! Moving a replica reads and writes gigabytes once. In the page cache they would displace the recent records of other
-//! partitions, and the search for free pages would delay producers. The broker only gives the kernel hints, which have no effect
-//! on a system that does not support them.
+//! When a replica moves, brokers read and write gigabytes of old records that they will not need again soon. In the page cache,
+//! these records would displace the recent records of other partitions, and producers would wait for free pages. So the broker
+//! advises the kernel not to cache them. A system that does not support this advice caches them as usual.
 
 use bytes::Bytes;
 use std::fs::File;

@@ -1,11 +1,11 @@
 //! [`WholeVolume`]: makes many files durable with one `syncfs`, which is several times faster than one fsync for each.
 //!
-//! `syncfs` is safe only where it writes all files and reports their errors: on ext4 and XFS, from Linux 5.17 on. It reports each
-//! error once, whichever file it belongs to. So after its first error, the broker uses only fsyncs, which report the errors of
-//! their own file.
+//! The broker replaces many fsyncs with one `syncfs` only on ext4 and XFS, from Linux 5.17 on. Elsewhere, `syncfs` may skip
+//! files or hide write errors. Even on those systems it reports each error only once, and does not name the file. So after one
+//! failed `syncfs`, the broker always fsyncs each file separately.
 //!
-//! `syncfs` also waits for the unwritten data of other programs. So the broker uses it only while the machine has little
-//! more unwritten data than the waiting files explain.
+//! One `syncfs` call can replace the fsyncs of many files, but it also waits for the dirty pages of other programs. So the
+//! broker calls it only if the machine has few dirty pages: at most 64 KiB for each file that needs an fsync.
 
 use std::fs::{self, File};
 use std::path::Path;

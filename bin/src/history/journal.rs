@@ -5,7 +5,8 @@
 //! show them even while the disk is full or hangs. The thread retries a failed write until newer events push the event out of
 //! memory. When writes succeed again, it adds an event that says how many were lost.
 //!
-//! Invariants: at most [`LINES_MAX`] events are in memory, and their numbers ascend, also across restarts.
+//! Invariants: the broker keeps at most [`LINES_MAX`] events in memory. Each event has a higher sequence number than the one
+//! before it, even after a restart.
 
 use super::ring::Ring;
 use crate::datetime::now_ms;

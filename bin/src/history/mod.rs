@@ -1,5 +1,5 @@
-//! The recent past of this broker, for the console: its events in files of bounded size, and its metrics of the last hour in
-//! memory.
+//! Stores this broker's recent history, which the console shows. Events, such as elections, go to files of limited size. The
+//! metrics of the last hour stay in memory.
 //!
 //! The broker does not store its events and metrics in a topic, because they matter most when no topic can be written. The
 //! broker's main loop never waits until they are stored. This module knows nothing of other brokers or ACLs: `console/` merges

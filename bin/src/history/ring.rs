@@ -8,7 +8,7 @@
 //! The broker never fsyncs the event files, and does not need them to recover its logs. A line that a crash has cut off stays in
 //! the file, and the next event begins on a new line.
 //!
-//! Invariant: the two event files together never exceed the size limit with which the broker created the `Ring`.
+//! Invariant: the current event file and the previous one together never exceed the size limit of the `Ring`.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

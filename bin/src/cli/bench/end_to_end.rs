@@ -1,8 +1,8 @@
 //! `ottla bench end-to-end`: measures the latency from producer to consumer. Both run in one thread that never sleeps.
 //!
-//! Each record carries the time at which the producer should have sent it, and its latency counts from that time. So a stall
-//! raises the latency of every record that it delays. Each batch has one record (`linger.ms=0`). The consumer fetches with
-//! `fetch.min.bytes=1` and sends the next fetch after each response.
+//! `ottla bench end-to-end` measures each record's latency from the time at which the record was scheduled to be sent. So a
+//! stall raises the latency of every record that it delays. Each batch has one record (`linger.ms=0`). The consumer fetches
+//! with `fetch.min.bytes=1` and sends the next fetch after each response.
 
 use super::super::{Failed, Print, Reach};
 use super::figures::Figures;

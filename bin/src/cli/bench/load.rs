@@ -1,4 +1,4 @@
-//! Encodes the Produce requests of a benchmark, and reads the error codes of the responses.
+//! Encodes the Produce requests that `ottla bench` sends, and reads the error codes of the responses.
 
 use crate::datetime::now_ms;
 use bytes::Bytes;

@@ -1,9 +1,10 @@
 //! `ottla bench`: measures the throughput and latency of brokers.
 //!
-//! The load generator encodes each batch once and pipelines its requests, so that it measures the broker and not a client
-//! library. `bench null` is a server that answers the same requests without a log: it shows the most that this machine and the
-//! generator can do. With `--rate` (open loop), a latency starts at the time at which the request was due, so a stall raises the
-//! latency of every request that it delays. Without a rate (closed loop), every connection keeps its pipeline full.
+//! `ottla bench` encodes each batch once and pipelines its requests, so that it measures the broker and not a client library.
+//! For comparison, `ottla bench null` runs a dummy broker without a log, which shows the highest throughput that this machine
+//! allows. With `--rate` (open loop), the benchmark measures latency from the time at which it should have sent each request.
+//! So a stall raises the latency of every request that it delays. Without `--rate` (closed loop), every connection keeps its
+//! pipeline full.
 
 mod consume;
 mod cpu;

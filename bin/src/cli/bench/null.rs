@@ -1,5 +1,6 @@
-//! `ottla bench null`: a server that acknowledges produce requests without a partition log. It shows the highest throughput that
-//! this machine allows. In the modes with a file it also answers Fetch requests; see `null_fetch.rs`.
+//! `ottla bench null`: a dummy broker that acknowledges Produce requests without keeping a partition log. It shows the highest
+//! throughput that this machine allows. With `--mode page-cache` or `--mode durable`, it writes the batches to a file and also
+//! answers Fetch requests (`null_fetch.rs`).
 //!
 //! The server of `ottla bench null` does not defend itself against bad requests, and starts a thread for each connection. So it
 //! listens on loopback only.

@@ -1,8 +1,9 @@
 //! Answers the Fetch requests of `ottla bench null`: one read from the file and one write to the socket for each request.
 //!
-//! The null server knows no topics or partitions, and has no index. An offset is a position in its file: the last record of a
-//! batch gets the position of the batch's last byte. So offsets ascend with gaps, as in a compacted topic, and a consumer's next
-//! offset is the position of the next batch. A fetch never waits for records.
+//! The dummy broker of `ottla bench null` appends all batches to one file, and has no topics, partitions or index. Instead, it
+//! uses byte positions as offsets: the offset of a batch's last record is the position of the batch's last byte. So the next
+//! offset that a consumer fetches is the position of the next batch. The dummy broker answers each fetch at once, even if it
+//! has no new records.
 
 use bytes::Bytes;
 use ottla_core::protocol::messages::fetch::{FetchRequest, FetchResponse, response};

@@ -1,8 +1,8 @@
 //! `ottla bench outage`: produces one record after the other and measures the longest time without an acknowledgement.
 //!
-//! The benchmark writes to the partitions in turn. When a leader fails, the benchmark sends one record to each partition that
-//! this broker led, and retries until all are acknowledged. It measures the outage from the failed leader's last acknowledgement
-//! until then.
+//! `ottla bench outage` writes to the partitions in turn. When a leader fails, the benchmark sends one record to each partition
+//! that the failed broker led, and retries until all are acknowledged. The outage lasts from the failed broker's last
+//! acknowledgement until the last of these records is acknowledged.
 
 use super::super::output::{Cell, Report, Section};
 use super::super::{Failed, Print, Reach};

@@ -1,7 +1,7 @@
-//! [`Subscription`]: the partitions that a consumer group gives to this reader, and the offsets that it commits.
+//! [`Subscription`]: tracks the partitions that a consumer group assigns to `ottla consume`, and commits their offsets.
 //!
-//! The tool commits only the offsets of records that it has printed. So it prints each record at least once. If it ends before
-//! the next commit, the next run prints those records again.
+//! `ottla consume` commits only the offsets of records that it has printed, so it prints each record at least once. If it exits
+//! between printing a record and committing its offset, the next run prints that record again.
 
 use super::super::Failed;
 use crate::client::{ClassicMember, Client, Committed, EARLIEST, LATEST, Member, Reader, Standing, TopicPartition};

@@ -1,9 +1,8 @@
 //! Verifies the archives (the compacted part) of a log, and compares them between replicas.
 //!
-//! `ottla log verify` checks that the offsets in the compacted part of a log ascend and end before the first uncompacted segment.
-//! Gaps are allowed. Every batch must have the right CRC. Replicas that have compacted up to the same point must have the same
-//! batches. Each replica compacts at its own pace, so the tool does not compare replicas that have compacted up to different
-//! points.
+//! In the compacted part of a log, `ottla log verify` checks each batch's CRC. It also checks that the offsets ascend (gaps are
+//! allowed) and end before the first uncompacted segment. Each replica compacts at its own pace, so the tool compares only
+//! replicas that have compacted up to the same point. Those replicas must have the same batches.
 
 use super::segments::{Batch, LogFiles, SegmentReader};
 use ottla_core::ids::{Index, Offset};

@@ -1,5 +1,5 @@
-//! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is higher than elections could ever make it. Earlier
-//! releases of Ottla stored such a term if a program that posed as a broker sent it.
+//! `ottla log repair`: repairs replicas whose Raft term (leader epoch) is too high to have come from real elections. In earlier
+//! releases of Ottla, a program that posed as a broker could make a replica store such a term.
 //!
 //! `ottla log repair` replaces impossibly high Raft terms (leader epochs) in the data folders of stopped brokers.
 //! `core/src/raft/term_repair.rs` chooses the new terms, and this module does the reading and writing.

@@ -4,10 +4,10 @@
 //! `ottla_core::disk`). The base index is the position of the segment's first batch in the partition's Raft log. The reader also
 //! accepts Kafka's name, `<base offset>.log`, which has no such index. The reader keeps one batch per open log in memory.
 //!
-//! Compaction writes the records that it keeps to files named `<base offset>.<index of the Compact entry>.archive.log`. The
-//! Compact entry is the entry in the Raft log with which the leader starts a compaction. While a broker compacts, the log's
-//! folder also has the files of the previous compaction. The reader uses the newer files only after the broker has deleted the
-//! segments that they replace.
+//! Compaction writes the records that it keeps to archive files. The partition's leader starts each compaction by appending a
+//! `Compact` entry to the Raft log. That entry's index is part of each file's name: `<base offset>.<index>.archive.log`. During
+//! a compaction, a log's folder has both the old and the new archive files. `ottla log` reads the new ones only after the
+//! broker has deleted the segments that they replace.
 //!
 //! The segment reader does not check that each segment starts at the offset where the previous one ended. Its callers, such as
 //! `ottla log verify`, do that.

@@ -1,14 +1,15 @@
 //! `ottla log verify`: checks the segments of data folders, and compares replicas.
 //!
-//! In each log, the tool checks that every batch has the right CRC, that offsets have no gaps, and that leader epochs never
-//! decrease. Each segment must start at the offset in its name, where the previous one ended. Only the last segment may end with
-//! an incomplete write (cut off, or zeros). That is no damage: the broker truncates it at the next start. The checks for the
-//! compacted part of a log are in `archives.rs`.
+//! In each log, `ottla log verify` checks that every batch has the right CRC, that offsets have no gaps, and that leader epochs
+//! never decrease. Each segment must start at the offset in its name, where the previous one ended. Only the last segment may
+//! end with an incomplete write (cut off, or zeros). That is no damage: the broker truncates it at the next start. The checks
+//! for the compacted part of a log are in `archives.rs`.
 //!
-//! Given the data folders of several brokers, `ottla log verify` compares the replicas of each log. A batch that two replicas
-//! have must be equal byte by byte, but segment boundaries may differ. The tool prints a line per log, then `replicas equal: yes`
-//! or `no` (also `no` if it found damage). A lagging replica is fine, and its line says so. While the cluster runs, uncommitted
-//! batches may differ. The JSON output is one object: `logs` has the result for each log, and `whole` has the overall result.
+//! Given the data folders of several brokers, `ottla log verify` compares the replicas of each log. Each batch that two
+//! replicas both have must be identical, but segment boundaries may differ. A lagging replica is no error. While the cluster
+//! runs, the tool may report differences in batches that are not yet committed. It prints a line per log, then
+//! `replicas equal: yes`, or `no` if replicas differ or are damaged. The JSON output is one object: `logs` has the result for
+//! each log, and `whole` has the overall result.
 //!
 //! `ottla log verify` does not read the broker's file of Raft terms and votes (the meta log), because the broker checks that
 //! file at each start. The tool needs little memory: it holds one batch per data folder at a time.

@@ -1,8 +1,8 @@
 //! [`Authority`]: a cluster's own certificate authority (CA), which signs the certificates of brokers.
 //!
-//! All keys that this CA makes are ECDSA P-256, which every client supports. The certificates have the extensions that OpenSSL's
-//! strict mode demands (RFC 5280, section 4.2). The CA derives its name from its key. So it needs only its key, not its
-//! certificate, to sign further certificates later.
+//! The certificate authority (CA) of `ottla security init` generates only ECDSA P-256 keys, which every client supports. Its
+//! certificates have the extensions that OpenSSL's strict mode demands (RFC 5280, section 4.2). The CA computes its own subject
+//! name from its key. So it can sign more certificates later from the key alone, without reading its own certificate.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

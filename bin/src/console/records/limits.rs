@@ -1,8 +1,8 @@
 //! The limits of the console's message viewer.
 //!
-//! One search keeps at most these in memory: one fetched batch, its decompressed records ([`DECOMPRESSED_BYTES_MAX`]), and two
-//! copies of one record. It also keeps the matches of one read ([`WINDOW_HIT_BYTES_MAX`]), and the matches that wait to be merged
-//! with other partitions ([`HELD_BYTES_MAX`]).
+//! The memory of a record search in the console is bounded. A search holds one fetched batch, its decompressed records (up to
+//! [`DECOMPRESSED_BYTES_MAX`]), and two copies of one record. It also holds the matching records from one range of offsets (up
+//! to [`WINDOW_HIT_BYTES_MAX`]). Matches that wait to be merged with those of other partitions take up to [`HELD_BYTES_MAX`].
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The message viewer: searches, exports, shows and writes the records of a topic.
+//! The console's message viewer: lets a user search, view, export and produce the records of a topic.
 //!
 //! | file | what |
 //! |---|---|

@@ -1,8 +1,9 @@
 //! [`Pace`]: makes a search in the console sleep between short pieces of work while producers write to the same broker.
 //!
-//! A search in the console sleeps at intervals, because a low thread priority alone does not protect producers from it. On a
-//! virtual machine with two cores, any thread that never slept delayed fsyncs, even if it yielded. The p99 latency of acks=all
-//! rose from 1.3 to 6.5 ms; with short sleeps, it did not rise. A search sleeps only if the broker has recently fsynced a file.
+//! A record search in the console sleeps at intervals if the broker has recently fsynced a file, so that it does not slow
+//! producers down. A low thread priority is not enough: on a virtual machine with two cores, any thread that never slept
+//! delayed fsyncs. In that measurement, the p99 latency of acks=all rose from 1.3 to 6.5 ms; with short sleeps, it did not
+//! rise.
 
 use super::limits::{BUSY_AFTER_FSYNC, REST_FACTOR, REST_MAX, WORK_MIN};
 use crate::http::Fsyncs;

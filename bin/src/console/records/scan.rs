@@ -1,8 +1,8 @@
 //! [`Scan`]: walks through fetched batches, gives each record to the filters, and keeps the matches in a [`Catch`].
 //!
-//! A search counts the records that it reads and the steps that its filter takes. After every [`WORK_BETWEEN_LOOKS`] of them, it
-//! checks the clock, and whether the browser is still connected. So even a search with a costly filter stops soon after the
-//! browser disconnects.
+//! A search in the console stops soon after the browser disconnects, even if its filter is slow. To do so, it counts its work:
+//! the records that it reads and the operations of its filter. Whenever that count has grown by [`WORK_BETWEEN_LOOKS`], the
+//! search checks the time and the browser's connection.
 
 use super::hit::{Hit, take_record};
 use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX};

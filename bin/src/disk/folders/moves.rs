@@ -8,9 +8,10 @@
 //!    then on, the log is in the new folder.
 //! 4. The broker runs the queued operations in the new folder. The thread deletes the old files in `<old folder>/ottla-trash`.
 //!
-//! At startup, the broker restarts each move of a log whose unfinished copy it finds in a directory `future`. It also deletes
-//! the old copies that finished moves have left behind. But if a log is offline or lost, a leftover copy may be its only one.
-//! The broker then keeps that copy, under a name that ends in `-stray`.
+//! A restart can interrupt the move of a log between data folders. At startup, the broker restarts each move whose unfinished
+//! copy it finds in a directory named `future`. It also deletes the old copies that finished moves have left behind. But if a
+//! log is offline or lost, such a leftover may be the log's last copy. The broker then keeps it, under a name that ends in
+//! `-stray`.
 //!
 //! The behaviour follows KIP-113.
 

@@ -1,8 +1,8 @@
 //! [`Dialler`]: gives an HTTP handler of the console a blocking connection to any broker.
 //!
-//! An HTTP handler always reaches a broker through one end of a local socket pair. For the broker in which the console runs, that
-//! broker accepts the other end as a client connection. For another broker, the HTTP server's thread connects to that broker and
-//! relays the bytes. So the local broker's main loop never handles the console's traffic to other brokers.
+//! The console runs inside one broker, the local broker. Its HTTP handlers send their Kafka requests into a socket pair. If the
+//! requests are for the local broker, that broker reads them from the pair as from a client's connection. Otherwise the HTTP
+//! server's thread relays them to the remote broker, so they cause no work for the local broker's main loop.
 
 use crate::client::Tunnel;
 use crate::host::TokioHost;
