@@ -1,4 +1,5 @@
-//! Writes files that only their owner may read. When a function returns, the file survives a power cut.
+//! Writes files that only their owner may read. Each function fsyncs the file before it returns, so that the file survives a
+//! power cut.
 
 use crate::disk::sync_folder;
 use std::fs::{self, File};

@@ -1,6 +1,6 @@
 //! Asks a local broker which node is the controller and how many brokers the cluster has. `ottla dev` uses the answer.
 //!
-//! Each probe of the broker is a blocking request on a new connection with a short timeout.
+//! Each query opens a new connection to the broker, and blocks until the response arrives or a short timeout expires.
 
 use crate::client::{Failure, Link, Security};
 use ottla_core::protocol::messages::metadata::MetadataRequest;

@@ -1,4 +1,5 @@
-//! Turns Ctrl-C and SIGTERM into messages, or into a flag that the program checks during long waits.
+//! Catches Ctrl-C and SIGTERM, so that the program can shut down cleanly. The program receives each signal on a channel, or
+//! polls a flag during long waits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};

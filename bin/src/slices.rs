@@ -1,4 +1,4 @@
-//! [`Slices`]: the bytes that a vectored write has not written yet.
+//! [`Slices`]: the byte buffers that still have to be written to a socket. One vectored write may send only a part of them.
 
 use bytes::{Buf, Bytes};
 use ottla_net::limits::WRITE_SLICES;

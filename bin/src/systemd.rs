@@ -3,7 +3,8 @@
 //! The broker has started when it has recovered its logs and accepts connections. It does not wait for a controller: otherwise
 //! `systemctl start` would hang on the first machine of a cluster.
 //!
-//! Source: sd_notify(3). The message is one datagram to the Unix socket that the variable `NOTIFY_SOCKET` names.
+//! Source: sd_notify(3). The broker notifies systemd with one datagram to the Unix socket in the environment variable
+//! `NOTIFY_SOCKET`.
 
 use slog::{Logger, warn};
 use std::ffi::OsStr;

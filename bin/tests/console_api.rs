@@ -1,4 +1,5 @@
-//! The console's API for topics, groups, users and ACLs, against one broker. `console_cluster.rs` has brokers that fail.
+//! Tests the web console's API for topics, groups, users and ACLs, against one broker. `console_cluster.rs` tests that API in a
+//! cluster whose brokers fail.
 
 use crate::access_commands::AUTHORIZER;
 use crate::broker::http::{Answer, Http};

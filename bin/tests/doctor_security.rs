@@ -1,4 +1,4 @@
-//! `ottla doctor connect` explains each mistake with TLS and SASL.
+//! Tests that `ottla doctor connect` explains why a client with wrong TLS or SASL settings can't connect.
 
 use crate::broker::folder;
 use crate::secured::{Secured, init, provider, run, succeed};

@@ -1,4 +1,5 @@
-//! `ottla kafka-topics` and the others print what Kafka's own tools print, for the same commands in the same order.
+//! Tests that Ottla's versions of Kafka's tools, such as `ottla kafka-topics`, print the same output as the originals for the
+//! same sequence of commands.
 
 use crate::broker::{Broker, free_port, ottla};
 use crate::kafka_commands_golden::{Masks, Recorded, lines, recorded};

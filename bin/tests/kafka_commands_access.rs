@@ -1,4 +1,5 @@
-//! `kafka-acls`, `kafka-configs` and `kafka-delegation-tokens` print what Kafka's own tools print about ACLs, users, quotas and tokens.
+//! Tests that Ottla's `kafka-acls`, `kafka-configs` and `kafka-delegation-tokens` print the same output as Kafka's tools for
+//! ACLs, users, quotas and tokens.
 
 use crate::access_commands::{start_with_sasl, write_login};
 use crate::broker::ottla;

@@ -1,4 +1,5 @@
-//! `ottla kafka-consumer-groups` prints what Kafka's own tool prints, for the same groups with and without members.
+//! Tests that `ottla kafka-consumer-groups` prints the same output as Kafka's tool, both for groups with members and for empty
+//! groups.
 
 use crate::broker::{Broker, Process, ottla};
 use crate::kafka_commands_golden::{Masks, Recorded, lines, recorded};

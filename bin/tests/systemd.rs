@@ -1,4 +1,4 @@
-//! The broker tells systemd when it has started.
+//! Tests that the broker notifies systemd when it has started.
 
 use crate::broker::{Broker, free_port};
 use std::os::linux::net::SocketAddrExt;

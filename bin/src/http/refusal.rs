@@ -1,4 +1,5 @@
-//! [`Refusal`]: the answer of the API to a request that fails: `{"error":"TOPIC_ALREADY_EXISTS","message":"…"}`.
+//! [`Refusal`]: the error response of the broker's HTTP API. Its body is JSON:
+//! `{"error":"TOPIC_ALREADY_EXISTS","message":"…"}`.
 
 use super::Body;
 use crate::client::Failure;

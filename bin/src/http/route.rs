@@ -1,6 +1,7 @@
 //! [`Route`]: a method and a path, and the function that handles them.
 //!
-//! In a route's path, a segment `{name}` matches any segment that is not empty. The first route of a table that matches wins.
+//! In a route's path, a placeholder such as `{name}` matches any non-empty segment of the request's path. If several routes
+//! match a request, the server uses the first one in the list.
 
 use super::{Call, Refusal, Reply, url};
 use hyper::Method;

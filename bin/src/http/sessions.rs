@@ -1,4 +1,4 @@
-//! [`Sessions`]: finds out who sends a request: by the cookie of a login, by HTTP Basic, or by a client certificate.
+//! [`Sessions`]: authenticates the user of an HTTP request, by a session cookie, by HTTP Basic, or by a client certificate.
 //!
 //! ```text
 //! cookie: ottla_session=END.USER.SEAL      END in seconds since 1970; USER and SEAL in base64url
@@ -8,8 +8,8 @@
 //! it becomes invalid when the password changes or the user is deleted. No broker stores sessions. A logout only deletes the
 //! cookie in the browser.
 //!
-//! A login to the web console needs the same credentials as a Kafka client does. The console accepts a password alone only if
-//! some Kafka listener does, and a client certificate alone only if some Kafka listener does.
+//! The web console's login is no weaker than that of the broker's Kafka listeners. The console accepts a password without a
+//! client certificate only if some Kafka listener does. The same holds for a client certificate without a password.
 
 use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
 use super::pool::Pool;

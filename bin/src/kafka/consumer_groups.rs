@@ -1,6 +1,7 @@
 //! `kafka-consumer-groups`: lists, describes, resets and deletes consumer groups.
 //!
-//! As in Kafka's tool, errors of the cluster are printed on standard output, and the exit code is 0. Wrong options end with 1.
+//! As in Kafka, `kafka-consumer-groups` prints errors from the cluster on standard output, and still exits with code 0. It
+//! exits with code 1 if its options are invalid.
 
 mod describe;
 mod table;

@@ -1,7 +1,7 @@
 //! [`Exposition`]: writes metrics in the text format of Prometheus, version 0.0.4.
 //!
 //! In Prometheus' text format, each metric (a *family*) starts with its name, type and help text; its samples follow. The
-//! broker computes each value from integers, so a decimal has no floating-point error.
+//! broker formats fractional values with integer arithmetic, so they have no floating-point rounding errors.
 //!
 //! Source: Prometheus documentation, "Exposition formats".
 

@@ -2,8 +2,8 @@
 //!
 //! Kafka's metrics are named `kafka_<domain>_<type>_<name>`, in lower case. A meter `XPerSec` becomes the counter `x_total`. A
 //! histogram has a `quantile` label and a `_count`, and its quantiles cover the last one to two minutes. As in Kafka, the sum
-//! over all topics is a sample without the label `topic`. So a query should name a topic, or exclude `topic=""`. Also as in
-//! Kafka, each fetch counts both as `Fetch` and as `FetchConsumer`.
+//! over all topics is a sample without the label `topic`. So a query that adds up topics must exclude `topic=""`, or it counts
+//! everything twice. Also as in Kafka, each Fetch request counts under both `request="Fetch"` and `request="FetchConsumer"`.
 //!
 //! Unlike in Kafka, the metrics of request time do not include writing the response to the socket. They end when the broker
 //! passes the response to the client's connection.

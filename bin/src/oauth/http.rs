@@ -1,4 +1,5 @@
-//! [`get`]: fetches one small document with HTTP/1.1, within a bound of size and time. It blocks, follows no redirect, and uses no proxy.
+//! [`get`]: downloads a small document, such as an OAuth server's public keys, over HTTP/1.1 with a size limit and a timeout.
+//! It blocks, follows no redirect, and uses no proxy.
 
 use super::limits::JWKS_BYTES_MAX;
 use rustls::pki_types::ServerName;

@@ -1,9 +1,9 @@
 //! [`Validator`]: checks the OAuth tokens of one listener against the OAuth server's public keys. A background thread keeps
 //! these keys up to date.
 //!
-//! A thread fetches the OAuth server's keys regularly. It also fetches them when a login's token names an unknown key, and that
-//! login waits for the result. Two fetches are at least [`JWKS_PAUSE_MS_MIN`] apart, unless
-//! `sasl.oauthbearer.jwks.endpoint.refresh.ms` is shorter. If a fetch fails, the old keys stay.
+//! A background thread fetches the OAuth server's public keys regularly. It also fetches them when a client logs in with a
+//! token that names an unknown key; that login waits for the result. The thread pauses at least [`JWKS_PAUSE_MS_MIN`] between
+//! two fetches, unless `sasl.oauthbearer.jwks.endpoint.refresh.ms` is shorter. If a fetch fails, the broker keeps the old keys.
 //!
 //! Source: Kafka `RefreshingHttpsJwks`. Unlike Kafka, Ottla starts even if the OAuth server is down. And after the OAuth server
 //! rotates its keys, Ottla does not reject the first login with a new key: it fetches that key first.

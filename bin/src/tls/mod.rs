@@ -1,8 +1,8 @@
 //! TLS for the broker's listeners and for its connections to other brokers, with `rustls` and Kafka's `ssl.*` settings.
 //!
-//! `stores` reads keys and certificates, `context` turns them into the configuration of a listener, and `reload` replaces that
-//! when a file changes. `stream` encrypts a socket on the thread that owns it. `pump` lets another thread read and write such a
-//! socket.
+//! The module `stores` reads keys and certificates, and `context` turns them into a listener's TLS configuration. `reload`
+//! replaces that configuration when a key store or trust store changes. `stream` encrypts a socket's traffic on the thread that
+//! owns the socket. `pump` lets another thread read and write such a socket.
 
 mod certificate;
 pub mod context;

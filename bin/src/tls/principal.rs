@@ -1,7 +1,8 @@
 //! [`PrincipalRules`]: turns the name in a client's certificate into the name of a user, by `ssl.principal.mapping.rules`.
 //!
-//! The rules are `DEFAULT` and `RULE:pattern/replacement/[LU]`, with commas between them. The first rule whose pattern matches the whole
-//! name applies.
+//! `ssl.principal.mapping.rules` is a comma-separated list of rules, each `DEFAULT` or `RULE:pattern/replacement/[LU]` (`L` for
+//! lower case, `U` for upper case). The broker applies the first rule whose pattern matches the certificate's whole
+//! distinguished name.
 //!
 //! Source: Kafka `SslPrincipalMapper` (KIP-371). Difference: patterns have no look-around and no back-references, so matching takes linear
 //! time.

@@ -1,8 +1,9 @@
-//! [`Credentials`]: the present TLS configuration of a listener. A thread replaces it when a store's file changes.
+//! [`Credentials`]: the current TLS configuration of a listener. A background thread reloads it when the key store or trust
+//! store file changes.
 //!
-//! Only new connections use a reloaded TLS configuration. If a changed key store or trust store is invalid, the old
-//! configuration stays. Another program may still be writing that file, so the broker waits until it next polls the file. If
-//! the file has not changed again, the broker logs one warning.
+//! Only new connections use a reloaded TLS configuration. If a changed key store or trust store is invalid, the broker keeps
+//! the old configuration. It does not warn at once, because another program may still be writing the file. It logs one warning
+//! if the file is unchanged at the next poll.
 
 use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};

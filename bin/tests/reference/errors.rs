@@ -1,7 +1,7 @@
 //! Checks the book's page `errors.md`: it must have a row for each Kafka error code that the broker's source code uses.
 //!
-//! The source code has no descriptions of error codes, so the test keeps the column "meaning" as it stands in `errors.md`. For
-//! a new error code, write that cell by hand.
+//! The test generates the table of error codes in the book's page `errors.md`, except for the column "meaning". The source code
+//! has no text for that column, so write it by hand for each new error code.
 
 use super::{expect, read, section, sources, with_generated};
 use ottla_core::protocol::ErrorCode;

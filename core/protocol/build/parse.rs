@@ -1,8 +1,8 @@
 //! Reads the layout files of `core/protocol/layouts/`: a header line per message, then one line per field, nested by indentation.
 //!
-//! The parser knows nothing of Rust on purpose: the codec tests also use it, to interpret layouts without generated code. A line
-//! that the parser does not understand fails the build. The first lines of each layout file, and `core/protocol/README.md`,
-//! explain the format.
+//! The parser of layout files is separate from the code generator, because the codec tests also use it to interpret layouts
+//! without generated code. A line that the parser does not understand fails the build. The first lines of each layout file, and
+//! `core/protocol/README.md`, explain the format.
 
 use std::path::Path;
 

@@ -1,10 +1,11 @@
 //! [`RequestHeader`] and [`ResponseHeader`]: the beginning of every frame.
 //!
-//! Request header v1: api key int16, api version int16, correlation id int32, client id string (int16 length, nullable). v2 adds
-//! tagged fields; the client id does not change. Response header v0: correlation id int32. v1 adds tagged fields.
+//! A request header of version 1 has the API key (int16), API version (int16), correlation id (int32) and client id. The client
+//! id is a nullable string with an int16 length, even in version 2, which adds tagged fields. A response header of version 0
+//! has only the correlation id (int32); version 1 adds tagged fields.
 //!
-//! The API key and API version of a request determine the version of the header ([`ApiKey::request_header_version`]). The client
-//! id stays bytes, because Kafka accepts any.
+//! The API key and API version of a request determine the version of the header ([`ApiKey::request_header_version`]). The
+//! decoder keeps the client id as raw bytes, because Kafka also accepts client ids that are not valid UTF-8.
 
 use super::{ApiKey, Bytes, DecodeError, Format, Reader, Writer};
 

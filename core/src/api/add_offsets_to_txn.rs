@@ -1,7 +1,7 @@
 //! AddOffsetsToTxn: adds the committed offsets of a group to a transaction, before its producer commits them (TxnOffsetCommit).
 //!
-//! The coordinator adds the group's partition of `__consumer_offsets` to the transaction. If that topic does not exist yet, the
-//! broker creates it, and the client asks again.
+//! The transaction coordinator adds the `__consumer_offsets` partition that stores the group's offsets to the transaction. If
+//! `__consumer_offsets` does not exist yet, the broker creates it, and the client retries.
 //!
 //! The behaviour follows KIP-98. Tests compare with the recorded answers of a real Kafka: the cases `txn-add-offsets-*` in
 //! `tests/golden`.

@@ -1,9 +1,9 @@
-//! CreateDelegationToken: issues a token for the client, or for another user. When it adds the token, the controller also
-//! removes tokens that expired more than `delegation.token.expiry.check.interval.ms` ago.
+//! CreateDelegationToken: issues a token for the client, or for another user. Whenever the controller stores a new token, it
+//! also removes the tokens that expired more than `delegation.token.expiry.check.interval.ms` ago.
 //!
-//! An OAuth token can put its user into groups, and ACLs can deny access to such a group. A login with a delegation token has
-//! no groups, so the user could escape that DENY. The broker therefore refuses a user with OAuth groups a token for itself
-//! while such an ACL may apply.
+//! An OAuth token can put its user into groups, and a DENY ACL can apply to such a group. A login with a delegation token has
+//! no groups, so it would bypass that ACL. So while such an ACL may apply, a user with OAuth groups can't create a delegation
+//! token for itself.
 //!
 //! The behaviour follows KIP-48, KIP-373. Tests compare with the recorded answers of a real Kafka: the cases `tokens-*` in
 //! `tests/golden`.

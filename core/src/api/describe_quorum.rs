@@ -1,5 +1,5 @@
-//! DescribeQuorum: the voters of the controller's log, and how far each has replicated it. Only the leader of that log knows, so
-//! the request goes to it.
+//! DescribeQuorum: lists the voters of the controller quorum, and how far each has replicated the metadata log. Only the active
+//! controller knows that, so the broker forwards the request to it.
 //!
 //! The response lists brokers that do not vote in the controller quorum as observers. All directory ids are zero: Ottla
 //! identifies a voter by its node id alone. A voter's address is the one that it has registered, or the one in

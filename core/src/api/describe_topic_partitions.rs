@@ -1,9 +1,9 @@
-//! DescribeTopicPartitions: topics as in Metadata, page by page. An answer has a bounded number of partitions and a cursor to the
-//! next page.
+//! DescribeTopicPartitions: describes topics as Metadata does, but in pages. A response holds a limited number of partitions,
+//! and a cursor with which the client requests the next page.
 //!
-//! Topics come in the order of their names. So the cursor (the next topic and partition) stays right when clients create or
-//! delete topics between two pages. The lists of eligible leader replicas are empty: raft elects only replicas that have all
-//! committed records, and keeps no such list.
+//! The response lists topics in the order of their names. So the cursor (the next topic and partition) stays valid when clients
+//! create or delete topics between two pages. The lists of eligible leader replicas (ELR) are always empty. Ottla needs none:
+//! it replicates partitions with Raft, which elects only replicas that have all committed records.
 //!
 //! Source: KIP-966, Kafka `DescribeTopicPartitionsRequestHandler` and `KRaftMetadataCache.describeTopicResponse`. Tests compare
 //! with the recorded answers of a real Kafka: the cases `describe-topic-partitions*` in `tests/golden`, and further answers of

@@ -1,4 +1,5 @@
-//! ExpireDelegationToken: sets the expiry of a token. With a negative period, it removes the token at once.
+//! ExpireDelegationToken: changes when a delegation token expires. If the request's expiry period is negative, the token is
+//! removed at once.
 //!
 //! The behaviour follows KIP-48. Tests compare with the recorded answers of a real Kafka: the cases `tokens-*` in `tests/golden`.
 

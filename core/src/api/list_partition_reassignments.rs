@@ -1,6 +1,7 @@
 //! ListPartitionReassignments: the partitions whose replicas are moving.
 //!
-//! `kafka-topics --describe` sends this request. Unknown topics and partitions are no error.
+//! `kafka-topics --describe` sends ListPartitionReassignments, too. The broker returns no error for a topic or partition that
+//! does not exist.
 //!
 //! The behaviour follows KIP-455. Tests compare with the recorded answers of a real Kafka: the cases `list-reassignments*` in
 //! `tests/golden`.

@@ -18,15 +18,14 @@
 //! 4. Compare the answers with a real Kafka. `tests/lanes/probe.py` sends the same requests to both, and `tests/golden/` keeps
 //!    Kafka's answers.
 //!
-//! The compiler finds an incomplete new API: a line of `api/served.rs` without a handler is an error, and a handler without a
-//! line is a warning. A handler sees the broker's state only through the read-only [`View`].
+//! The compiler notices if you add an API only in part. An entry in the API table (`api/served.rs`) without a handler is an
+//! error, and a handler without an entry is a warning. A handler sees the broker's state only through the read-only [`View`].
 //!
 //! # From frames to requests
 //!
-//! [`decode`] parses a request and checks its records. It runs on the task of the client's connection, because CRCs and
-//! decompression take time that the broker's main loop should not spend. That task knows no topics, leaders or settings. So a
-//! separate step, [`ClientRequest::recode_plan`], plans the recompression of batches whose codec differs from the topic's
-//! `compression.type`.
+//! [`decode`] parses a request and checks its record batches. It runs on the task of the client's connection, because CRCs and
+//! decompression would delay the broker's main loop. That task can't see a topic's `compression.type`, so `decode` does not
+//! recompress batches. A later step, [`ClientRequest::recode_plan`], decides which batches need recompression.
 //!
 //! The broker closes a connection whose request it can't parse or does not support, as Kafka does. There is one exception: the
 //! broker answers an ApiVersions request of an unknown version in version 0 (KIP-511).

@@ -1,6 +1,6 @@
 //! OffsetFetch: the committed offsets of one group, or of several from version 8 on.
 //!
-//! Before version 8, the request names its one group in its top-level fields.
+//! Before version 8, an OffsetFetch request has no list of groups. It names a single group in its top-level fields.
 
 use super::View;
 use super::questions::topic_denial;

@@ -1,5 +1,5 @@
-//! [`Entity`]: the options of `kafka-configs` that say whose settings to show or change, such as a topic or a user, in Kafka's
-//! long and short spelling.
+//! [`Entity`]: the options of `kafka-configs` that select the topic, user or other entity to describe or alter. Both of Kafka's
+//! forms work: `--entity-type topics --entity-name a` and `--topic a`.
 
 use crate::cli::Failed;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, ValueEnum};

@@ -1,4 +1,4 @@
-//! [`Table`]: aligned columns with the minimal widths of Kafka's tools.
+//! [`Table`]: prints rows in aligned columns. Each column is at least as wide as in Kafka's tools.
 
 /// A table whose columns are at least so wide.
 #[derive(Debug)]
