@@ -1,4 +1,5 @@
-//! [`Plan`]: a handler's first decision about a request that may need the controller: answer at once, or ask the controller.
+//! A request handler returns a [`Plan`] to say whether the broker can answer the request at once, or must first ask the
+//! controller.
 
 use super::View;
 use crate::controller::{AccessChange, ControllerRequest, Refusal};

@@ -1,9 +1,9 @@
 //! The only list of the APIs that the broker serves. A macro generates the request decoder, the handler calls and the ApiVersions
 //! answer from this list.
 //!
-//! Each line of the list names the file of the API, the API, the versions that the broker answers, and the ACLs that a client
-//! needs. The broker closes a connection that asks for another API or version, as Kafka does. To add an API, see the top of
-//! `api/mod.rs`.
+//! Each line of the list below defines one API: its handler's file, its name, the versions that the broker answers, and the ACLs
+//! that a client needs. The broker closes a connection that asks for an unlisted API or version, as Kafka does. To add an API,
+//! see the top of `api/mod.rs`.
 
 use super::Need;
 use super::dispatch::{Versions, serve, versions};

@@ -1,4 +1,5 @@
-//! The rules that the four APIs of delegation tokens share.
+//! Code shared by the handlers that create, renew, expire and describe delegation tokens, such as the check whether a client may
+//! renew a token.
 //!
 //! The behaviour follows KIP-48, KIP-373.
 

@@ -1,5 +1,5 @@
-//! TxnOffsetCommit: a transactional producer commits the offsets of the records that it consumed. They count when the transaction
-//! commits.
+//! TxnOffsetCommit: a transactional producer commits the offsets of the records that it consumed. The offsets take effect when
+//! the transaction commits.
 
 use super::View;
 use super::questions::{Answers, Questions, only, to_group};

@@ -1,7 +1,8 @@
 //! Appends records to logs: Produce requests and coordinators both call [`Broker::append`], and nothing else appends records.
 //!
-//! A partition collects batches until the broker's main loop hands them to Raft together, as one proposal. The caller learns the
-//! outcome exactly once, through `Broker::told`: the batch is written or committed, or it never will be.
+//! A partition collects batches until the broker's main loop hands them to Raft together, for replication. The request or
+//! coordinator that appended a batch gets exactly one result, through `Broker::told`: the batch was written, was committed, or
+//! has failed.
 //!
 //! An append does not check the free disk space, the in-sync replicas or the topic's limits. The caller must do that, as
 //! `api::produce::decide` and `Broker::room_for_records` do.

@@ -5,8 +5,8 @@
 //! ApiVersions, and holds all other requests until it has registered with the controller. The registration is a record in the
 //! metadata log, so a broker that has applied it also has all earlier metadata.
 //!
-//! The broker does not look into the requests that it holds, and keeps their order across all connections. It holds at most
-//! [`HELD_REQUESTS_MAX`] requests, and none after it has registered.
+//! The broker holds client requests that arrive before it has registered with the controller, at most [`HELD_REQUESTS_MAX`] of
+//! them. After the registration, it handles them in the order of their arrival, across all connections.
 //!
 //! Source: `BrokerServer.startup` of Kafka, which waits for the initial catch-up and the unfencing before it enables requests.
 

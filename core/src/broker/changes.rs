@@ -5,8 +5,8 @@
 //! request that times out, although that request may take effect later. Unlike the audit log, these lines need no authorizer and
 //! never make the broker refuse a request. They contain no passwords.
 //!
-//! The broker tracks clients' changes only to log them. [`CLIENT_CHANGES_MAX`] limits the unanswered requests that it tracks, the
-//! changes of each request, and the finished changes that are not logged yet.
+//! The broker tracks admin requests, such as CreateTopics, only to log what they changed. [`CLIENT_CHANGES_MAX`] limits three
+//! counts: the unanswered requests that it tracks, the changes per request, and the completed changes that are not logged yet.
 
 use super::Broker;
 use super::notices::listed;

@@ -13,9 +13,10 @@
 //! first appends an entry that only marks the current end of the log. When that mark is old enough and all transactions before it
 //! have ended, the leader orders a compaction up to the mark.
 //!
-//! An older release of Ottla can't replicate the log entries that order a compaction. While such brokers may be in the cluster
-//! (`ottla.version` is 0), the leader first asks the other replicas whether they support these entries. The question is the byte
-//! 0. The answer is the byte 1, then a version byte (1). The leader accepts any version.
+//! A leader starts a compaction by appending a special log entry, which older releases of Ottla can't replicate. While such
+//! brokers may be in the cluster (`ottla.version` is 0), the leader first asks the other replicas whether they support that
+//! entry. It sends the single byte 0. A replica that supports the entry answers with the byte 1 and a version byte (now 1). The
+//! leader accepts any version.
 //!
 //! Source: Kafka `LogCleanerManager.grabFilthiestCompactedLog`, KIP-354.
 

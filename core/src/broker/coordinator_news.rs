@@ -1,9 +1,9 @@
 //! [`CoordinatorNews`]: changes of groups and transactions that the broker reports in its log lines.
 //!
-//! The broker's state machine writes no log lines itself. The server takes these changes after each pass of the main loop, and
-//! logs them.
+//! The coordinators run in the broker's state machine, which does no I/O and so can't log. It collects the changes of groups and
+//! transactions, and the server logs them after each pass of the main loop.
 //!
-//! Invariant: at most [`COORDINATOR_NEWS_MAX`] changes wait for the server to log them.
+//! Invariant: the broker buffers at most [`COORDINATOR_NEWS_MAX`] changes of groups and transactions that are not logged yet.
 
 use super::Broker;
 use crate::coordinator::CoordinatorChange;

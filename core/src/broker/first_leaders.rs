@@ -1,13 +1,12 @@
 //! Metadata requests wait until new partitions have their first leader.
 //!
-//! Kafka's controller chooses the leader when it creates a partition, so its clients never see a new topic without leaders. In
-//! Ottla, the preferred replica runs for leader as soon as it hears of the creation. Some clients keep a LEADER_NOT_AVAILABLE
-//! answer for long: kafka-go for up to six seconds, which is longer than its writer tries, and franz-go for five. So a Metadata
-//! request that would show such a partition waits until this broker knows a leader, at most [`FIRST_LEADER_MS_MAX`] after the
-//! creation.
+//! A Metadata request that would show a new partition without a leader waits until this broker knows the leader. The wait ends at
+//! most [`FIRST_LEADER_MS_MAX`] after the partition's creation. Kafka needs no such wait, because its controller chooses the
+//! leader when it creates a partition. In Ottla, the replicas first have to elect one. Answering LEADER_NOT_AVAILABLE would stall
+//! clients that cache the error: franz-go for five seconds, and kafka-go for up to six, longer than its producer retries.
 //!
-//! Metadata requests wait only for the first leader of a partition, and only if the partition was created after this broker
-//! registered. Deleting the topic does not end the wait early.
+//! A Metadata request waits for a leader election only if it is a partition's first, and the partition was created after this
+//! broker registered. If the topic is deleted meanwhile, the request still waits.
 //!
 //! Invariant: the broker lists the new partitions that have no leader yet. Each waiting Metadata request ([`Work::Metadata`])
 //! waits for a partition on that list.

@@ -1,15 +1,15 @@
 //! The lag of consumer groups, for metrics: how far each committed offset is behind the end of its partition.
 //!
-//! The coordinator of a group knows the committed offsets, and the leaders of the partitions know the end offsets. To compute
-//! the lag, the coordinator's broker asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`]
-//! milliseconds. It asks about at most [`METRICS_PARTITIONS_MAX`] committed offsets. Each result ([`Measure`]) pairs the end
-//! offset with the offset that was committed when the broker asked. Pairing that end offset with a later commit would hide the
-//! lag of an active consumer. If a question or answer is lost, the previous result stays.
+//! A group's coordinator knows the committed offsets, but only the partitions' leaders know the end offsets. To compute the lag,
+//! the coordinator's broker asks the leaders before each scrape of its metrics, and otherwise every [`ASK_MS`] milliseconds. It
+//! asks about at most [`METRICS_PARTITIONS_MAX`] committed offsets. The lag ([`Measure`]) is the end offset minus the offset that
+//! was committed when the broker asked. Subtracting a newer commit from that older end offset would make the lag look too small.
+//! If a message is lost, the broker keeps reporting the previous lag.
 //!
-//! A group's lag in time is the age of the first record that the group has not read. To get that record's timestamp, the leader
-//! reads its batch, once for each committed offset. The leader normally uses the timestamp in the batch header. It searches for
-//! the record itself only if the offset lies within a batch whose timestamps span more than [`SPAN_MS_MAX`]. Transaction markers
-//! do not count as unread records, because a group that has read everything may have committed the offset of the last marker.
+//! A group's lag in time is the age of the first record that the group has not read. The partition's leader reads that record's
+//! batch once for each committed offset, and normally takes the timestamp from the batch header. It looks for the exact record
+//! only if the offset lies within a batch whose timestamps span more than [`SPAN_MS_MAX`]. Transaction markers do not count as
+//! unread records: otherwise a group that has read every record could seem to lag behind the last marker.
 //!
 //! To measure lag, the coordinator's broker sends a question to a partition leader, which answers. Both messages are
 //! little-endian. A question is the byte 0, then one entry for each committed offset. The entry has the log id (u64), the

@@ -1,9 +1,10 @@
 //! Tests that Ottla accepts, stores and returns the batches of a real Kafka 4.3.1 byte for byte. `tests/golden/records` has
 //! Kafka's segment files.
 //!
-//! A stored batch may differ from Kafka's only in its base offset and its leader epoch. The broker writes these two fields, and
-//! the CRC does not cover them. The tests send batches with Produce where a client could send them. They put the others into the
-//! log before the broker starts: control batches, transactional batches, and batches with LogAppendTime.
+//! The tests take batches from a real Kafka's segment files. They send a batch with Produce if a client could send it. They write
+//! the others into the log before the broker starts: control batches, transactional batches, and batches with LogAppendTime.
+//! Ottla's stored copy may differ from Kafka's only in its base offset and leader epoch, which the broker sets and the CRC does
+//! not cover.
 
 use super::rig::Rig;
 use crate::api::fetch::tests::from;

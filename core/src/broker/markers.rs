@@ -12,8 +12,8 @@
 //! - Markers: the byte 0. Then for each marker: log id u64, producer id i64, producer epoch i16, time i64, coordinator epoch i32,
 //!   and a byte that is 1 for a commit.
 //! - Answers: the byte 1. Then for each marker: log id u64, producer id i64, producer epoch i16, time i64, error code i16.
-//! - The time says when the coordinator decided to end the transaction. With transaction version 0, a producer's next transaction
-//!   has the same epoch. Without the time, a broker could mistake a late marker or answer for one of the next transaction.
+//! - The time says when the coordinator decided to end the transaction. It tells a producer's transactions apart, because with
+//!   `transaction.version` 0 they share one epoch. Without it, a broker could apply a late marker or answer to the next one.
 //!
 //! Invariant: each unanswered marker belongs to exactly one transaction, and is in the queue for sending exactly once.
 //!

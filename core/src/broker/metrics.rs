@@ -3,8 +3,9 @@
 //! The broker's state machine only counts events. It measures no time and formats no text. Collecting the metrics visits all
 //! partitions of the cluster, so the server does that only for a scrape.
 //!
-//! Invariants: sums include all partitions. Lists have at most [`METRICS_PARTITIONS_MAX`] entries and count the omitted ones.
-//! Counters never decrease while the broker runs; the counters of a deleted topic disappear.
+//! Invariants: a metric that is a sum over partitions includes all of them. A list of metrics per partition has at most
+//! [`METRICS_PARTITIONS_MAX`] entries, and says how many it omits. Counters never decrease while the broker runs; the counters of
+//! a deleted topic disappear.
 //!
 //! Source: Kafka's `BrokerTopicMetrics`, `ReplicaManager`, `KafkaController` (`ControllerMetadataMetrics`), `UnifiedLog` and
 //! `Partition` metrics.

@@ -6,10 +6,10 @@
 //! | `producer_byte_rate` | the bytes of a Produce request | appends the records, and pauses the connection |
 //! | `consumer_byte_rate` | the records in a Fetch response | answers the next Fetch without records, and pauses the connection |
 //! | `request_percentage` | the request's share of the main loop's time | pauses the connection after the next request |
-//! | `controller_mutation_rate` | created and deleted partitions | refuses the next change, or pauses an older client |
+//! | `controller_mutation_rate` | created and deleted partitions | refuses the next change (old API versions: only pauses) |
 //!
-//! Each broker measures the rates of its own clients. In a cluster without quotas, the check costs only one comparison per
-//! request.
+//! Each broker measures the rates of its own clients. If the cluster has no quotas, the throttling code costs only one comparison
+//! per request.
 //!
 //! The behaviour follows KIP-13, KIP-124, KIP-219, KIP-599.
 

@@ -3,7 +3,7 @@
 //! The broker's state machine only collects changes of leaders and replicas, and writes no log lines. The server takes the
 //! changes after each pass of the main loop, adds names and durations, and logs them.
 //!
-//! Invariant: at most [`REPLICA_NEWS_MAX`] changes wait for the server to take them.
+//! Invariant: the broker buffers at most [`REPLICA_NEWS_MAX`] changes of leaders and replicas that are not logged yet.
 
 use super::Broker;
 use crate::ids::{BrokerId, LogId, Term};

@@ -1,6 +1,7 @@
 //! A graceful stop: the broker hands its leaderships to other brokers, then the process ends.
 //!
-//! `kill -9` is a supported shutdown, too. A graceful stop only spares clients the wait for an election; it writes nothing.
+//! Stopping a broker with `kill -9` is as safe as a graceful stop, which saves nothing extra to disk. A graceful stop only hands
+//! over the broker's leaderships first, so that clients need not wait for an election.
 
 use super::Broker;
 use crate::ids::{BrokerId, LogId};

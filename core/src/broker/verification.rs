@@ -5,11 +5,13 @@
 //! transaction is open in the partition, the leader accepts its further records without asking the coordinator.
 //! `api::verification` has the rules.
 //!
-//! Requests of one producer for the same partition stay in order: the leader asks the coordinator only about the first one, and
-//! the others wait for it. If the first one is refused, so are the others that wait, because the client sends all of them again.
+//! A producer's requests for one partition stay in order while the leader verifies their transaction with the coordinator. The
+//! leader asks only about the first request, and the others wait behind it. If the first request is refused, the leader refuses
+//! the others too, because the client sends all of them again.
 //!
-//! The coordinator's confirmation holds for one transaction only, and a transaction marker ends that transaction. So after the
-//! leader appends a producer's marker, it asks the coordinator again about that producer's waiting requests.
+//! A leader holds a transactional producer's request until the coordinator confirms that the partition is part of the
+//! transaction. That confirmation ends with the transaction. So after the leader appends a producer's transaction marker, it asks
+//! the coordinator again about that producer's waiting requests.
 //!
 //! Invariants: each partition queues the requests that wait for the verification of a transaction, in the order of their arrival.
 //! For each request, the leader awaits at most one answer from the transaction coordinator. The batches of all waiting requests

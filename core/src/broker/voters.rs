@@ -1,7 +1,8 @@
 //! Asks the controller to change which replicas of a partition vote in Raft (the *voters*), and to hold unclean leader elections.
 //!
-//! Ten times a second, the broker checks whether one of its partitions needs other voters. It keeps no list of its requests to
-//! the controller: if a request had no effect, the next check repeats it. `raft/group/next_change.rs` has the rules.
+//! Ten times a second, the broker checks whether a replica of one of its partitions should gain or lose its vote in Raft. If so,
+//! it asks the controller for that change. It does not track these requests: if one had no effect, the next check repeats it.
+//! `raft/group/next_change.rs` has the rules.
 
 use super::Broker;
 use crate::controller::VoterRequest;

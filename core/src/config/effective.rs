@@ -1,8 +1,8 @@
 //! Finds a setting's effective value, its source, and the values that it overrides (Kafka calls them synonyms).
 //!
-//! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`. As in Kafka, a topic without an override shows
-//! `min.insync.replicas` as DYNAMIC_DEFAULT_BROKER. Also as in Kafka, a setting whose broker default is in hours, such as
-//! `retention.ms`, has no DEFAULT synonym.
+//! Source: Kafka `ConfigHelper` and `DynamicBrokerConfig.brokerConfigSynonyms`. DescribeConfigs copies two of Kafka's quirks. If
+//! a topic does not override `min.insync.replicas`, the value's source is DYNAMIC_DEFAULT_BROKER. If a topic setting takes its
+//! default from a broker setting in hours, as `retention.ms` does, its synonyms omit that default.
 
 use super::{Setting, broker_setting, topic_setting};
 use std::borrow::Cow;

@@ -1,8 +1,8 @@
 //! Kafka's topic settings, in the order in which a Kafka broker lists them.
 //!
-//! Each line of the table has the name, type, default, the broker setting that applies without an override, the valid range, and
-//! the documentation. For a setting that has an effect in Ottla, `used` gives the documentation. For any other setting, `idle`
-//! says why it has no effect.
+//! Each line of the table defines one topic setting: its name, type, default, the broker setting that applies without an
+//! override, and the valid range. The line also documents the setting: `used` describes a setting that has an effect in Ottla,
+//! and `idle` says why a setting has none.
 //!
 //! Source: DescribeConfigs of Apache Kafka 4.3.1 for names, types, defaults, synonyms and order. The documentation is Ottla's
 //! own.

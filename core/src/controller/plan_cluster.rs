@@ -1,8 +1,8 @@
 //! The controller turns requests to add or remove a controller, or to unregister a broker, into metadata records or an error.
 //!
-//! The controller reports success for a change that is already done, because a broker may forward the same request twice. But a
-//! client that asks, for example, to unregister an unknown broker gets an error. The handler in `api/` refuses such a request
-//! and does not forward it.
+//! A broker may forward the same request twice, so the controller reports success for a change that is already done, such as
+//! unregistering a broker. A client that names an unknown broker still gets an error: the handler in `api/` refuses that request
+//! without forwarding it.
 //!
 //! The behaviour follows KIP-853, KIP-631.
 

@@ -1,5 +1,5 @@
-//! A broker reports its profile (roles and abilities) to the controller, in addition to its registration. This file also defines
-//! the feature levels.
+//! Defines the *profile* that a broker reports to the controller: its roles (broker, controller), its address, the state of its
+//! disks, and its highest supported level of `ottla.version`. This file also defines the levels of that feature.
 //!
 //! A *feature level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has
 //! finalized that level, which all its brokers must support. So in a rolling upgrade, brokers of the old and the new release can
@@ -8,9 +8,10 @@
 //! - Level 1: brokers join and leave, and replicas can move.
 //! - Level 2: the controller's log has ACLs, SCRAM users, delegation tokens and quotas.
 //!
-//! An encoded profile begins with its length. Then come the highest feature level that the broker knows (u16), its address
-//! (text), and three flags of one byte: is a broker, is a controller, has a full disk. If all its data folders are cordoned, one
-//! more byte with the value 1 follows.
+//! A broker's profile, which it reports to the controller, is encoded with its length first. Then come the highest level of
+//! `ottla.version` that the broker supports (u16), and its address (text). Three flags of one byte follow: has the broker role,
+//! has the controller role, has a full disk. If `cordoned.log.dirs` names all its data folders, one more byte with the value 1
+//! follows.
 
 use super::bytes_io::{ByteReader, ByteWriter};
 

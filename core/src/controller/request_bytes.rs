@@ -1,5 +1,5 @@
-//! Encodes and decodes requests to the active controller, and its responses. Brokers of the previous version read this format,
-//! too.
+//! Encodes and decodes requests to the active controller, and its responses. The format must stay readable for brokers of the
+//! previous Ottla release, for rolling upgrades.
 //!
 //! ```text
 //! request:  u8 1 CreateTopics (list topics, validate only bool), 2 DeleteTopics (list), 3 AllocateProducerIds,

@@ -5,11 +5,11 @@
 //! the new active controller, or from a later release of Ottla.
 //!
 //! Invariants of the cluster metadata:
-//! - The maps `names`, `collisions` and `topics` have the same topics, and `logs` has exactly their partitions.
-//! - Every log id is below `next_log`, which is at least 1. No two logs and no two producers have the same id.
+//! - The indexes `names` and `collisions` list exactly the topics in `topics`, and `logs` lists exactly their partitions.
+//! - Every log id is below `next_log`, which is at least 1. Log ids are unique, and so are producer ids.
 //! - Every partition has at least one replica. Its replicas are on different brokers, which are all registered.
-//! - A recreated topic reuses no leader epoch of the deleted one, unless the controller missed more than
-//!   [`LEADER_EPOCHS_AHEAD`](crate::limits::LEADER_EPOCHS_AHEAD) elections.
+//! - A recreated topic reuses no leader epoch of the deleted one, unless one of its partitions had more than
+//!   [`LEADER_EPOCHS_AHEAD`](crate::limits::LEADER_EPOCHS_AHEAD) elections that were not yet reported to the controller.
 //! - `bytes` is the size of all topics and settings in a snapshot.
 //!
 //! This state has the same role as Kafka's `MetadataImage`.

@@ -1,5 +1,5 @@
-//! Holds the cluster metadata that level 1 of the feature `ottla.version` adds: each broker's roles and abilities, changed
-//! replica sets, and unregistered brokers.
+//! Holds the cluster metadata that lets brokers join and leave, and replicas move: each broker's roles and supported feature
+//! level, reassigned replicas, and unregistered brokers. This metadata exists from level 1 of the feature `ottla.version` on.
 //!
 //! Invariants: while `ottla.version` is 0, the metadata has no broker roles, changed replica sets or unregistered brokers. From
 //! level 1 on, the metadata log has a replica assignment, as a partition does. During a reassignment, a partition's `replicas`

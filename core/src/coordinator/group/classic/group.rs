@@ -1,7 +1,7 @@
 //! [`ClassicGroup`]: the members of a group, its leader, its generation, and its protocol.
 //!
-//! This struct only holds the group's state, and handles neither requests nor timers. The module `rebalance` takes the group from
-//! one state to the next.
+//! [`ClassicGroup`] only holds a group's state, and handles neither requests nor timers. The module `rebalance` takes the group
+//! from one state to the next.
 //!
 //! Invariants of a classic group:
 //! - `ready` counts the members that have sent the JoinGroup or SyncGroup that the current step of a rebalance waits for.

@@ -1,4 +1,5 @@
-//! Heartbeats, commits and session timeouts: whether a member is alive, and whether it belongs to the present generation.
+//! Handles the heartbeats and session timeouts of a classic group's members. Also checks that a member that commits offsets
+//! belongs to the current generation.
 //!
 //! The coordinator handles a heartbeat in O(log n) time, for n members.
 

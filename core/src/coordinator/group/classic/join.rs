@@ -1,7 +1,9 @@
-//! JoinGroup: a member enters the next generation, and gets its answer when that generation begins.
+//! Handles JoinGroup, with which a member joins the next generation of its group. The coordinator responds when that generation
+//! begins.
 //!
-//! A client without member id gets one first (MEMBER_ID_REQUIRED, KIP-394), so that a client that repeats its request does not
-//! become several members. Static members and clients before version 4 join at once.
+//! The coordinator answers a JoinGroup that has no member id with MEMBER_ID_REQUIRED and a new id (KIP-394). The client then
+//! joins with that id, so its retries do not create several members. Static members, and clients with a JoinGroup version below
+//! 4, skip this step.
 
 use super::super::record::GroupMetadataValue;
 use super::super::{Answer, Client, Turn};

@@ -15,11 +15,11 @@
 //! | `groups` | [`ClassicGroups`]: the groups with members, and the clients that wait |
 //! | `group` | `ClassicGroup`: members, leader, generation, protocol |
 //! | `member` | one member, and the protocols that it supports |
-//! | `turn` | a decision about one group: answers, timers, records |
-//! | `join`, `sync`, `heartbeat`, `leave` | the requests |
+//! | `turn` | collects the responses, timers and records that one event in a group causes |
+//! | `join`, `sync`, `heartbeat`, `leave` | handle JoinGroup, SyncGroup, Heartbeat and LeaveGroup |
 //! | `restart` | a static member joins again (KIP-345) |
-//! | `rebalance` | from one generation to the next |
-//! | `snapshot` | the group as the record says, and as DescribeGroups shows it |
+//! | `rebalance` | moves a group from one generation to the next |
+//! | `snapshot` | converts a group to and from its `__consumer_offsets` record, and describes it for DescribeGroups |
 //!
 //! The coordinator writes each generation of a group to `__consumer_offsets` as soon as the group's leader has assigned the
 //! partitions. After a failover, the new coordinator continues from the last generation written. If members had already entered

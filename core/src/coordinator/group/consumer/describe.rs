@@ -1,4 +1,4 @@
-//! ConsumerGroupDescribe: the group with its members, their assignments and targets.
+//! Answers ConsumerGroupDescribe with a group's members, and each member's current and target assignment.
 
 use super::group::ConsumerGroup;
 use super::member::Member;

@@ -1,7 +1,7 @@
 //! The coordinator removes a member that leaves the group, or whose session timeout or rebalance timeout expires.
 //!
-//! The coordinator can give a removed member's partitions to other members at once, without waiting for a revocation. It raises
-//! the group epoch, and computes a new target assignment at the next heartbeat of any member.
+//! When the coordinator removes a member from a group, other members can get its partitions without waiting for it to revoke
+//! them. The coordinator raises the group epoch, and computes a new target assignment at the next heartbeat of any member.
 
 use super::group::ConsumerGroup;
 use super::member::{LEAVES_FOR_A_WHILE, Member, Progress};

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: a member joins, stays or leaves.
+//! Handles ConsumerGroupHeartbeat (KIP-848), with which a consumer joins its group, stays a member, or leaves.
 //!
 //! | member epoch in ConsumerGroupHeartbeat | the member |
 //! |---|---|

@@ -1,5 +1,7 @@
-//! [`Live`] holds the coordinator's in-memory state of consumer groups (KIP-848) that no record stores. The broker drops it when
-//! it stops being the coordinator. The next coordinator checks each group's topics for changes again.
+//! [`Live`] holds the state of consumer groups (KIP-848) that is not stored in `__consumer_offsets`, such as running searches for
+//! topics that match a regular expression. It also remembers which version of the cluster metadata each group's topics were last
+//! compared with. The broker drops this state when it stops being the coordinator, and the next coordinator compares the topics
+//! again.
 
 use super::group::ConsumerGroup;
 use super::matching::Search;

@@ -1,5 +1,5 @@
-//! Swaps partitions between members, so that more of them have a replica in the rack of their member. A consumer in the same rack
-//! as a replica reads without traffic between racks (KIP-392).
+//! Swaps partitions between the members of a group, so that more consumers are in the same rack as a replica of their partitions.
+//! Such a consumer can fetch without traffic between racks (KIP-392).
 //!
 //! A partition is *rack-local* if its consumer is in the same rack as one of its replicas. The assignor swaps two partitions
 //! between members only if that makes one of them rack-local, and neither stops being rack-local. Both members keep their number
