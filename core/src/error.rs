@@ -1,6 +1,6 @@
-//! Errors that stop this broker. There are three other kinds, and they are never mixed: errors for clients
-//! ([`crate::protocol::ErrorCode`]), invalid bytes from outside ([`crate::protocol::DecodeError`]), and assertions for broken
-//! logic.
+//! Defines the errors that stop this broker, such as a failed disk write. Three other kinds of failure do not use this type.
+//! Clients get a [`crate::protocol::ErrorCode`], invalid bytes from the network cause a [`crate::protocol::DecodeError`], and a
+//! bug in the broker fails an assertion.
 
 use core::fmt;
 

@@ -1,8 +1,8 @@
 //! Checks the invariants that span several modules. They hold after each pass of the broker's main loop (a *round*).
 //!
-//! The simulator checks these invariants after every pass of the main loop, and so do tests. The checks change nothing, so a run
-//! is the same with and without them. Each module checks its own invariants with its `check_*` functions. [`Checked`] repeats a
-//! check only when a value that the check reads may have changed.
+//! The simulator and the tests check the invariants between modules after every pass of the broker's main loop. Checking changes
+//! no state, so the broker behaves the same without it. To save time, [`Checked`] checks an invariant again only when a value
+//! that it depends on may have changed. Invariants within one module are in that module's `check_*` functions.
 //!
 //! - In every log, `log_start ≤ high_watermark ≤ log_end`.
 //! - The last stable offset is at most the high watermark: each open transaction in the committed part of a log begins below it.

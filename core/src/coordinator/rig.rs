@@ -1,8 +1,8 @@
 //! [`Rig`]: runs a coordinator of any kind in tests, with a fake clock, log, topics and clients.
 //!
-//! In the test rig, requests and timers go through the real [`Runtime`], and every batch is committed at once. The rig checks
-//! after each batch that a new coordinator would load the same state, from the whole log and from a compacted one. It also checks
-//! that each request gets one answer. The log is read one batch at a time.
+//! The test rig passes requests and timers to a coordinator through the real [`Runtime`], and commits every batch at once. After
+//! each batch, the rig checks that a new coordinator would load the same state, both from the whole log and from a compacted one.
+//! A coordinator that loads the log gets one batch at a time. The rig also checks that each request gets one answer.
 
 use super::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Effect, Producer, Runtime};
 use crate::config::BrokerSettings;

@@ -3,7 +3,8 @@
 //! Each heartbeat postpones a session timeout, so that must be cheap. A postponed timer keeps its old place in the queue. Only
 //! when that place is due does it move to its new deadline.
 //!
-//! Invariant: each timer is in the queue once, at its deadline or earlier.
+//! Invariant: each timer is in the time-ordered queue exactly once. Its place there may be earlier than its deadline, because a
+//! postponed timer moves only when its old place is due.
 
 use crate::time::Instant;
 use std::collections::{BTreeMap, BTreeSet};

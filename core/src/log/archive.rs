@@ -4,9 +4,9 @@
 //! A file of the archive is a sequence of plain Kafka batches. Its sparse index has one row for about every [`ROW_BYTES`] bytes.
 //! Each row knows where its last batch ends, so a read from an offset in a gap finds the next batch.
 //!
-//! The batches of a compacted file have no positions (*indexes*) in Raft's log. The file's `base_index` is instead the index of
-//! the Compact entry with which the leader requested the compaction. That index and the base offset together identify the file
-//! within its log.
+//! The broker identifies each file of a log by a base offset and a position in Raft's log (`base_index`). The batches of a
+//! compacted file have no such positions. So its `base_index` is the position of the Compact entry, with which the leader
+//! requested the compaction.
 //!
 //! Invariants: the files of an archive, and the rows of their sparse indexes, are sorted by offset and do not overlap:
 //! `row.offset < row.end <= next row.offset`.

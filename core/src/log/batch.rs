@@ -1,8 +1,8 @@
 //! Reads a record batch's length, offsets and Raft term from its header, to place the batch in a log.
 //!
-//! [`crate::record`] describes the format of batches. A batch in a log must also have an offset, an epoch and a length that a
-//! leader can have given it. Raft's own entries take no Kafka offset. They are private batches (see
-//! [`crate::record::encode_private`]) and never reach a client.
+//! [`crate::record`] describes the format of batches. This module also rejects a header with an offset, leader epoch or length
+//! that no leader could have written, such as a negative offset. The log stores Raft's own entries as *private batches* (see
+//! [`crate::record::encode_private`]), which take no Kafka offset and never reach a client.
 
 use super::compact_command::CompactCommand;
 use super::log_start::StartCommand;

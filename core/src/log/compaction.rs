@@ -12,9 +12,10 @@
 //! 3. *Copy*: writes every batch again, without the records whose key has a newer offset. If keys are left over, phases 2 and 3
 //!    run again for them, on the result.
 //!
-//! The last pass of a compaction also removes three things. It removes tombstones whose delete horizon, set by an earlier
-//! compaction, has passed. It does the same with the markers of committed transactions that have no records left. And it removes
-//! records without a key, which date from before the topic got `cleanup.policy=compact`.
+//! Besides overwritten records, a compaction removes these in its last pass over the log:
+//! - tombstones whose delete horizon, set by an earlier compaction, has passed;
+//! - markers of committed transactions that have no records left, once the marker's delete horizon has passed;
+//! - records without a key, which date from before the topic got `cleanup.policy=compact`.
 //!
 //! Invariants: the newest record of each key stays, and every record that stays keeps its offset. The files of the log stay as
 //! they are; the caller replaces them when the result is durable.

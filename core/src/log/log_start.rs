@@ -1,9 +1,10 @@
 //! Defines the log start offset, and the Raft entry with which a leader advances it on all replicas.
 //!
-//! The leader proposes a *log start entry* with the first offset that consumers can still read. When the entry is committed, each
-//! replica works out the new start for its own segments, and writes it to disk. When that write is durable, the replica shows the
-//! new start to clients, and deletes whole segments before it. So a log start never goes back, not even after a crash, and no
-//! follower's clock decides anything. A follower that lacks deleted entries gets a snapshot.
+//! To delete old records, the leader appends a *log start entry* to Raft's log, with the new log start offset. When the entry is
+//! committed, each replica works out the new start for its own segments, and writes it to disk. When that write is durable, the
+//! replica shows the new start to clients, and deletes whole segments before it. So the log start offset never goes back, not
+//! even after a crash, and retention does not depend on a follower's clock. A follower that lacks deleted entries gets a
+//! snapshot.
 //!
 //! The payload of a log start entry is the new log start offset, as a big-endian i64.
 //!

@@ -1,8 +1,9 @@
 //! Lists the *members* of a log: the brokers that have a replica, and which of them vote in Raft.
 //!
-//! The controller decides the members of each log, and gives each new list of members the next epoch. Brokers see only lists that
-//! the controller has committed, so a broker may accept a list from any other broker.
-//! `core/decisions/2026-12-25-the-controller-decides-the-members.md` shows why changes of members are safe.
+//! The controller decides which brokers have a replica of each log (its *members*), and numbers each new list of members with the
+//! next epoch. Brokers see only lists that the controller has committed. So a broker can trust a list that another broker passes
+//! on, without asking the controller. `core/decisions/2026-12-25-the-controller-decides-the-members.md` shows why changes of
+//! members are safe.
 //!
 //! The encoded list of members is little-endian. It has a version byte (1), the epoch (u64), the Raft term in which the last
 //! change of voters was completed (u64), the broker whose vote is changing (`pending`, i32, -1 for none), and the number of

@@ -8,9 +8,9 @@
 //! `TruncationClosed`, it must never repeat the truncation.
 //!
 //! An *install* replaces a log by a copy from another broker. The broker writes one record to its file of Raft state (the meta
-//! log) when an install begins, and one when it ends. Installs and truncations take their numbers from the same counter. The
-//! first record lists the copied files, which are already durable under temporary names. At startup, the broker repeats an
-//! install that has not ended.
+//! log) when an install begins, and one when it ends. The first record lists the copied files, which are already durable under
+//! temporary names. So after a crash between the two records, startup can repeat the install. Each install has a number, from the
+//! counter that also numbers the log's truncations.
 
 use super::archive_list::ArchiveList;
 use super::log_start::LogStart;

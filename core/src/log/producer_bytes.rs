@@ -1,8 +1,9 @@
 //! The binary form of the producer state, in snapshots and in the file beside the segments.
 //!
 //! The encoded producer state is little-endian. It has the version (u32, 2), a CRC-32C of the rest (u32), and the greatest
-//! timestamp of the log (i64). Two lists follow, as shown below. Each begins with its length in bytes, u32, and each of its items
-//! with its own length, u16. Readers skip what follows the fields that they know, so a later version can add some.
+//! timestamp of the log (i64). Two lists follow: the producers and the aborted transactions. Each list begins with its length in
+//! bytes (u32), and each item begins with its own length (u16). The decoder skips unknown bytes after the fields that it knows,
+//! so a later release can add fields.
 //!
 //! ```text
 //! producers: id i64, epoch i16, time of its last entry i64, first offset of its open transaction i64 (-1: none),

@@ -6,11 +6,11 @@
 //! transactions, which begins at each replica's own log start offset.
 //!
 //! Kafka expires producer ids by the broker's clock. Ottla uses the timestamps in the log, so that all replicas agree. The log's
-//! *time* is the greatest timestamp of any producer's batch so far. Each batch marks its producer as active at that time, and not
-//! at the batch's own timestamps, so that a producer of old data does not expire at once (KAFKA-9144). A producer expires when
-//! the log's time has moved on by `expiration_ms`. The table looks for such producers each time the log's time advances by a
-//! sixteenth of `expiration_ms`. If a partition has too many producers, the least recently active sixteenth of them expires. An
-//! expired producer may start with any sequence, as in Kafka. A producer with an open transaction never expires.
+//! *time* is the greatest timestamp of any producer's batch so far. Each batch marks its producer as active at the log's time,
+//! not at the batch's own timestamps. Otherwise a producer of old data would expire at once (KAFKA-9144). A producer expires when
+//! the log's time is `expiration_ms` past the producer's last activity. The broker looks for such producers each time the log's
+//! time advances by a sixteenth of `expiration_ms`. If a partition has too many producers, the least recently active sixteenth of
+//! them expires. An expired producer may start with any sequence, as in Kafka. A producer with an open transaction never expires.
 //!
 //! Producer ids expire by the timestamps in the log, and these can advance by days in a moment when producers import old data. A
 //! producer that expires then may still repeat a batch, and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers

@@ -10,9 +10,10 @@
 //! a failed fsync never wrote, and that no later fsync will write. If a crash interrupted a truncation (see `meta_state`), the
 //! log ends where that truncation begins. The scan changes no file: it plans repairs, which run before the first append.
 //!
-//! **Complete segments.** A complete, committed segment has an index file. Startup reads that file instead of the segment, if all
-//! earlier segments have one too and the stored producer state covers them. A large active segment has an index of its first part. So the broker finds damage in such a segment only
-//! when it reads the segment for a client or follower.
+//! **Complete segments.** To start faster, the broker reads the index file of a complete, committed segment instead of the
+//! segment. This requires that all earlier segments have an index file too, and that the stored producer state includes their
+//! batches. The broker skips the first part of a large active segment in the same way. It finds damage in skipped bytes only when
+//! it reads them for a client or follower.
 //!
 //! **The controller's log.** This log stores a snapshot of the cluster's metadata where a partition stores its producer state. At
 //! startup, the broker applies that snapshot, and then each record as it reads it, so that it never has all records in memory.

@@ -1,8 +1,9 @@
 //! One segment of a log: a file of batches, and a sparse index of it in memory.
 //!
-//! This struct does not hold the segment's bytes. Batch k of the file has the position `base_index + k` in Raft's log. Each row
-//! of the sparse index describes the batches up to the next row, about [`INDEX_INTERVAL_BYTES`] bytes of them. Invariant: the
-//! written bytes never exceed the segment's length.
+//! A `Segment` describes a segment file, but does not hold its bytes. Batch k of the file has the position `base_index + k` in
+//! Raft's log. Each row of the sparse index describes the batches up to the next row, about [`INDEX_INTERVAL_BYTES`] bytes of
+//! them. Invariant: the bytes already written to the file never exceed the segment's length, which also counts batches that wait
+//! to be written.
 
 use super::batch::Batch;
 use crate::disk::FileName;

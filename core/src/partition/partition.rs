@@ -5,7 +5,8 @@
 //!
 //! The partition's raft group owns the log and the high watermark, and knows which broker leads.
 //!
-//! Invariant: a batch is in exactly one state: collected in this pass of the main loop, appended to the log, or answered.
+//! Invariant: each batch that the leader accepts is in exactly one of three states. It waits to be appended, or it is in the log
+//! and waits for its acknowledgement, or its sender has got the result.
 
 use super::{AckQueue, Asker, Producers, Round, Traffic};
 use crate::config::{CompressionType, TimestampType, TopicSettings};

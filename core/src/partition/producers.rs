@@ -9,12 +9,13 @@
 //! The producer state does not read the log itself. The broker reports to it every batch with a producer id, every commit and
 //! every truncation.
 //!
-//! Invariants: each uncommitted batch has a *delta*, its change to the producer state. The deltas are in log order, after the
-//! last committed entry and not after the last entry. The field `newest` has exactly the producers that have a delta. The field
-//! `opening` counts the deltas that open a transaction.
+//! Invariants: the producer state keeps one *delta* for each uncommitted batch, which says how that batch changes the state. The
+//! deltas are in log order, and lie between the last committed entry and the log end. The map `newest` has the newest delta of
+//! each producer that has one, and no other producers. The counter `opening` equals the number of deltas that open a transaction.
 //!
-//! Source: KIP-98, KIP-360, KIP-890; Kafka `ProducerAppendInfo`, `ProducerStateEntry`. The leader follows these rules, as Kafka
-//! 4.3.1 does in the cases `idem-*`, `txn-produce-*` and `tv2-produce-*` of `tests/golden`:
+//! The tables below show how the leader treats a producer's batch or a transaction marker. Kafka 4.3.1 does the same in the
+//! recorded cases `idem-*`, `txn-produce-*` and `tv2-produce-*` of `tests/golden`. Source: KIP-98, KIP-360, KIP-890; Kafka
+//! `ProducerAppendInfo`, `ProducerStateEntry`.
 //!
 //! | the producer's last batch or marker in this partition | its next batch | the leader treats that batch as |
 //! |---|---|---|

@@ -1,8 +1,9 @@
 //! Messages between a leader and a follower that copies its segments (a snapshot).
 //!
-//! The follower asks for one part of the segments after the other, and repeats a request that got no answer. The leader answers
-//! with bytes, or not at all if it has none yet. Either side can end the copy. Each message names the log, the Raft term and the
-//! last entry of the snapshot, so that a late message is recognized.
+//! A follower that copies a snapshot requests the leader's segments part by part, and repeats a request that got no answer. The
+//! leader answers with the requested bytes, or stays silent if it does not have them yet. Either side can end the copy. Each
+//! message names the log, the Raft term and the snapshot's last entry, so the receiver recognizes late messages of an earlier
+//! copy.
 //!
 //! These messages are little-endian. Each has its kind (u8), the log id (u64), the Raft term (u64) and the snapshot's last index
 //! (u64). The rest depends on the kind:

@@ -1,16 +1,17 @@
 //! Runs Raft for one replica: drives TiKV's `raft` crate as a state machine over a [`ReplicaLog`]. A Raft *group* is the replicas
 //! of one log. This file knows nothing of topics, consumers or other Raft groups.
 //!
-//! A replica may send some Raft messages only after a term, a vote or an entry is durable. It keeps such messages in a *ticket*
-//! until the writes and truncations that they depend on are durable. It sends the tickets' messages in order. A leader's appends
-//! do not wait: it sends them in parallel with its own write.
+//! A replica may send some Raft messages, such as a vote or an acknowledgement, only after the term, vote or entry is durable.
+//! The replica queues these messages until the writes and truncations that they depend on are durable, and then sends them in
+//! order. An element of that queue is called a *ticket*. A leader's append messages do not wait: the leader sends them in
+//! parallel with its own disk write.
 //!
 //! This file works around three habits of the Raft library, version 0.7:
 //! - Raft draws its election timeout from a thread-local generator, so two simulator runs with the same seed would differ. After
 //!   every call into raft, the group sets the timeout to a hash of (seed, group, peer, term, role, retry).
-//! - Raft panics if a replica becomes leader while entries are not durable. So election ticks, campaigns and `TimeoutNow` wait
-//!   until all writes of the replica are durable.
-//! - A raft follower would forward proposals. So the group proposes only while it leads.
+//! - Raft panics if a replica becomes leader while entries are not durable. So a replica starts an election only when all its
+//!   writes are durable, also in a leadership transfer (`TimeoutNow`).
+//! - On a follower, the library would forward new entries (proposals) to the leader. So a replica proposes only while it leads.
 //!
 //! Invariants: the commit index that the broker sees (`shown_commit`) and the high watermark never go back. A replica sends its
 //! term or its vote to other brokers only after it has stored them durably. Committed entries are never truncated.

@@ -1,8 +1,10 @@
-//! Decides which followers are in sync, by Kafka's rule (`Partition.scala`, `isFollowerInSync`). A follower was last *caught up*
-//! when it last had every entry that the leader had at that time. A follower that fell out of sync must catch up first.
+//! Decides which followers are in sync, by Kafka's rule (`Partition.scala`, `isFollowerInSync`). For each follower, the leader
+//! tracks the latest moment whose log end the follower has reached: the time when it was last *caught up*. A follower falls out
+//! of sync when that moment is too long ago, and is in sync again only after it has caught up.
 //!
-//! Under load, a follower never has the leader's newest record, even if it keeps up. So the leader remembers its log end at one
-//! moment (the *mark*), and moves that mark only after the follower has reached it.
+//! Under load, a follower never has the leader's newest record, even if it keeps up. So the leader notes its log end and the
+//! current time (the *mark*). When the follower reaches that log end, it counts as caught up as of the noted time, and the leader
+//! sets a new mark.
 //!
 //! This file does not use the Raft library. The leader's replica passes it the responses of the followers.
 

@@ -1,10 +1,11 @@
 //! Orders the disk operations of one replica, such as appends, truncations and segment deletions.
 //!
-//! A replica's appends go to the disk at once and in order. A truncation waits for all earlier appends and reads, and until the
-//! broker has durably recorded that it begins. All later operations wait for the truncation. The same holds for the installation
-//! of a snapshot, which replaces the files by copies from another broker. The broker deletes segments before the log start offset
-//! independently, as soon as no earlier read is open. The first append waits for the log's folder, or for the repairs after a
-//! restart.
+//! A replica issues its appends to the disk at once and in order, with these rules for other operations:
+//! - A truncation waits for all earlier appends and reads, and until the broker has durably recorded that the truncation begins.
+//!   All later operations wait for the truncation.
+//! - The installation of a snapshot, which replaces the log's files by copies from another broker, is ordered like a truncation.
+//! - The deletion of segments before the log start offset waits only for earlier reads.
+//! - The first append waits until the log's folder exists, or until startup has repaired the log's files after a restart.
 //!
 //! Invariants: a replica's writes count as complete in their order, whatever order the disk reports. An entry never counts as
 //! durable before it counts as written.

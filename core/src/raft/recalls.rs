@@ -43,12 +43,12 @@
 //! the only voter, no other replica is sure to have all committed records, and the partition waits for an unclean election.
 //!
 //! **New clusters.** A broker with an empty disk can't tell whether it has lost its disk or the cluster is new. So at first its
-//! replica of the controller's log may not vote. The replica may vote (it is *born*) when all other voters answer that they have
-//! no Raft state either. After [`BOOTSTRAP_WAIT_MS`], one voter may be missing, if the others are a majority and none has
-//! reported Raft state. Two voters must not be missing: they would later look like two lost disks, and wait for each other for
-//! ever. The replica stores the data folder ids of the voters that answered that they have no state. If one of them asks later,
-//! the replica tells it that it may vote, too. That is safe, because such a voter can't have voted or acknowledged entries in the
-//! meantime.
+//! replica of the controller's log may not vote. The replica asks the other voters. If all answer that they have no Raft state
+//! either, the cluster is new and the replica may vote (it is *born*). After [`BOOTSTRAP_WAIT_MS`], the replica stops waiting for
+//! one silent voter, if the others are a majority and none has reported Raft state. It never goes on without two voters: both
+//! would later seem to have lost their disks, and would wait for each other for ever. The replica stores the data folder ids of
+//! the voters that answered that they have no state. If one of these voters asks later, the replica allows it to vote, too. That
+//! is safe, because such a voter can't have voted or acknowledged entries in the meantime.
 //!
 //! If two of a Raft group's three voters lose their disks at the same time, neither votes again, and the group can't elect a
 //! leader. The remaining voter can't tell them all the votes that they had cast and all the entries that they had acknowledged.

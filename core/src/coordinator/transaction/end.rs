@@ -20,8 +20,9 @@
 //! - Java's producer sometimes commits before it sends the records of the transaction, because of a race between its `Sender`
 //!   thread and the application. Ottla answers CONCURRENT_TRANSACTIONS, so the producer sends the records and commits again.
 //!
-//! Producers get epochs up to [`CLIENT_EPOCH_MAX`]. After that they get a new producer id with epoch 0. One epoch is left, so
-//! that the coordinator can always fence a producer; it never gives that epoch to a client (KAFKA-19367, KAFKA-20090).
+//! The coordinator gives a producer epochs up to [`CLIENT_EPOCH_MAX`], and after that a new producer id with epoch 0. The
+//! coordinator never gives the highest possible epoch to a client, so it can always fence a producer by bumping the epoch
+//! (KAFKA-19367, KAFKA-20090).
 //!
 //! Source: Kafka `TransactionCoordinator.endTransaction`. Tests compare with the recorded answers of a real Kafka: the cases
 //! `txn-end-*`, `tv2-*` in `tests/golden`.

@@ -1,12 +1,13 @@
 //! Lets startup skip the first part of a large active segment. From time to time, a replica records a *recovery point*, up
 //! to which its log is durable, together with an index file. Startup reads that file instead of the segment up to that point.
 //!
-//! Whenever the active segment has grown by a set number of bytes, the log encodes the segment's index as of its last entry. The
-//! replica writes that index once the entry is committed and the recorded producer state includes it, as for a complete segment.
-//! The file has the form of `segment_index`, and is named after the segment's base offset and that entry. No other index has
-//! such a name, because the entry lies inside a segment. Earlier versions delete the file at startup.
+//! Whenever the active segment has grown by a set number of bytes, the log prepares an index of the segment up to its last entry.
+//! The replica writes that index to a file once the entry is committed and the producer state on disk includes the entry. The
+//! file has the format of `segment_index`, and its name has the segment's base offset and the entry's Raft index. The entry lies
+//! inside a segment, so no complete segment's index file has that name. Older Ottla releases delete the file at startup.
 //!
-//! Invariant: a log has at most one such file that is not being deleted, and the file describes committed entries only.
+//! Invariant: a log has at most one index file for a recovery point, apart from files that are being deleted. That file describes
+//! committed entries only.
 //!
 //! Source: Kafka's `recovery-point-offset-checkpoint`; `core/decisions/2026-12-26-the-disk-engine-follows-measurements.md`.
 

@@ -1,4 +1,4 @@
-//! Files that startup has to truncate, delete or rename before the broker appends to a log again.
+//! Lists the files of a log that the broker must truncate, delete or rename at startup, before it appends to that log again.
 
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset};

@@ -1,5 +1,5 @@
-//! Passes proposals, messages of peers, timer ticks and disk completions to the Raft library. Sets the election timeout after
-//! every call (see `group.rs`).
+//! Passes proposals, messages of peers, timer ticks and disk completions to the Raft library. After every call, it replaces the
+//! library's random election timeout with one computed from a seed, so that simulator runs are repeatable.
 
 use super::{Pending, Proposal, ProposeError, Proposed, RaftGroup, Role};
 use crate::ids::{BrokerId, DiskId, Index};

@@ -1,11 +1,13 @@
 //! Applies changes to a partition's replicas and voters (the *members* of its Raft group). Rejects Raft messages that such a
 //! change has made obsolete, such as those for a replica that was removed.
 //!
-//! Each change of a partition's replicas or voters (its *members*) has an epoch, and each Raft message carries the sender's
-//! epoch. A leader's messages also carry the epoch in which the receiving replica was added. Both epochs travel in fields that
-//! raft does not use in that kind of message, and are 0 until the members change. The rules:
+//! Each change of a partition's replicas or voters (its *members*) gets the next number, the *membership epoch*. Each Raft
+//! message carries the latest one that its sender knows. A leader's messages also carry the epoch in which the receiving replica
+//! was added. Both epochs travel in fields that raft does not use in that kind of message, and are 0 until the members change.
+//! Replicas use the epochs as follows:
 //! - A replica does not vote for a candidate whose list of members has an older epoch.
-//! - A broker may lose its replica of a partition and get a new one later. Replicas then ignore messages from and to the old one.
+//! - A broker may lose its replica of a partition and get a new one later. Replicas then ignore messages from and to that
+//!   broker's old replica.
 //! - When a follower has a list of members on disk, it *confirms* that list in its responses to the leader's heartbeats.
 //! - Two replicas that see different epochs send each other their lists of members. So elections do not need the controller.
 //!

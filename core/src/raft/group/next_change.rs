@@ -1,11 +1,11 @@
 //! Chooses which replica of a partition should gain or lose its Raft vote next. A replica then requests that change from the
 //! controller.
 //!
-//! The leader gives a vote to new replicas (*learners*) that have caught up. It takes the vote from replicas that move away, and
-//! from dead ones, as long as a majority of the remaining voters still satisfies `min.insync.replicas`. After each change, it
-//! waits until a majority of the new voters has stored the change and all earlier entries. Then it declares the change complete
-//! (it *settles* the change). If exactly half of the voters are dead, there is no leader, so any live voter may ask the
-//! controller to take a dead replica's vote.
+//! The leader gives a vote to new replicas (*learners*) that have caught up. It takes the vote from replicas that a reassignment
+//! removes. It also takes the vote from dead replicas, as long as a majority of the remaining voters still satisfies
+//! `min.insync.replicas`. After each change, it waits until a majority of the new voters has stored the change and all earlier
+//! entries. Then it declares the change complete (it *settles* the change). If exactly half of the voters are dead, there is no
+//! leader, so any live voter may ask the controller to take a dead replica's vote.
 //!
 //! Raft stays safe as long as each change of voters is complete before the next one begins. A bad choice of the replica that
 //! gains or loses its vote costs only availability.

@@ -1,4 +1,5 @@
-//! Performs Raft's pending work for one group, in a crash-safe order. One such pass is called a *visit*.
+//! Performs the work that the Raft library has pending for one replica, such as writing entries and sending messages, in a
+//! crash-safe order. The code calls one pass over this work a *visit*.
 
 use super::{LogEvent, RaftGroup, Round, Ticket};
 use crate::disk::DiskAction;

@@ -1,4 +1,5 @@
-//! The files beside a log's segments: producer state as of an entry (`.producers`), and the index of a complete segment (`.idx`).
+//! A replica keeps two kinds of files beside its segments. A `.producers` file has the producer state up to a certain log entry,
+//! and an `.idx` file has a segment's index.
 //!
 //! This module tracks which producer state files and index files of a log exist or are being written. Other modules decide when
 //! to write them. The module `start` writes them when the log start offset moves or a segment is complete. The module `copying`

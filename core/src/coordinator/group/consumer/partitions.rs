@@ -1,5 +1,5 @@
-//! Sets of partitions. [`Partitions`] is a target assignment. [`Held`] also stores the epoch at which the member got each
-//! partition.
+//! Defines two sets of partitions for a group member. [`Partitions`] is a plain set, such as the member's target assignment.
+//! [`Held`] has the partitions that the member owns, each with the member epoch at which the member got it.
 //!
 //! `Partitions` and `Held` are cheap to clone. They are sorted by topic id and partition number, and have no partition twice.
 

@@ -12,7 +12,8 @@
 //! 2. Then the member gets the epoch of the target assignment, and those of its new partitions that no other member holds.
 //! 3. The member gets its remaining partitions as soon as the other members have given them up.
 //!
-//! Invariant: a partition has at most one member that holds it; [`ConsumerGroup::is_free_for`] decides that.
+//! Invariant: at most one member of a group holds a partition at a time. The coordinator gives a partition to a member only if no
+//! other member holds it ([`ConsumerGroup::is_free_for`]).
 //!
 //! Source: Kafka `CurrentAssignmentBuilder`; KIP-848, "Reconciliation of the group".
 
