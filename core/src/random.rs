@@ -1,5 +1,5 @@
-//! Generates random numbers from a seed. A caller takes them in sequence from a numbered stream (`Random`). If the order of its
-//! calls may change, it uses `keyed`, whose result depends only on the seed and a key.
+//! Generates random numbers from a seed, in two ways. `Random` returns a sequence, so each number depends on how many the caller
+//! has taken before. `keyed` computes a number from only the seed and a key, for callers whose order of calls may change.
 //!
 //! A seed must keep producing the same random numbers, so that a saved test run can be replayed. So this file maps random bits to
 //! a range itself: an update of a library could change that mapping. New code that needs random numbers takes a stream (a

@@ -1,9 +1,9 @@
 //! Controls one real broker under test: its process, its disk volume and its clock. Does not know the schedule of faults, or
 //! other brokers.
 //!
-//! A fault that kills or stops a broker first takes ownership of the broker's process, and restarts the broker later. So exactly
-//! one fault owns a broker that is down, and further faults skip that broker. If a broker exits by itself, the test fails, unless
-//! an injected disk fault explains the exit.
+//! Before an injected fault kills or stops a broker, it takes ownership of the broker's process, and later it restarts the
+//! broker. Other faults skip the broker in the meantime. If a broker exits by itself, the test fails, unless an injected disk
+//! fault explains the exit.
 
 use crate::Result;
 use crate::clock::Clock;

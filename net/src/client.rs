@@ -3,16 +3,16 @@
 //!
 //! A connection's task decodes each request with [`Connection`], and checks its records, before the broker's main loop (the
 //! *node*) sees it. For a topic with `compression.type`, [`Host::work`] recompresses the batches; only this connection waits.
-//! Each thread that serves clients has one [`Clients`] registry (`shards.rs`). The bounds hold for all of them together
-//! (`census.rs`).
-//! - At most `connections_max` connections are open. At the bound, a new connection replaces the oldest one that has not sent a
-//!   request; if there is none, the new one is closed. So is a connection above `connections_per_address_max`.
-//! - Queued requests take at most `queued_bytes_max` bytes, plus one request. At the bound, connections finish the frames that
+//! Each thread that serves clients lists its connections in one [`Clients`] (`shards.rs`). These limits hold for all threads
+//! together (`census.rs`):
+//! - At most `connections_max` connections are open. At the limit, a new connection replaces the oldest one that has not sent a
+//!   request. If there is none, or the address exceeds `connections_per_address_max`, the broker closes the new connection.
+//! - Queued requests take at most `queued_bytes_max` bytes, plus one request. At the limit, connections finish the frames that
 //!   they have started and read no more.
-//! - A closed connection counts against both limits until the node has taken its last input.
-//! - A frame arrives within [`FRAME_MS_MAX`] (or `idle_ms_max`, if that is shorter) plus one millisecond for every 64 bytes. A
-//!   write ends within [`WRITE_MS_MAX`]. A client without open requests sends one within `idle_ms_max`. Otherwise the connection
-//!   is closed.
+//! - A closed connection counts against both limits until the main loop has processed its requests and its close.
+//! - The broker closes a connection if a write takes longer than [`WRITE_MS_MAX`], or the client is idle for `idle_ms_max`. It
+//!   also closes it if a frame arrives too slowly. A frame may take [`FRAME_MS_MAX`] (or `idle_ms_max`, if that is shorter) plus
+//!   one millisecond for every 64 bytes.
 
 mod admission;
 mod census;

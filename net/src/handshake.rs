@@ -8,11 +8,11 @@
 //!                                             <-         verdict, proof over both hellos
 //! ```
 //!
-//! In the handshake, each broker proves that it knows the cluster's secret. The connecting broker's first message has a
-//! preliminary proof, which an attacker could record and replay. Its only purpose is to keep other programs from using up the
-//! limited slots for brokers' handshakes. For the real authentication, both brokers then send proofs over random values of both
-//! sides, which can't be replayed. The connecting broker goes first, so an attacker who connects learns nothing that helps to
-//! guess the secret. Without a secret, the broker checks IP addresses instead (`voter_addresses.rs`).
+//! In the handshake, each broker proves that it knows the cluster's secret. Both compute their proofs over fresh random values
+//! from both sides, so an attacker can't replay them. The connecting broker goes first, so an attacker who connects learns
+//! nothing that helps to guess the secret. Its first message also has a weaker proof, which could be replayed. That proof only
+//! keeps other programs from counting against the limit of concurrent handshakes of brokers. Without a secret, the broker checks
+//! IP addresses instead (`voter_addresses.rs`).
 //!
 //! During the handshake, the accepting broker sends its decision (the *verdict*) as one byte: 0 accepts the connection, and any
 //! other value is a [`Refusal`].

@@ -12,9 +12,9 @@
 //! ```
 //!
 //! Each broker lists the protocol versions that it speaks in its first message (the *hello*), and both use the highest common
-//! one. A later version may add fields at the end of the hello, but must not change the existing ones. Version 2 had another
-//! layout, so brokers of versions 2 and 3 refuse each other with a clear message. Once the cluster has finalized feature level 1,
-//! brokers require version 4.
+//! one. A later version may add fields at the end of the hello, but must not change the existing ones. This broker speaks
+//! versions 3 and 4, and only 4 once the cluster has finalized feature level 1. It refuses a broker of version 2, whose hello had
+//! another layout, with an error that says so.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crc_fast::{CrcAlgorithm, Digest, checksum};

@@ -1,15 +1,15 @@
 //! [`Peers`]: the connections to the other brokers (peers). A broker opens two to each peer: one for control messages and one for
 //! data.
 //!
-//! Each broker connects to every other one and sends on its own connections. On accepted ones it receives, and sends heartbeats
-//! only. This module does not know the content of frames. The transport may lose frames; it never damages them or reorders them
-//! within a *class* (control or data).
+//! Each broker connects to every other one, and sends its messages only on the connections that it has opened. On the connections
+//! that it has accepted, it receives messages and sends only heartbeats. This module does not know the content of frames. It may
+//! lose frames, but never damages them or reorders them within a *class* (control or data).
 //! - A connection carries frames only after both brokers have authenticated (`handshake.rs`): right cluster, right broker, known
 //!   version.
 //! - A new accepted connection of a peer and class replaces the earlier one, so that frames of an earlier process never follow
 //!   those of a later one.
-//! - If two processes have the same broker id, the one at the address in `controller.quorum.voters` is the broker. The other one
-//!   is refused.
+//! - If two processes claim the same broker id, this broker accepts the one at the address in `controller.quorum.voters`. It
+//!   refuses the other one.
 //! - The broker's state machine receives `PeerUp` when both classes are connected, and `PeerDown` when one breaks. Then this
 //!   broker reconnects both.
 //! - At most [`PEER_OUTBOX_BYTES_MAX`](crate::limits::PEER_OUTBOX_BYTES_MAX) bytes wait for each connection. Beyond that, its

@@ -1,6 +1,6 @@
 //! [`VoterAddresses`]: the IP addresses of the cluster's brokers. Without `ottla.cluster.secret`, a broker accepts connections of
-//! other brokers only from these addresses. With a secret, handshakes from these addresses have a limit of their own, so a flood
-//! from elsewhere can't block them.
+//! other brokers only from these addresses. With a secret, it counts unfinished handshakes from these addresses separately, so a
+//! flood of connections from elsewhere can't lock brokers out.
 //!
 //! A connection from an unknown address makes the broker resolve the host names of all brokers again, because a restarted
 //! container may have a new address.

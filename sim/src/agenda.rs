@@ -1,9 +1,9 @@
 //! The operations that one simulated client still has to perform, and the source of all its random numbers.
 //!
 //! A simulated client performs its scheduled operations in order, each when its time has come and the previous one has ended.
-//! Each operation has its own seed (`dice`) for its random choices and record values. The simulated client library derives its
-//! random choices from the run's seed, the client, a [`Purpose`] and a counter for that purpose. So delaying or removing one
-//! operation does not change the random choices of another operation.
+//! Delaying or removing one operation must not change the random choices of another one. So each operation has its own seed
+//! (`dice`) for its choices and record values. The simulated client library makes random choices, too. It derives each from the
+//! run's seed, the client, the kind of choice ([`Purpose`]) and a counter for that kind.
 
 use crate::action::Action;
 use crate::check::history::Key;

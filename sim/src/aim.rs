@@ -1,9 +1,7 @@
-//! Measures the coverage of *aimed* faults, which hit a simulated broker exactly between two of its steps, such as an fsync and a
-//! vote. The kinds of these two steps ([`Step`]) form a *pair*, and this module counts the hits for each pair.
-//!
-//! The simulator tries each of three faults (crash, network cut, pause) between each pair of consecutive broker actions, such as
-//! fsync and vote. `aim/draw.rs` chooses these faults for a seed, and `cluster/aim.rs` injects them. This module counts how often
-//! each pair occurs, but only in the phase of a run in which faults are allowed.
+//! Measures the test coverage of *aimed* faults: crashes, network cuts and pauses that hit a simulated broker exactly between two
+//! consecutive actions. The kinds of these two actions ([`Step`]), such as an fsync and a vote, form a *pair*. This module counts
+//! how often each pair occurs while faults are allowed, and how often a fault hits it. `aim/draw.rs` chooses the faults for a
+//! seed, and `cluster/aim.rs` injects them.
 
 mod draw;
 

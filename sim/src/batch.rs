@@ -2,9 +2,9 @@
 //! wrong reading of the format in one of them shows up as a difference.
 //!
 //! Each record of a simulated client has a number as its value, and by default no key and no headers. In a compacted topic,
-//! records have one of a few keys, and some are tombstones, which carry their number in a header. The clients compress batches
-//! only for topics with `compression.type=uncompressed`, so the simulator always knows which bytes the broker stores. Source:
-//! Kafka protocol, record batch layout; RFC 3720 for CRC-32C.
+//! records have one of a few keys, and some are tombstones, which carry their number in a header. The simulator must be able to
+//! predict the stored bytes. So clients compress a batch only if the broker will decompress it again
+//! (`compression.type=uncompressed`). Source: Kafka protocol, record batch layout; RFC 3720 for CRC-32C.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_core::record::{BatchHeader, Codec, compress};

@@ -1,19 +1,21 @@
 //! [`Sleepers`]: puts the replicas of idle partitions to sleep, so that they cost no CPU time, and wakes them.
 //!
-//! Each broker sends one *pulse* to each other broker per heartbeat interval. While a partition sleeps, these pulses replace the
-//! heartbeats of its leader and the responses of its followers. A leader sleeps only if the brokers of all its followers send
-//! pulses, which earlier versions do not. `raft/group/sleep.rs` says when a replica may sleep.
+//! An idle partition *sleeps*: its leader and followers stop exchanging Raft heartbeats. Instead, each broker sends each other
+//! broker one message (a *pulse*) per heartbeat interval, to show that it is alive. A leader sleeps only if the brokers of all
+//! its followers send pulses; older Ottla releases send none. `raft/group/sleep.rs` says when a replica may sleep.
 //!
 //! A sleeping replica wakes, and wakes its leader or its followers, when:
 //! - it has any work, such as a record or a Raft message, or is removed;
 //! - the connection to the broker of its leader or of a follower breaks, or that broker's pulses stop;
 //! - it has slept for some minutes. So a lost message never leaves a partition without a leader for ever.
 //!
-//! A message about sleep begins with a u8. 0 is a pulse, 1 says that the leader sleeps, 2 wakes one replica, and 3 wakes all that
-//! depend on the sender. After 1 and 2 follows the log (u64); after 1 also the leader's term and last entry (u64 each). All numbers
-//! are little-endian.
+//! Brokers exchange four messages to let idle partitions sleep. The first byte gives the kind, and all numbers are little-endian:
+//! - 0: the sending broker is alive (a pulse).
+//! - 1: a leader goes to sleep. The log's id, the leader's term and the index of its last entry follow (u64 each).
+//! - 2: wake one replica. The log's id follows (u64).
+//! - 3: wake all replicas whose leader or follower is on the sending broker.
 //!
-//! Invariant: each replica is either in `awake` or has one entry in `alarms`.
+//! Invariant: each replica is either in the set `awake` and gets timer ticks, or sleeps and has one wake-up time in `alarms`.
 //!
 //! Source: `core/decisions/2026-12-26-idle-partitions-sleep.md`.
 

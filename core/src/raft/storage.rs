@@ -9,7 +9,7 @@
 //! request for them gets the answer "temporarily unavailable", and the field `wanted` records what to read. The library asks
 //! again when the read is complete. The leader reads a snapshot for a follower in the same way (`group/lending.rs`).
 //!
-//! Every Raft log begins with a dummy entry, which has index 1 and term 1.
+//! A new Raft log begins with a dummy entry (index 1, term 1), so that all replicas agree on the entry before the first real one.
 
 use crate::ids::{BrokerId, Index, Term};
 use crate::log::{Members, ReplicaLog};

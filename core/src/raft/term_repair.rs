@@ -2,9 +2,9 @@
 //! while the broker is stopped (`ottla log repair`).
 //!
 //! Earlier releases of Ottla stored any Raft term that another program sent them, even one too high for a 31-bit leader epoch. No
-//! leader ever wrote an entry in such a term, so the repair may lower the term and drop its vote. The new term must stay above
-//! all real elections since the log's last entry, or the broker could vote twice in one term. So the repair sets it
-//! [`TERMS_SKIPPED`] above that entry's term: enough for half a year of failed elections, one each second. See
+//! leader ever wrote an entry in such a term, so the repair may lower the term and drop the stored vote. The new term must exceed
+//! every term in which the broker really voted, or the broker could vote twice in one term. So the repair adds [`TERMS_SKIPPED`]
+//! to the term of the log's last entry. That margin covers one failed election per second for half a year. See
 //! `core/decisions/2026-12-17-impossible-terms-are-repaired-offline.md`.
 //!
 //! The code that repairs too high Raft terms does no I/O itself. Its caller performs the file reads that it asks for, and then

@@ -5,11 +5,12 @@
 //! replica's requests for parts of a snapshot wait in the same way. Each receiving broker has one queue of waiting messages, and
 //! the queues take turns.
 //!
-//! A throttled replica gets small pieces, because the producers on its broker wait while the disk writes one. The pieces grow only
-//! if the round trips are too slow for the rate.
+//! The leader sends a throttled replica only a few records per request. A large write would occupy the disk of the replica's
+//! broker, and delay the producers there. The leader sends larger requests only if slow round trips would otherwise keep it below
+//! the allowed rate.
 //!
-//! Invariant: the throttle holds back at most one message from each throttled replica. The queue for a receiving broker lists
-//! exactly those of its replicas that have such a message.
+//! Invariant: to slow a replica down, the leader's broker delays that replica's responses or snapshot requests, at most one at a
+//! time. A replica is in the throttle's queue for its broker exactly while one of its messages is delayed.
 
 use super::copy_message::{CopyMessage, SnapshotName};
 use crate::ids::{BrokerId, LogId};

@@ -26,8 +26,8 @@
 //! | 53..57 | base sequence | of the first record, -1 for none |
 //! | 57..61 | record count | records |
 //!
-//! A batch has at least 61 bytes, and 12 more than its length field says. The CRC does not cover base offset and epoch, so a
-//! leader can write them without computing it again.
+//! A batch has at least 61 bytes, and its size is the value of its length field plus 12. The CRC covers neither the base offset
+//! nor the leader epoch, so a leader can set both without computing a new CRC.
 //!
 //! Source: Kafka protocol guide, "Record Batch"; KIP-98 (producer fields), KIP-101 (epoch). The module `check` decides which
 //! values are valid.

@@ -7,8 +7,8 @@
 //! | lz4 | frame format | any bytes after the frame |
 //! | zstd | RFC 8878 | several frames |
 //!
-//! Decompression stops at most one read of the decoder after the output exceeds the caller's limit, `bytes_max`. It does not
-//! allocate memory for a size that the compressed data merely claims, with two exceptions:
+//! Decompression fails as soon as a read from the decoder takes the output above the caller's limit, `bytes_max`. Compressed data
+//! may claim a huge uncompressed size. This module allocates memory for a claimed size in only two cases:
 //! - a snappy block, if snappy's best compression ratio makes the claimed size possible;
 //! - the window of a zstd frame, up to 2^27 bytes.
 //!

@@ -4,8 +4,9 @@
 //! rewritten batch keeps its codec, producer fields, base offset and last offset delta. So it may have fewer records than its
 //! range of offsets suggests.
 //!
-//! A batch with tombstones gets a *delete horizon*, the time after which they may go: attribute bit 6, and the time in the field
-//! of the base timestamp. The timestamp deltas of the records then count from there.
+//! Compaction gives a batch with tombstones a *delete horizon*: the time after which it may remove them. It sets attribute bit 6,
+//! and stores that time in the batch's base timestamp field. The records' timestamp deltas are then relative to the delete
+//! horizon.
 //!
 //! The caller decides which records to remove from a batch. Source: Kafka `MemoryRecords.filterTo`, `MemoryRecordsBuilder`;
 //! KAFKA-8522 for the time after which compaction may remove tombstones (the delete horizon).

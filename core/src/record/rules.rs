@@ -3,7 +3,8 @@
 //! [`CheckedBatch::apply_topic_rules`] refuses a batch or corrects it:
 //! - On a CreateTime topic, it replaces a wrong max timestamp by the true one. On a LogAppendTime topic, it writes the time of
 //!   the append.
-//! - It recompresses the body if the topic sets `compression.type` and the connection has not done that yet (`recoding`).
+//! - It recompresses the body if the topic's `compression.type` requires another codec. Usually the network layer has already
+//!   done that (`recoding`).
 //!
 //! The leader computes the CRC of a batch again only if it changes the batch's timestamp fields or its compression.
 //!

@@ -1,7 +1,8 @@
 //! Zigzag varints as records use them: 1 to 5 bytes for 32 bits, 1 to 10 for 64.
 //!
-//! A varint has seven bits in each byte, least significant first. The high bit says that another byte follows. The reader drops
-//! bits beyond the width, as Kafka's reader does. Source: Kafka protocol guide, "Protocol Primitive Types" (VARINT, VARLONG).
+//! A varint has seven bits in each byte, least significant first. The high bit says that another byte follows. If the last byte
+//! has bits that don't fit into the 32-bit or 64-bit result, the reader ignores them, as Kafka does. Source: Kafka protocol
+//! guide, "Protocol Primitive Types" (VARINT, VARLONG).
 
 /// Takes a 32-bit varint from the front. `None` if it is cut short or longer than five bytes.
 #[inline]

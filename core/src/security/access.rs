@@ -1,7 +1,7 @@
 //! [`Access`]: the ACLs, SCRAM users, delegation tokens and quotas of a cluster. [`AccessEdit`] is one change of them.
 //!
-//! The ACLs, SCRAM users, delegation tokens and quotas depend only on the applied edits and their order. Each of the four has its
-//! own size limit. So users who create many tokens can't keep an operator from adding an ACL.
+//! The ACLs, SCRAM users, delegation tokens and quotas each have a size limit of their own. So users who create many tokens can't
+//! keep an operator from adding an ACL. Brokers that apply the same changes in the same order end up with the same `Access`.
 //!
 //! Invariant: `Access` counts the bytes of its ACLs, users, tokens and quotas separately, to enforce a size limit on each. Each
 //! count equals the total size ([`AccessEdit::bytes`]) of the edits that would create these entries from nothing

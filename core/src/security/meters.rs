@@ -1,8 +1,8 @@
 //! [`Meters`]: measure how much of their quotas clients have used, and how long they must wait.
 //!
-//! A meter measures the use of one quota, and stores only one time: when the quota's rate will have paid off all use so far. As
-//! in Kafka, a client that was idle may use the quota of a whole time window at once. After that, the client waits until its
-//! average rate is back at the quota.
+//! A *meter* measures the use of one quota, and stores only a point in time. Each use moves that time forward: 3 MB at a quota of
+//! 1 MB/s move it by three seconds. As in Kafka, a client that was idle may use the quota of a whole time window at once. After
+//! that, the client waits until its average rate is back at the quota.
 //!
 //! The broker tracks quota use separately for each user or client id, with at most [`QUOTA_METERS_MAX`] counters (*meters*) to
 //! bound its memory. All further clients share one meter for each kind of quota.

@@ -1,4 +1,5 @@
-//! Asks one broker for the id of a topic. No client library lets its caller choose the broker of a Metadata request.
+//! Asks a given broker for the id of a topic, to learn whether that broker knows a recreated topic yet. This file builds the
+//! Metadata request itself, because no client library lets its caller choose the broker.
 //!
 //! Source: the Kafka protocol guide, Metadata version 12.
 

@@ -1,7 +1,7 @@
 //! The settings of the real Kafka clients, as commands for the worker process that calls the client library.
 //!
-//! The test configures producers so that they never give up a record by themselves. A producer that does so would bump its epoch
-//! and write duplicates. Instead, the test stops waiting and restarts the client, which the checker then treats as another
+//! The test configures producers to retry a record without a time limit. A producer whose delivery timed out would bump its epoch
+//! and write duplicates. If a send takes too long, the test restarts the client instead, and the checker treats it as a new
 //! client.
 
 use super::library::Library;

@@ -2,8 +2,8 @@
 //! reads, writes, checks or minimizes plans reaches all values through this type. A new kind of fault or operation therefore
 //! needs no change in that code.
 //!
-//! In memory, a value names a broker by its position in the cluster, counted from 0. In text, it names the broker's id: the
-//! position plus the id of the first broker.
+//! The text of a test plan names a broker by its id. The parsed plan names it by its position in the cluster, counted from 0. The
+//! id is that position plus the id of the first broker.
 
 use crate::fault::End;
 use crate::step::Steps;

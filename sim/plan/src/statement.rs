@@ -1,7 +1,9 @@
 //! A macro that defines the kinds of lines in a plan (the text file that describes a test run). From one table it generates an
-//! enum, with each kind's text, its sentence for people, and access to its values.
+//! enum with a variant for each kind. It also generates each kind's keyword, its readable description, and access to its
+//! arguments.
 //!
-//! A new kind of fault or client operation needs one more row in the macro's table, for example:
+//! To add a kind of fault or client operation to the test plans, add a row to the table that this macro reads. This row defines
+//! the fault `pause`:
 //!
 //! ```text
 //! Pause "pause" "pause of broker {broker} for {for}" {

@@ -1,9 +1,9 @@
 //! Names the kinds of *steps* of a broker, such as a disk write or a vote. A test can then inject a fault exactly between two
 //! steps.
 //!
-//! A *step* is an action of a broker, such as a disk write or a vote. The start of its process and the end of an fsync are steps,
-//! too. A test can inject a fault after any step, and before any step except those two. Only the simulator can stop a broker
-//! exactly between two steps; tests with real brokers can't.
+//! A *step* is an action of a broker, such as a disk write or a vote. A test can inject a fault directly before or after a step.
+//! Two steps allow a fault only after them: the start of the broker's process, and the end of an fsync. Only the simulator can
+//! stop a broker exactly between two steps; tests with real brokers can't.
 
 use std::fmt;
 

@@ -1,13 +1,10 @@
-//! Chooses a seed's *aimed* faults, which hit a broker exactly between two of its steps, such as an fsync and a vote. Together,
-//! 1,000 seeds should hit every pair of steps with a pause, a network cut and a crash.
+//! Chooses the *aimed* faults of a simulator run from its seed. An aimed fault hits a broker exactly between two consecutive
+//! actions (a *pair*), such as an fsync and a vote. Together, 1,000 seeds should hit every pair with a pause, a network cut and a
+//! crash. So every seed schedules faults for all rare pairs, and only some seeds do so for a frequent pair.
 //!
-//! The simulator can schedule a fault between two consecutive actions of a broker (a *pair*), such as an fsync and a vote. A run
-//! seldom reaches a rare pair, so every seed schedules faults for all rare pairs. The more frequent a pair is, the fewer seeds
-//! schedule a fault for it. The seed alone decides which of the frequent pairs get a fault in its run.
-//!
-//! The simulator injects some faults exactly between two actions of a broker, such as an fsync and a vote. `pairs.txt` says how
-//! often each pair of actions occurs, so that more seeds try the rare pairs. Saved tests do not depend on that file. When the
-//! brokers or the clients change a lot, replace it with the first table that `cargo sim run --seeds 3000 --aim` prints.
+//! The file `pairs.txt` says how often each pair of consecutive broker actions occurs, so that the simulator can aim more faults
+//! at rare pairs. When the brokers or the clients change a lot, replace the file with the first table that
+//! `cargo sim run --seeds 3000 --aim` prints. Saved tests do not depend on the file.
 
 use super::{BLOWS, STEPS};
 use crate::dice::{Stream, draw};

@@ -1,9 +1,9 @@
 //! Creates a replica on this broker: records it in the local file of Raft state (the *meta log*), creates its folder, and
 //! initializes Raft.
 //!
-//! The Raft group of a new partition begins in the term [`Term::BIRTH`], in which no replica has voted. The first election raises
-//! the term by one. The group of a recreated topic may begin in a higher term, because clients still remember the leader epochs
-//! of the deleted topic.
+//! The Raft group of a new partition begins in term 1 ([`Term::BIRTH`]), and holds its first election in the next term. If a
+//! topic is deleted and created again, its groups may begin in a higher term. Leader epochs derive from terms, and clients that
+//! remember the deleted topic's epochs would reject lower ones.
 
 use super::Replicas;
 use crate::disk::DiskAction;

@@ -1,8 +1,8 @@
 //! Replicas whose data folder has failed. To the other brokers, such a replica is like one on a broker that is down.
 //!
 //! When a data folder fails, its replicas go offline. The broker keeps their replica sets, Raft terms and votes in its first data
-//! folder, so they continue if the failed folder works at the next start. If the operator declares the folder lost, each replica
-//! starts empty, as after a lost disk (`raft/recalls.rs`):
+//! folder. So the replicas can resume if the failed folder works again at the next start. If the operator declares the folder
+//! lost, each replica starts empty, as after a lost disk (`raft/recalls.rs`). That takes three steps:
 //! 1. The broker reports the loss to the controller, until the replica set has a newer epoch. The newer epoch invalidates the
 //!    requests that the replica sent before the loss.
 //! 2. The broker records that the replica's log is empty.

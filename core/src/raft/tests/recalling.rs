@@ -1,4 +1,5 @@
-//! Tests that a broker that lost its disk comes back without breaking a vote or an acknowledgement that it had given.
+//! Tests that a broker rejoins safely after it has lost its disk. It must not vote twice in one term, or help to elect a leader
+//! that lacks committed entries.
 
 use super::cluster::{Cluster, GROUP};
 use super::stories::write;

@@ -1,5 +1,5 @@
-//! Tests that followers replace a leader whose connections broke, without waiting for an election timeout. Here network and disks
-//! take no time, so the tests count only the time that replicas wait.
+//! Tests that followers elect a new leader when their connections to the old one break, without waiting for an election timeout.
+//! The simulated network and disks have no latency, so the measured failover time consists only of the replicas' timers.
 
 use super::cluster::Cluster;
 use crate::ids::{BrokerId, Term};

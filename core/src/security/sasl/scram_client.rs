@@ -4,7 +4,8 @@
 //! the client hashing (CVE-2026-10143). With too few, it could guess the password more easily. The client also requires the
 //! broker to prove that it knows the user's credential.
 //!
-//! Source: RFC 5802, RFC 7677. As Kafka's clients, it does not normalize names and passwords.
+//! Source: RFC 5802, RFC 7677. Like Kafka's clients, this SCRAM client applies no Unicode normalization (SASLprep) to user names
+//! and passwords.
 
 use super::scram_text::{escape, from_base64, is_nonce, to_base64, xor};
 use crate::security::{ScramCredential, ScramMechanism};

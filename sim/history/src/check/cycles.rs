@@ -1,10 +1,10 @@
 //! Looks for client operations that depend on each other in a cycle: by their writes (`G0`), or by writes and reads (`G1c`).
 //! Variants of both anomalies also use the order of one client's operations, or the order in real time.
 //!
-//! The checker looks for dependency cycles between client operations in stages: first without the order of each client and of
-//! real time, then with them. The first stage that finds a cycle gives the anomaly its name. Connected cycles (a strongly
-//! connected component) count as one case. Source: Adya, "Weak Consistency" (1999), for the names; Kingsbury and Alvaro, "Elle"
-//! (2020), for the method.
+//! The checker looks for dependency cycles between client operations in three stages. First it follows only dependencies through
+//! writes and reads. Then it adds the order of each client's operations, and last their order in real time. It names a cycle
+//! after the first stage that finds it, such as `G0` for the first. Cycles that share an operation count as one anomaly. Source:
+//! Adya, "Weak Consistency" (1999), for the names; Kingsbury and Alvaro, "Elle" (2020), for the method.
 
 use super::facts::Facts;
 use super::graph::{Edge, Graph, Kinds};

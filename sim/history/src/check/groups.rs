@@ -1,8 +1,10 @@
 //! Checks consumer groups: they skip no record, OffsetFetch returns the last committed offset, and their transactions consume
 //! each record once. Jepsen's own checker has none of these checks. They apply only to recorded operations that name a `:group`.
 //!
-//! An offset commit may lower a group's offset: a member that starts late commits the position that it has reached. So the
-//! checker accepts a fetched offset if some commit wrote it, and no other commit surely came between that commit and the fetch.
+//! The checker does not require a group's committed offset to grow, because a member that is behind may commit a lower one. It
+//! requires only that OffsetFetch returns the offset of a commit that may be the latest. A commit is surely not the latest if
+//! another one began after it ended, and succeeded before the OffsetFetch began.
+//! The exception is a commit that was retried or has an unknown outcome, because it may take effect late.
 
 use super::facts::{Call, Facts};
 use super::records::is_missing;
