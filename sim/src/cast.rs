@@ -1,9 +1,9 @@
 //! Collects the simulated clients and their operations from a plan (the description of a test run). Derives from them which
 //! topics may change, and which settings the brokers need.
 //!
-//! The simulator rejects a plan (the description of a test run) if it could not tell right from wrong results for one of the
-//! clients. Removing a client operation never makes a valid plan invalid, so `sim shrink` may remove any of them to minimize a
-//! failing test.
+//! The simulator rejects a plan (the description of a test run) if it could not check the results of one of its clients. An
+//! example is a request that names a topic which the plan deletes and creates again. Removing a client operation never makes a
+//! valid plan invalid, so `sim shrink` may remove any of them to minimize a failing test.
 
 use crate::agenda::Agenda;
 use crate::workload::TopicPlan;

@@ -1,6 +1,7 @@
 //! The two clocks of a broker: a monotonic clock that drifts and restarts with the process, and a wall clock that may be wrong.
 //!
-//! The clocks get the simulated time as an argument. Invariant: the monotonic clock never goes back while the process runs.
+//! A simulated broker's clocks compute their readings from the simulation's time, which the caller passes in. Invariant: the
+//! monotonic clock never goes back while the broker's process runs.
 
 use crate::dice::{Stream, draw};
 use ottla_core::time::{Instant, Now, WallTime};

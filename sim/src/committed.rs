@@ -1,4 +1,4 @@
-//! A consumer that reads only committed records.
+//! Simulates a consumer with `isolation.level=read_committed`, which must get no records of open or aborted transactions.
 //!
 //! Each simulation ends with one additional `read_committed` consumer. After the other final checks, it reads every topic with
 //! transactions from its start to its end. No transaction may be open then, because the coordinator aborts those that no producer

@@ -3,8 +3,8 @@
 //!
 //! The simulated delay or loss of a link's n-th message, or of a disk's n-th operation, depends only on the seed, the link or
 //! disk, and n. It never depends on a time, or on the position of a line in the plan (the description of the test). So removing
-//! one fault leaves the rest of the run nearly unchanged. Append new streams of random numbers at the end, and never renumber
-//! them: that would change every saved test in `sim/plans`.
+//! one fault leaves the rest of the run nearly unchanged. Each purpose has its own numbered stream of random numbers. Give a new
+//! stream the next free number: renumbering the streams would change every saved test in `sim/plans`.
 
 use ottla_core::random::keyed;
 

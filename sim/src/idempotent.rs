@@ -3,8 +3,9 @@
 //!
 //! The simulated idempotent producer writes with acks=all, and has a producer id for each partition. Some producers start near
 //! the greatest sequence number, so that the numbers wrap. After the test operation `new-epoch`, the producer sends a batch of
-//! the old epoch, like a zombie; brokers must refuse it. `resend` repeats acknowledged batches, and `skip-sequence` leaves a gap,
-//! which brokers must refuse, too. The producer does no I/O, like [`crate::client::Client`].
+//! the old epoch, like a zombie; brokers must refuse it. The operation `resend` repeats acknowledged batches. `skip-sequence`
+//! leaves a gap in the sequence numbers, which brokers must refuse, too. Like [`crate::client::Client`], the producer leaves all
+//! I/O to the simulator.
 //!
 //! Source: KIP-98 and KIP-360 for the rules; the Java client's `TransactionManager` for the behaviour.
 

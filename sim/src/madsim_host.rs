@@ -4,14 +4,14 @@
 //! A run on madsim (a deterministic async runtime) has the same plan, workload and disk as a usual simulation. It differs in
 //! these ways:
 //! - Messages travel in TCP streams that break and reconnect. madsim interleaves the tasks, and timers count milliseconds.
-//! - The broker runs inside its real main loop, so the checks see disks and replies, but no Raft terms.
+//! - The broker runs inside its real main loop, so the simulator sees its disk and its replies, but not its Raft state.
 //! - The simulator checks only that replicas have equal entries (I2), truncations spare committed entries (I3), offsets have no
 //!   gaps (I8), leader epochs never go back (I9), and records are durable when an acks=all reply arrives (I7).
-//! - `admin` clients do nothing, because these checks can't follow a change of the Raft voters. Clients of the test coordinator
-//!   (the *tally*) do nothing either, because it has no port.
+//! - The simulator skips the operations of `admin` clients, because these checks can't follow a change of the Raft voters.
+//! - It also skips the clients of the *tally*, a coordinator that exists only for tests and can't be reached over the network.
 //!
-//! Each run on madsim gets a new thread. The standard library seeds its hash maps per thread, so on a reused thread their order
-//! would depend on earlier runs. Source: madsim 0.2.34.
+//! Each simulation on madsim (a deterministic async runtime) gets a new thread. The standard library seeds its hash maps per
+//! thread, so on a reused thread the iteration order of the maps would depend on earlier runs. Source: madsim 0.2.34.
 
 mod broker;
 mod client;

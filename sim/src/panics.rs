@@ -1,7 +1,8 @@
 //! Catches a panic of a simulated broker and returns it as an error. The simulator can then report the failed assertion and go on
 //! with other runs.
 //!
-//! The panic hook is set once. It is silent only for a thread inside [`catch`]; other panics print as usual.
+//! The simulator installs one panic hook for the whole process. The hook prints nothing for a panic inside [`catch`], which
+//! returns the panic's message as an error instead. Other panics print as usual.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};

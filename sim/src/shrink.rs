@@ -7,9 +7,9 @@
 //! removes random lines, often with another random seed (`shrink/gamble.rs`). That favours tests that fail with many seeds, so
 //! the failure gets more robust.
 //!
-//! The search for a smaller failing test ends, because every edit makes the test simpler. Without a time limit, the result does
-//! not depend on the number of threads. The search never tries faults that brokers need not survive. If the brokers have a
-//! deliberate bug, it keeps only tests that pass without that bug.
+//! The search for a smaller failing test always terminates, because every edit makes the test simpler. Without a time limit, the
+//! result does not depend on the number of threads. The search never tries faults that brokers need not survive. If the failure
+//! comes from a bug that was put into the brokers on purpose, the smaller test must also pass without that bug.
 //!
 //! Source: delta debugging (Zeller and Hildebrandt), and DEMi (Scott et al.), which also searches schedules for each smaller input.
 

@@ -1,10 +1,11 @@
-//! Simulates clients of the *tally*, a small coordinator that only keeps counters and exists to test `core/src/coordinator`. The
-//! counters must stay exact through crashes, coordinator moves and log truncations.
+//! Simulates clients of the *tally*, a small coordinator that only keeps counters. The tally exists to test the code that all
+//! coordinators share (`core/src/coordinator`). Its counters must stay exact through crashes, coordinator moves and log
+//! truncations.
 //!
 //! While faults occur, simulated clients add to a counter of a test coordinator (the *tally*), read the counter, or wait until it
-//! reaches a value. They call the broker directly, without the network. No two additions may return the same count, and no
-//! request may return a lower count than a request that ended before it began. Only a former leader may answer a read or a wait
-//! with an older count. After the faults end, a last read must find every acknowledged addition.
+//! reaches a value. They call the broker directly, without the network. No two additions may return the same count. Once a
+//! request has returned a count, no later request may return a lower one, except a read or a wait that a former leader answers.
+//! After the faults end, a last read must find every acknowledged addition.
 
 use crate::agenda::{Agenda, Purpose};
 use crate::check::breach::{Breach, breach};

@@ -1,5 +1,6 @@
-//! Tests the guarantees for operators when replicas die or move. The random simulations check only safety. These tests also check
-//! how long things take, and what brokers answer.
+//! Tests that a cluster behaves as documented for operators when replicas die or move. The simulator's random runs check general
+//! guarantees, such as no lost records. These scripted tests also check how long a failover or a move takes, and which responses
+//! the brokers give.
 //!
 //! These tests kill and move the replicas of one topic. Broker 0 is the only controller and has no replica of that topic, so the
 //! controller stays available.

@@ -1,5 +1,6 @@
-//! Runs thousands of simulated failures. Every seed must end with no acknowledged record lost, all replicas equal, and progress.
-//! `SIM_SEEDS` and `SIM_BASE` choose other seeds.
+//! Runs thousands of simulations with faults, one for each random seed. Each must end with all acknowledged records present, all
+//! replicas equal, and a cluster that still makes progress. The environment variables `SIM_SEEDS` and `SIM_BASE` choose other
+//! seeds.
 
 use ottla_sim::Options;
 use ottla_sim::campaign::{self, Campaign};

@@ -6,10 +6,10 @@
 //!   with sixteen in each pass of the main loop;
 //! - a Fetch at the end of the log.
 //!
-//! The benchmark counts only the calls into the measured broker, not those into its followers or into the code that builds the
-//! requests. The column `payload copies` is the allocated bytes divided by the batch's size, rounded down, so 0 means that the
-//! broker copied no batch. `tests/tests/zero_copy.rs` proves that by comparing addresses. `--budget` fails if a batch takes more
-//! than 5 microseconds at replication factor 1, which may happen on a slow machine.
+//! The benchmark measures the work of one broker only, without its followers and without the code that builds the requests. The
+//! column `payload copies` is the allocated bytes divided by the batch's size, rounded down, so 0 means that the broker copied no
+//! batch. `tests/tests/zero_copy.rs` proves the absence of copies by comparing addresses. With `--budget`, the benchmark fails if
+//! a batch takes more than 5 microseconds at replication factor 1, which may happen on a slow machine.
 
 use bytes::{Bytes, BytesMut};
 use ottla_core::api;

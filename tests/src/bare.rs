@@ -1,9 +1,9 @@
 //! Runs brokers without network layer, disk or clock. The benchmark of the broker's state machine uses them, and so does the test
 //! that it copies no records.
 //!
-//! The brokers of this file run under ideal conditions: every append is durable at once, and every message between brokers
-//! arrives at once and in one piece. [`Bare::tap`] shows the outputs of a broker; [`Bare::meters`] measures the calls into one
-//! broker.
+//! The benchmark and the zero-copy test run brokers under ideal conditions. Every append is durable at once, and every message
+//! between brokers arrives at once and in one piece. [`Bare::tap`] shows the outputs of a broker; [`Bare::meters`] measures the
+//! cost of the calls into one broker.
 //!
 //! The fake disks do not keep the contents of files, so a disk read panics. Neither the benchmark nor the zero-copy test reads
 //! from disk.

@@ -1,4 +1,5 @@
-//! Applies the rules of the project to the project. `tests/src/tidy` has the rules, and for each one the proof that it can fail.
+//! Checks that the repository follows the project's rules for code and documents, such as the maximum length of a file.
+//! `tests/src/tidy` implements each rule, with a test that shows that the rule detects a violation.
 
 use ottla_core::config::{BROKER_SETTINGS, TOPIC_SETTINGS};
 use ottla_tests::tidy::settings::{Documented, NAMED_ONLY, untrue};

@@ -6,7 +6,8 @@
 //! Simulated transactional producers never use a key twice. So in their partitions, compaction may remove only the records of
 //! aborted transactions. The module `atomicity` checks that all committed records remain.
 //!
-//! Source: Kafka's documentation of log compaction; KAFKA-4529 for tombstones that go too early.
+//! Source of the rules for compacted partitions: Kafka's documentation of log compaction, and KAFKA-4529, a bug in which
+//! compaction removed tombstones too early.
 
 use super::history::Key;
 use crate::batch::key_of;

@@ -1,11 +1,12 @@
 //! Checks that a leader counts an entry as replicated to a voter only if that voter acknowledged it in the leader's current term.
 //!
 //! A follower's acknowledgement may arrive late, from an earlier term of the same leader, and name entries that were truncated
-//! since. The leader must not count these entries as replicated. Whenever a leader's commit index moves, the simulator checks the
-//! leader's count for each voter. So it finds a wrong count even before that causes a wrong commit. Another check (I6) ensures
-//! that each acknowledgement was true when it was sent.
+//! since. The leader must not count these entries as replicated. Whenever a leader's commit index moves, the simulator compares
+//! the entries that the leader counts for each voter with that voter's acknowledgements. So it finds the mistake even before a
+//! wrong commit. The module `promises` checks that each acknowledgement was true when it was sent.
 //!
-//! Source: Raft paper figure 2 (`matchIndex`: reinitialised after election).
+//! Source: figure 2 of the Raft paper. After each election, the leader resets `matchIndex`, its record of how far each follower
+//! has replicated the log.
 
 use super::breach::{Breach, breach};
 use super::watch::Watch;

@@ -2,10 +2,10 @@
 //! in one term.
 //!
 //! The simulator reports a wrong election under the number of the violated invariant:
-//! - I6: a replica with followers becomes the leader only when its Raft term is on its disk.
+//! - I6: in a log with several replicas, a candidate becomes the leader only after it has fsynced its Raft term.
 //! - I22: clients see only leader epochs that had a leader. If they saw the epoch of a candidate that then crashes, they would
-//!   ignore the old leader. A recreated topic begins above the epochs of the deleted one, because some clients know a topic only
-//!   by its name.
+//!   ignore the old leader. A recreated topic starts with a higher leader epoch than the deleted one had, because some clients
+//!   know a topic only by its name.
 //! - I23: a candidate whose replica set changes restarts its election, so votes from before the change do not count.
 
 use super::breach::{Breach, breach};

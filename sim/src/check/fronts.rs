@@ -1,4 +1,4 @@
-//! Checks the records that a broker removes by itself, by retention or by compaction.
+//! Checks that retention and compaction remove only records that a broker may remove.
 //!
 //! The simulator reports a wrong removal of records under the number of the violated invariant:
 //! - I8: retention and compaction stop before the first record of a transaction that is still open.

@@ -1,5 +1,5 @@
-//! Checks I12: the generations of a classic group only grow, and a partition has one owner in each of them, also during a
-//! cooperative rebalance.
+//! Checks that the generation of a classic consumer group only grows, and that no partition has two owners in one generation.
+//! This is the simulator's invariant I12, and it also holds during a cooperative rebalance.
 //!
 //! The group coordinator writes each generation to `__consumer_offsets`, with its members and their assignments. At the end of a
 //! run, the simulator compares these committed records with each member's own view: the partitions that it kept while it

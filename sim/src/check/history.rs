@@ -15,7 +15,8 @@
 //! The simulator checks each answer to a client at once, so a run stops at the first wrong answer. At the end of a run, the
 //! module `witness` gives the same events to the checker that also judges real clients.
 //!
-//! Source: jepsen.tests.kafka for the anomalies and when they are allowed.
+//! Source: Jepsen's Kafka workload (`jepsen.tests.kafka`) defines the anomalies that clients may observe, such as lost writes,
+//! and when each is allowed.
 
 use super::breach::{Breach, breach};
 use super::compacted::Compacted;

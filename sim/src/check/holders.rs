@@ -1,5 +1,5 @@
-//! Checks I12 for the consumer protocol (KIP-848): only one member owns a partition at a time. The partition moves only after
-//! that member has given it up. Member epochs only grow.
+//! Checks that only one member of a group owns a partition at a time, under the consumer protocol (KIP-848). The partition moves
+//! only after that member has given it up, and member epochs only grow. This is the simulator's invariant I12.
 //!
 //! The group coordinator writes to `__consumer_offsets` which partitions each member has, and which it still has to give up. At
 //! the end of a run, the simulator compares these committed records with the partitions that each member consumed and was

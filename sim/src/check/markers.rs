@@ -1,5 +1,5 @@
-//! Checks I11: in a committed log, each transaction has one marker. No marker follows another one of the same producer and epoch
-//! without records between them.
+//! Checks that each transaction has one commit or abort marker in a committed log (the simulator's invariant I11). Between two
+//! markers of the same producer and epoch, the log must have records of that producer.
 //!
 //! The check of transaction markers reads the batches in the log, not the state of brokers. Source: KIP-98.
 

@@ -3,8 +3,8 @@
 //!
 //! The simulator checks two numbered invariants of the Raft state that a broker saves on disk:
 //! - I4: a saved commit index covers only committed entries.
-//! - I6: a restarting broker repeats each truncation that it has not saved as complete. So until then, the broker must not count
-//!   entries after the truncation point as durable.
+//! - I6: entries after a truncation point do not count as durable until the broker has saved that the truncation is complete.
+//!   Before that, a restart would repeat the truncation and remove these entries.
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, same, slot};

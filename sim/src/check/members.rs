@@ -1,8 +1,8 @@
 //! Checks that the controller changes the replicas of a log in safe steps (invariant I23). The simulator compares each decision
 //! of the controller with the brokers' disks, by these rules:
-//! - Only one broker gains or loses its Raft vote at a time, until that change is complete (*settled*).
+//! - Only one broker gains or loses its Raft vote at a time, and the next change waits until this one is complete (*settled*).
 //! - A new replica (*learner*) becomes a voter only after it has acknowledged an entry of its leader's own term.
-//! - When a change is complete, a majority of the new voters has on disk the change and all entries committed before it. The
+//! - When a change is complete, a majority of the new voters has fsynced the change and all entries committed before it. The
 //!   controller stores a Raft term with the new replica set; that term must be at least the term of these entries.
 //! - When dead replicas lose their vote, a majority of the remaining voters must still be at least `min.insync.replicas` brokers,
 //!   as far as the replication factor allows.

@@ -1,5 +1,5 @@
-//! The checks of a run. Some look inside: at disks and outputs of brokers. Some look from outside: at the answers that clients
-//! got.
+//! The checks with which the simulator detects bugs in brokers. Some inspect the disks and outputs of the brokers. Others inspect
+//! only the responses that clients got.
 //!
 //! The checks that look inside a broker read its disk and its outputs wherever those show the fact. They do not trust what the
 //! broker says about itself.

@@ -1,5 +1,6 @@
-//! Checks I10: in a committed log, the sequence numbers of each producer have no gaps within an epoch. Producer epochs never go
-//! back, and each epoch starts at 0, except the first one in the log.
+//! Checks that in a committed log, each producer's sequence numbers have no gaps within a producer epoch (the simulator's
+//! invariant I10). Producer epochs never go back. Each epoch starts with sequence number 0, except the producer's first epoch in
+//! the log.
 //!
 //! The check of sequence numbers reads the batch headers in the log, not the state of brokers. It shares no code with the broker
 //! on purpose, so that one mistake can't hide in both. Source: KIP-98.

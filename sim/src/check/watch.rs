@@ -1,4 +1,4 @@
-//! Follows the disks of all brokers and the state that they report, and checks that they agree.
+//! Checks that the logs on all simulated disks agree with each other, and with the Raft state that the brokers report.
 //!
 //! The simulator checks these numbered invariants, and names the number in a failure:
 //! - I1: a log has at most one leader in each Raft term.

@@ -1,4 +1,5 @@
-//! Shows that each check in `watch.rs` can fail.
+//! Tests that the simulator notices violations of the log invariants that `watch.rs` checks: each of those checks must be able to
+//! fail.
 
 use super::super::log_mirror::tests::{batch, segment};
 use super::*;

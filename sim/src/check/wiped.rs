@@ -5,12 +5,12 @@
 //! - I19: a broker votes once in a Raft term, even if it loses its disk in between. After the loss, it votes only when it has
 //!   learned from the other voters in which terms it may have voted.
 //! - I22: a partition with one replica loses its records with the disk, but its leader epochs never go back.
-//! - I24: for each replica in a lost folder, the broker first reports the loss to the controller. Then it records that the
-//!   replica is empty, and only then creates a new folder for it.
+//! - I24: for each replica in a lost data folder, the broker first reports the loss to the controller. Then it records that the
+//!   replica is empty, and only then creates the replica's directory again.
 //!
-//! A committed entry may be on only a minority of the disks after a broker that acknowledged it loses its disk. So when the
-//! simulator checks that a majority has an entry, it counts the lost disk until that broker has caught up. The simulator still
-//! requires that every later leader has the entry (invariant I3), and that consumers read it at the end.
+//! When a broker loses its disk, a committed entry may be left on only a minority of the replicas. That is no bug. So until that
+//! broker has caught up, the simulator counts the entries of the lost disk towards the majority. The simulator still requires
+//! that every later leader has the entry (invariant I3), and that consumers read it at the end.
 
 use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;

@@ -1,4 +1,4 @@
-//! Asks git for the checked-out commit when the simulator reports a failure.
+//! Finds the git commit that is checked out, so that the simulator's failure report can name the version of the code that failed.
 
 use std::process::Command;
 

@@ -5,7 +5,8 @@
 //! - 3: the cluster made no progress.
 //! - 4: two runs of the same seed differ.
 //!
-//! Each command has a file with its help and its options, and a row in [`COMMANDS`].
+//! Each `sim` command has its own file in this folder, with its help text and its options. The table [`COMMANDS`] lists all
+//! commands.
 
 mod commit;
 mod corpus;

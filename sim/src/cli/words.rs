@@ -1,4 +1,5 @@
-//! Parses the arguments of a command. Each call consumes one option. An argument that is left at the end is an error.
+//! Parses the arguments of a `sim` command. The command takes the options that it knows from the list, one by one. Any argument
+//! that remains is an error.
 
 /// The arguments that no call has taken yet.
 pub struct Words {

@@ -1,5 +1,5 @@
-//! Checks I14 for group coordinators: a coordinator's state in memory must match its partition of `__consumer_offsets`. The
-//! simulator compares the two at regular intervals, and at the end of a run.
+//! Checks that a group coordinator's state in memory matches its partition of `__consumer_offsets` (the simulator's invariant
+//! I14). The simulator compares the two at regular intervals, and at the end of a run.
 
 use super::Cluster;
 use crate::check::group_log::GroupLog;

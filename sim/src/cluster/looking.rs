@@ -1,5 +1,5 @@
 //! Passes the events of a simulated cluster to the [`Recorder`], which lists them for a person who inspects the run. In a run
-//! without a recorder, each call costs only one test of a pointer.
+//! without a recorder, these calls return at once.
 
 use super::event::Event;
 use super::{Cluster, Happening};

@@ -1,4 +1,5 @@
-//! Checks I14: a broker's state in memory equals the state that a restart would rebuild from its disk.
+//! Checks that a broker's state in memory equals the state that a restart would rebuild from its disk (the simulator's invariant
+//! I14).
 //!
 //! At regular intervals, the simulator starts a second broker from the files of a running one, as `kill -9` would leave them. It
 //! compares the states of the two brokers and drops the second one. The second broker's outputs are discarded, so the comparison

@@ -1,9 +1,9 @@
 //! Simulates a disk that returns other bytes than were written: bit rot, unreadable places, misdirected writes, and syncs that
 //! only claimed to succeed.
 //!
-//! The simulated disk keeps damage as a layer on top of the file's original bytes. A repaired disk returns the original bytes
-//! again, and the checks always compare those. The caller must damage only one broker in a run, and only bytes that this broker
-//! has recorded as durable.
+//! The simulated disk keeps damage as a layer on top of the file's original bytes. After a repair, the disk returns the original
+//! bytes again. The simulator's checks always read the original bytes. A test may damage only one broker in a run, and only bytes
+//! that this broker has recorded as durable.
 
 use super::{SimDisk, index, len64};
 use bytes::{Bytes, BytesMut};

@@ -1,4 +1,4 @@
-//! One file: its page cache, and which of its bytes are on the disk.
+//! Simulates one file: keeps its content in the page cache, and tracks which of those bytes have reached the disk.
 //!
 //! A failed fsync marks the pages that it could not write as clean, as Linux does. Reads return them until they are evicted, no
 //! later fsync writes them, and a power cut loses them. Brokers never write in place, so nothing makes such a page dirty again.

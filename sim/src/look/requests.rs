@@ -1,8 +1,8 @@
 //! Describes the Kafka requests and responses of a simulation in sentences. The module reads only their bytes, so it knows no
 //! simulated client.
 //!
-//! This module describes the contents of only some Kafka APIs. For a request of any other API, the description just names the
-//! API.
+//! The simulator's list of events shows the contents of requests only for some Kafka APIs. For any other request, the list shows
+//! just the name of the API.
 
 use super::batches::{self, batches};
 use super::names::{Names, offsets, plural};

@@ -1,4 +1,5 @@
-//! A simulated client as a task, with real connections.
+//! Runs a simulated client as a task on madsim, a deterministic async runtime. The client reaches the brokers over madsim's TCP
+//! connections.
 
 use super::broker::address;
 use super::world::SharedWorld;

@@ -1,4 +1,5 @@
-//! The brokers as madsim nodes, and the faults that hit them.
+//! Runs each broker as a simulated machine (a *node*) of madsim, a deterministic async runtime, and injects faults into these
+//! machines.
 
 use super::world::SharedWorld;
 use crate::disk::CrashKind;

@@ -1,4 +1,5 @@
-//! The cluster, its clients and its faults as madsim nodes and tasks.
+//! Runs a whole simulation on madsim, a deterministic async runtime: the brokers, the clients and the faults become madsim's
+//! nodes and tasks.
 
 use super::broker::broker;
 use super::client::client;

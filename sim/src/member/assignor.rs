@@ -4,8 +4,8 @@
 //! cooperative rebalance, members keep consuming their partitions. A partition that has to move then gets no owner in this
 //! generation: its old owner first gives it up and rejoins.
 //!
-//! Invariant: no partition has two owners, even if one counts the partitions that members still consume in addition to the new
-//! assignment. Source: Kafka `RangeAssignor`, `CooperativeStickyAssignor`; KIP-429, KIP-792.
+//! Invariant: the simulated group leader never assigns a partition to two members, or to one member while another still consumes
+//! it. Source: Kafka `RangeAssignor`, `CooperativeStickyAssignor`; KIP-429, KIP-792.
 
 use crate::wire::groups::{Named, Subscription};
 use ottla_core::protocol::Text;

@@ -1,4 +1,5 @@
-//! Tracks when the coordinator last restarted a member's session timeout, and handles the coordinator's errors.
+//! Tracks the session of a simulated group member: when the group coordinator last accepted one of its requests, which restarts
+//! the session timeout. Also handles the errors that the coordinator returns to the member.
 
 use super::Member;
 use crate::agenda::{Agenda, Purpose};

@@ -1,7 +1,7 @@
 //! Rejects a plan (the description of a test run) if the simulator can't run it, or if no broker promises to survive its faults.
 //!
-//! The simulator accepts only tests whose faults brokers must survive, so a lost or changed record always means a bug.
-//! `sim shrink` relies on that when it minimizes a failing test.
+//! The simulator accepts only tests whose faults brokers must survive, so a lost or changed record always means a bug. This also
+//! keeps `sim shrink` from minimizing a failing test into one in which correct brokers would lose records.
 
 use super::SECOND;
 use ottla_core::config::{BrokerSettings, broker_setting, check_overrides};

@@ -1,4 +1,4 @@
-//! Checks I15: all replicas of a compacted log have the same records at the same offsets.
+//! Checks that all replicas of a compacted log have the same records at the same offsets (the simulator's invariant I15).
 //!
 //! The replicas of a compacted log may have different files, because each has its own segments and compacts at its own pace. So
 //! the simulator parses the batches and compares records, not bytes.

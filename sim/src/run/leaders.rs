@@ -1,9 +1,9 @@
 //! Checks that after all faults end, every broker learns the leader of every partition, even of those of which it has no replica.
 //!
-//! If a broker has a wrong leader for a partition, clients simply ask another broker. But the broker itself would send
-//! transaction markers and verification requests to the wrong leader, so the simulator checks each broker's view. A broker that
-//! missed a leader's announcement may wait ten seconds for the next one. To save that time, only tests that set
-//! `check.known_leaders` run this check.
+//! If a broker's metadata names the wrong leader for a partition, clients simply ask another broker. But the broker itself would
+//! send transaction markers and verification requests to the wrong leader, so the simulator checks each broker's view. Leaders
+//! announce themselves to the other brokers, and a broker that missed an announcement may wait ten seconds for the next. To save
+//! that time, the simulator checks these views only in tests that set `check.known_leaders`.
 
 use super::Run;
 use crate::cluster::broker_id;

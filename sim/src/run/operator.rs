@@ -1,9 +1,9 @@
 //! The operator of a run changes the cluster while the faults go on: moves and throttles replicas, adds and removes controllers,
 //! drains and replaces brokers, and upgrades them.
 //!
-//! The simulated operator performs the operations of all `admin` clients. For each one, it looks at the state of one broker,
-//! sends that broker a request, and does not wait for the answer. It repeats `drain` and `replace-broker` until they are
-//! complete, for five seconds at most.
+//! One simulated operator performs all administrative operations that a test lists for its `admin` clients. For each operation,
+//! the operator looks at the state of one broker, sends that broker a request, and does not wait for the answer. It repeats the
+//! operations `drain` and `replace-broker` until they are complete, for five seconds at most.
 
 use super::Run;
 use crate::agenda::{Agenda, LOOK_US};

@@ -1,8 +1,9 @@
 //! After the faults end and before a client writes again, all replicas must become equal.
 //!
 //! A leader must notice that a follower lacks records even if no client writes. To check that, the simulator holds back all
-//! clients until every log is the same on all its replicas. If the test sets `end.forget`, one broker then crashes, and its disk
-//! loses its newest entries although they were fsynced. The replicas must then become equal once more.
+//! clients until every log is the same on all its replicas. If the test has the setting `end.forget`, the simulator provokes such
+//! a lack: one broker crashes, and its disk loses its newest entries although they were fsynced. The replicas must then become
+//! equal once more.
 
 use super::{RECOVERY_US, Run, Waiting};
 use crate::action::Outcome;

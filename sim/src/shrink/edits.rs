@@ -1,9 +1,9 @@
 //! Lists the edits that remove lines or time from a failing plan (the description of a simulation). The edits that remove the
 //! most come first.
 //!
-//! To remove a broker, client or topic from a failing test, an edit must find the lines that name it. The edit finds them by the
-//! types of their values, so it needs no code for each kind of fault or operation. If the simulator rejects the edited test,
-//! `sim shrink` skips that edit.
+//! `sim shrink` minimizes a failing test by edits. To remove a broker, client or topic, it must find all lines of the test that
+//! name it. Each argument in a line has a type, such as broker or topic, so one search serves all kinds of faults and operations.
+//! If the simulator rejects the edited test, `sim shrink` skips that edit.
 
 use ottla_plan::time::SECOND;
 use ottla_plan::{Argument, Field, Plan, Setting, Statement};

@@ -1,5 +1,5 @@
-//! Lists the edits that simplify the values in a failing plan (the description of a simulation): defaults, round times and small
-//! numbers. No edit raises a number above its default.
+//! Lists the edits with which `sim shrink` simplifies the values in a failing plan (the description of a simulation). An edit
+//! resets a value to its default, rounds a time, or lowers a number. No edit raises a number above its default.
 
 use super::edits::{Edit, add};
 use ottla_plan::{Argument, Field, Plan, Setting, Statement, Unit};

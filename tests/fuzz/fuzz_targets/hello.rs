@@ -1,4 +1,5 @@
-//! Fuzzes the first message and the handshake between brokers, with the same function as the test `hostile`.
+//! Fuzzes the handshake that opens a connection between two brokers, including its first message. The ordinary tests in
+//! `tests/tests/hostile` run the same code without a fuzzer.
 
 #![no_main]
 

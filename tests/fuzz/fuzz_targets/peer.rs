@@ -1,4 +1,5 @@
-//! Fuzzes the messages that a broker gets from another broker, with the same function as the test `hostile`.
+//! Fuzzes the messages that a broker gets from another broker. The ordinary tests in `tests/tests/hostile` run the same code
+//! without a fuzzer.
 
 #![no_main]
 

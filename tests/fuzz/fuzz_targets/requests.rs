@@ -1,4 +1,5 @@
-//! Fuzzes the decoding of requests and the validation of their batches, with the same function as the test `hostile`.
+//! Fuzzes the decoding of requests and the validation of their batches. The ordinary tests in `tests/tests/hostile` run the same
+//! code without a fuzzer.
 
 #![no_main]
 

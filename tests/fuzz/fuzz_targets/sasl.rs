@@ -1,4 +1,4 @@
-//! Fuzzes the SASL logins of a connection, with the same function as the test `hostile`.
+//! Fuzzes the SASL logins of a connection. The ordinary tests in `tests/tests/hostile` run the same code without a fuzzer.
 
 #![no_main]
 

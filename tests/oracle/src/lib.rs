@@ -1,8 +1,9 @@
-//! Compares our codec with another one: for every API and version that both know, `kafka-protocol` must read our bytes and write
-//! them unchanged. The messages are random, but follow the layouts, so they cover all fields of all versions.
+//! Compares Ottla's codec for Kafka messages with the independent crate `kafka-protocol`. For every API and version that both
+//! know, that crate must decode Ottla's bytes and encode them again unchanged. The test generates random messages from the
+//! message definitions, so it covers all fields of all versions.
 //!
-//! This test is a package of its own, because the other codec is the largest of all dependencies. Other tests need not wait for
-//! its build.
+//! The comparison of Ottla's codec with the crate `kafka-protocol` is a package of its own, because that crate is the largest of
+//! all dependencies. So other tests need not wait for its build.
 
 #![cfg(test)]
 

@@ -1,5 +1,5 @@
 //! `cargo check-all` runs every quick check of the project and changes no file. `cargo fix-all` repairs formatting, lint
-//! suggestions, the answers in stories, and generated tables. CI runs the same commands.
+//! suggestions, the expected answers in the test scripts (*stories*), and generated tables. CI runs the same commands.
 //!
 //! This program only calls cargo, and has no rules of its own. Its exit code is 0 if all checks passed, else 1.
 

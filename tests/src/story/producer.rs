@@ -1,4 +1,5 @@
-//! A transactional producer of a story, with the producer id, epoch and sequence numbers that Kafka's `TransactionManager` keeps.
+//! Keeps the state of a transactional producer in a story (a test script): its producer id, epoch and sequence numbers. Kafka's
+//! `TransactionManager` keeps the same state.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The text of a story: its promise as comments, then commands, each with its answer on indented lines below it.
+//! Parses a story (a test script in `tests/scenarios`). A story begins with comments that state the tested guarantee. Commands
+//! follow, each with its expected answer on indented lines below it.
 //!
 //! This module splits a story (a test script) into commands and answers, but does not interpret the commands. Invariant: parsing
 //! a file and calling [`Script::render`] gives the same text again, unless its lines have trailing blanks.

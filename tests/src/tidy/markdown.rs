@@ -1,4 +1,5 @@
-//! Markdown as text: quoted words, code blocks, links, anchors and paragraphs, with their line numbers.
+//! Extracts inline code, code blocks, links, anchors and paragraphs from Markdown, for the tests that check the project's
+//! documents.
 //!
 //! This parser knows only the Markdown that our documents use: fenced blocks, `code` in single backticks, `[title](target)`,
 //! headings with `#`, lists and tables.

@@ -1,4 +1,5 @@
-//! Rust source as text with blanked comments and literals, so that rules can look for paths and names without a parser.
+//! Replaces the comments and literals in Rust source with spaces. The project's style tests can then search the code for paths
+//! and names without a parser.
 //!
 //! This module replaces comments and literals with spaces, but keeps every line break, so that line numbers stay right. It
 //! recognises `//`, nested `/* */`, strings, raw strings, byte strings and characters, and leaves lifetimes alone.

@@ -1,4 +1,5 @@
-//! Checks that the table of settings is true: the code reads each setting that the table calls effective, and no other.
+//! Checks that the broker's table of settings says correctly which settings have an effect. The code must read each setting that
+//! the table marks as effective, and no other.
 //!
 //! A setting counts as read by the broker if its name appears in quotes outside the tables of settings and the tests. A broker
 //! setting also counts as read if it is the default of a topic setting that has an effect. If the broker parses a setting into a

@@ -1,7 +1,7 @@
 //! All text files of the project: those that git tracks, or everything outside `target` where there is no git.
 //!
-//! This file only reads the files, and applies no rule to them. Invariant: paths are relative to the root of the workspace, with
-//! `/`, ascending.
+//! This module only reads the project's files; the other modules of `tidy` check them. Invariant: the paths are sorted, relative
+//! to the root of the workspace, and use `/` as the separator.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! Tests the codec against its own layouts, frames of a real Kafka, and malformed bytes.
+//! Tests the broker's codec for Kafka messages on three kinds of input: random messages that follow the message definitions,
+//! messages captured from a real Kafka, and malformed bytes.
 
 use super::layout::{Side, apis, key, random_body, random_stored, stored};
 use ottla_core::protocol::messages::find_coordinator::FindCoordinatorRequest;

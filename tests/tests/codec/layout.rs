@@ -1,5 +1,5 @@
-//! Writes random messages directly from the layout files, without generated code: a second, slower implementation of the same
-//! format.
+//! Encodes random Kafka messages for the tests of the broker's codec. This second, slower encoder reads the files that define the
+//! fields of each message (the *layouts*), and uses no generated code.
 //!
 //! The test's own encoder writes each message in canonical form: tagged fields ascend, none has its default value, and none is
 //! unknown. So when the broker's codec decodes such a message and encodes it again, the bytes must be the same.

@@ -1,5 +1,5 @@
-//! Tests the primitive types of messages. The tests are here, because unit tests in the codec's package would compile the generated
-//! code of all messages a second time.
+//! Tests how the codec encodes and decodes the primitive types of Kafka's protocol. These are integration tests, because unit
+//! tests in the codec's package would compile the generated code of all messages a second time.
 
 use ottla_core::protocol::{Bytes, DECODED_BYTES_MAX, DecodeError, Reader, Records, Uuid};
 

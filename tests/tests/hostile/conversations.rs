@@ -1,5 +1,5 @@
-//! Runs three fuzz targets as ordinary tests, on random input from a seed: SASL logins, handshakes between brokers, and messages
-//! between brokers.
+//! Tests that damaged SASL logins, broker handshakes and messages between brokers do no harm. These ordinary tests run the code
+//! of three fuzz targets, on random input from a seed.
 
 use super::{FRAMES, from_environment, hello_target, peer_target, sasl_target};
 use ottla_core::random::Random;

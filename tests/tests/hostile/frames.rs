@@ -1,4 +1,5 @@
-//! Makes damaged and malicious requests from valid ones. The result depends only on a seed and a number.
+//! Makes damaged and malicious requests from valid ones. The requests are numbered, and the same random seed and number always
+//! give the same request.
 
 use crate::layout::{Side, Words, apis, body_of, key, parse::Api};
 use bytes::{Bytes, BytesMut};

@@ -1,5 +1,5 @@
-//! Passes damaged first messages and handshakes to both ends of a real connection between brokers. The fuzz target uses the same
-//! code.
+//! Damages the messages that open a connection between two brokers, and passes them to the real code of both ends. The tests in
+//! this folder and the fuzz target `hello` both call this module.
 
 use super::script::messages;
 use bytes::{Bytes, BytesMut};

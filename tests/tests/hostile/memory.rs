@@ -1,4 +1,5 @@
-//! An allocator that counts the memory of a thread, and its maximum.
+//! A memory allocator that tracks each thread's current and peak memory use. The tests use it to check that malicious requests
+//! can't make the broker exceed its memory limits.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;

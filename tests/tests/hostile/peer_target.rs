@@ -1,4 +1,5 @@
-//! Passes damaged messages of another broker to a broker's state machine. The fuzz target uses the same code.
+//! Passes damaged messages to a broker's state machine, as if another broker had sent them. The tests in this folder and the fuzz
+//! target `peer` both call this module.
 
 use super::bare::{Bare, Cost, Tap, VERSION, produce_request};
 use super::script::messages;

@@ -1,4 +1,5 @@
-//! Passes damaged SASL messages through a real connection. The fuzz target uses the same code.
+//! Passes damaged SASL messages through a real connection. The tests in this folder and the fuzz target `sasl` both call this
+//! module.
 
 use super::script::messages;
 use bytes::Bytes;

@@ -1,5 +1,5 @@
-//! Turns any bytes into a conversation of damaged messages. Each message is a damaged copy of a valid one, so a fuzzer needs no
-//! sample inputs.
+//! Reads a fuzzer's arbitrary bytes as instructions: which valid messages to send, and how to damage each one. So the fuzzer
+//! produces nearly valid messages without any sample inputs.
 //!
 //! ```text
 //! step | 0 kind of damage | 1 which good message | 2..4 place in it | 4 length N | 5..5+N bytes |
