@@ -262,10 +262,6 @@ catalogue! {
     CompactionRestsLong = 168,
     /// A new cluster forms without two of its five controllers, which then wait for each other for ever.
     TwoFoundersMissing = 169,
-    /// A replica keeps the index for a recovery point although a truncation has replaced entries before that point.
-    RecoveryPointTruncated = 170,
-    /// The replicas of an idle partition go on sleeping after their leader's broker has died.
-    SleepsWithoutLeader = 171,
 }
 
 impl Mutant {

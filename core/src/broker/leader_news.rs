@@ -43,8 +43,6 @@ impl Broker {
             return;
         }
         self.spread_at = now.monotonic.plus_ms(SPREAD_MS);
-        // The in-sync replicas of a sleeping partition do not change, but they may have changed just before.
-        let fallen_asleep = self.local.replicas.take_fallen_asleep();
         let has_news = |raft: &&RaftGroup| {
             // Without followers nothing can change.
             raft.is_leader()
@@ -54,9 +52,7 @@ impl Broker {
                         && raft.is_in_sync_as(now, self.settings.replica_lag_time_max_ms, &known.in_sync)
                 })
         };
-        let replicas = &self.local.replicas;
-        let groups = replicas.awake_groups().chain(fallen_asleep.into_iter().filter_map(|log_id| replicas.group(log_id)));
-        let led: Vec<LogId> = groups.filter(has_news).map(RaftGroup::id).collect();
+        let led: Vec<LogId> = self.local.replicas.watched_groups().filter(has_news).map(RaftGroup::id).collect();
         for log_id in led {
             self.observe_leadership(now, log_id);
         }

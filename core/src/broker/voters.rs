@@ -27,7 +27,7 @@ impl Broker {
         let replicas = &self.local.replicas;
         let applied = replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
         let changes: Vec<_> = if applied == self.voters_checked {
-            replicas.awake_groups().filter_map(next).collect()
+            replicas.watched_groups().filter_map(next).collect()
         } else {
             replicas.groups().filter_map(next).collect()
         };

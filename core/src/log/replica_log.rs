@@ -351,6 +351,7 @@ impl ReplicaLog {
             truncation.remove.extend(self.segments.last().map(|segment| segment.index_file(self.log_id)));
         }
         self.tail.truncate(from, end);
+        self.truncate_recovery_point(from);
         let log_id = self.log_id;
         if let Some(segment) = self.segments.last_mut() {
             let length = self.unsettled.back().map_or(self.settled_position_end, |entry| entry.position_end);

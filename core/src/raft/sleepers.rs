@@ -28,6 +28,9 @@ use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The broker's periodic checks still see a replica for so long after it has gone to sleep. It may have changed just before.
+const WATCHED_MS: u64 = 1_000;
+
 /// A message between brokers about sleep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SleepMessage {
@@ -79,8 +82,8 @@ pub(super) struct Sleepers {
     /// The connected brokers, each with the tick of its last pulse on this connection.
     pulses: BTreeMap<BrokerId, Option<u64>>,
     ticks: u64,
-    /// Leaders with followers that have gone to sleep, until the broker takes them.
-    pub newcomers: Vec<LogId>,
+    /// The replicas that have gone to sleep in the last [`WATCHED_MS`], each with that tick.
+    pub newcomers: BTreeMap<LogId, u64>,
     /// How often a replica has gone to sleep.
     pub sleeps: u64,
 }
@@ -112,6 +115,7 @@ impl Sleepers {
     /// Sends the pulses. Returns the brokers that have just fallen silent.
     pub(super) fn tick(&mut self, config: &ReplicasConfig, outbox: &mut Outbox) -> Vec<BrokerId> {
         self.ticks += 1;
+        self.newcomers.retain(|_, at| (self.ticks - *at) * config.raft.tick_ms <= WATCHED_MS);
         if config.raft.idle_ticks != u64::MAX && self.ticks.is_multiple_of(config.raft.heartbeat_ticks as u64) {
             SleepMessage::Pulse.send(self.pulses.keys().copied(), outbox);
         }
@@ -131,8 +135,8 @@ impl Sleepers {
         self.alarms.insert((self.ticks + ticks, group.id()));
         self.sleeps += 1;
         group.fall_asleep(config, self.ticks + ticks, meta);
-        if group.is_leader() && group.has_followers() {
-            self.newcomers.push(group.id());
+        self.newcomers.insert(group.id(), self.ticks);
+        if group.is_leader() {
             SleepMessage::Sleep(group.id(), group.term(), group.last_proposed()).send(group.partners(), outbox);
         }
     }
@@ -150,6 +154,7 @@ impl Sleepers {
         self.awake.remove(&group.id());
         if let Some(until) = group.sleeps_until() {
             self.alarms.remove(&(until, group.id()));
+            self.newcomers.remove(&group.id());
             SleepMessage::Wake(group.id()).send(group.members().brokers().filter(|broker| *broker != config.broker), outbox);
         }
     }

@@ -142,7 +142,11 @@ impl Cluster {
                 .disk
                 .content(file)
                 .is_none_or(|(data, _)| data.get(range).is_none_or(|lost| lost.iter().all(|byte| *byte == 0)));
-            let damage = if dice.below(2) == 0 || is_zero_anyway {
+            // A start does not read the bytes that an index covers, so it finds no zeros there.
+            let is_indexed = self.nodes[node].disk.files().any(|other| {
+                matches!(other, FileName::Index { base_index: named, .. } if other.log_id() == Some(log_id) && named > base_index)
+            });
+            let damage = if dice.below(2) == 0 || is_zero_anyway || is_indexed {
                 Damage::Short { length: cut }
             } else {
                 let lost = usize::try_from(durable.max(last) - cut).expect("simulated files are small");

@@ -75,7 +75,7 @@ impl ReplicaLog {
     }
 
     /// Forgets a planned recovery point that a truncation drops.
-    pub(crate) fn truncate_recovery_point(&mut self, from: Index) {
+    pub(super) fn truncate_recovery_point(&mut self, from: Index) {
         if let Some(point) = &mut self.recovery_point
             && point.due.take_if(|(last, ..)| *last >= from).is_some()
         {
@@ -91,5 +91,36 @@ impl ReplicaLog {
             self.recovery_point = Some(Box::new(RecoveryPoint { segment, position, due: None, written: Some((file, segment)) }));
         }
         is_adopted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::{LogId, Term};
+    use crate::log::test_batch;
+    use crate::record::patch_offset_and_epoch;
+
+    fn append(log: &mut ReplicaLog, count: usize, term: Term) {
+        for _ in 0..count {
+            let mut data = test_batch(1, 100, -1, 1_000);
+            patch_offset_and_epoch(&mut data, log.log_end(), term.leader_epoch());
+            log.append(data.freeze(), &mut Vec::new());
+        }
+    }
+
+    #[test]
+    fn a_recovery_point_is_due_after_its_commit_unless_a_truncation_has_replaced_its_entry() {
+        for (from, due) in [(5, Some(Index(4))), (4, None)] {
+            let mut log = ReplicaLog::born(LogId(1), u64::MAX, 1 << 20);
+            append(&mut log, 3, Term(3));
+            log.plan_recovery_point(200);
+            assert_eq!(log.recovery_point_due(), None);
+            append(&mut log, 1, Term(3));
+            log.truncate(Index(from));
+            append(&mut log, 2, Term(4));
+            log.settle(log.last_index());
+            assert_eq!(log.recovery_point_due(), due);
+        }
     }
 }

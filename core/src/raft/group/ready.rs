@@ -269,9 +269,6 @@ impl RaftGroup {
         let recorded = round.meta.record(&MetaRecord::TruncationOpened { log_id: self.id, number, from });
         round.waiting.push_back((recorded, self.id));
         let truncation = self.log_mut().truncate(from);
-        if !round.config.mutant.is(Mutant::RecoveryPointTruncated) {
-            self.log_mut().truncate_recovery_point(from);
-        }
         self.pipeline.truncate(number, recorded, from, truncation);
         while self.commands.back().is_some_and(|(index, _)| *index >= from) {
             self.commands.pop_back();

@@ -3,21 +3,15 @@
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};
-use crate::mutant::Mutant;
 use crate::raft::RaftGroup;
 use crate::raft::sleepers::SleepMessage;
 use crate::time::Now;
 use bytes::Bytes;
 
 impl Replicas {
-    /// The groups that do not sleep, ascending by id.
-    pub fn awake_groups(&self) -> impl Iterator<Item = &RaftGroup> {
-        self.sleepers.awake.iter().map(|log_id| &*self.groups[log_id])
-    }
-
-    /// Takes out the logs whose leader on this broker has gone to sleep, with its followers, since the last call.
-    pub fn take_fallen_asleep(&mut self) -> Vec<LogId> {
-        core::mem::take(&mut self.sleepers.newcomers)
+    /// The groups that periodic checks have to see: those that are awake, and those that have just gone to sleep.
+    pub fn watched_groups(&self) -> impl Iterator<Item = &RaftGroup> {
+        self.sleepers.awake.iter().chain(self.sleepers.newcomers.keys()).map(|log_id| &*self.groups[log_id])
     }
 
     /// How often a replica has gone to sleep since the start.
@@ -45,9 +39,6 @@ impl Replicas {
 
     /// Wakes the replicas whose leader or follower is on this broker.
     pub(super) fn wake_partners_of(&mut self, peer: BrokerId) {
-        if self.config.mutant.is(Mutant::SleepsWithoutLeader) {
-            return;
-        }
         let depends = |group: &&RaftGroup| group.is_asleep() && group.partners().any(|partner| partner == peer);
         let logs: Vec<LogId> = self.groups().filter(depends).map(RaftGroup::id).collect();
         logs.into_iter().for_each(|log_id| self.touch(log_id));

@@ -60,8 +60,9 @@ fn the_only_replica_sleeps_without_records_in_memory_and_the_controller_never_sl
     let (mut cluster, leader) = sleeping(1);
     let log = cluster.group(leader).log();
     assert!(!log.has_in_tail(log.last_index()));
+    pass(&mut cluster, 1_000);
     let replicas = &cluster.nodes[leader].as_ref().expect("it runs").replicas;
-    assert_eq!(replicas.awake_groups().map(RaftGroup::id).collect::<Vec<_>>(), [LogId::CONTROLLER]);
+    assert_eq!(replicas.watched_groups().map(RaftGroup::id).collect::<Vec<_>>(), [LogId::CONTROLLER]);
     assert!(cluster.propose(leader));
     cluster.drain();
     assert_eq!(cluster.acked.len(), 2);
