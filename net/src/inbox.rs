@@ -7,11 +7,13 @@
 //!   connections.
 //! - Messages from other brokers: [`crate::limits::PEER_UNREAD_BYTES_MAX`].
 //! - Disk completions: only those of operations that the broker has issued.
-//! - Requests for metrics: each reader waits for its answer.
+//! - Requests for metrics or ACLs: each reader waits for its answer.
 
 use crate::metrics::{Glance, Look, NodeMetrics};
 use futures_channel::{mpsc, oneshot};
 use ottla_core::input::Input;
+use ottla_core::security::Authorizer;
+use std::sync::Arc;
 
 /// An entry of the queue.
 #[derive(Debug)]
@@ -22,6 +24,8 @@ pub(crate) enum Fact {
     Look(Look),
     /// The same, after the broker has measured the lag of its groups.
     Scrape(Look),
+    /// A request for the ACLs, with the copy that the reader has already.
+    Acls(Option<Arc<Authorizer>>, oneshot::Sender<Arc<Authorizer>>),
 }
 
 /// Puts facts in; cheap to clone, usable from any thread.
@@ -55,6 +59,13 @@ impl Inbox {
 }
 
 impl Lookout {
+    /// The broker's present ACLs: `known` again, unless they have changed. `None` if the broker has not registered, or has ended.
+    pub async fn authorizer(&self, known: Option<Arc<Authorizer>>) -> Option<Arc<Authorizer>> {
+        let (sender, seen) = oneshot::channel();
+        self.0.unbounded_send(Fact::Acls(known, sender)).ok()?;
+        seen.await.ok()
+    }
+
     /// The metrics after the next round; `None` if the node has ended. Waits without a timeout: callers set one.
     pub async fn look(&self) -> Option<NodeMetrics> {
         let (sender, seen) = oneshot::channel();

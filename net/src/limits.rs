@@ -85,3 +85,6 @@ pub const PEER_RETRY_MS_MIN: u64 = 50;
 pub const PEER_RETRY_MS_MAX: u64 = 1_000;
 /// Events of one sort, such as elections, that a broker lists on the timeline in one second. It only counts further ones.
 pub const EVENT_ROWS_MAX: u32 = 32;
+/// Different schema ids in the batches of one Produce request, counted for each batch. The leader refuses the batches with further
+/// ones. A request for thousands of partitions, with a few ids each, fits.
+pub const SCHEMA_IDS_PER_REQUEST_MAX: usize = 16_384;

@@ -1,6 +1,6 @@
 //! [`Reception`]: the state that all network threads share to accept and authenticate clients. It has the SASL settings, the
 //! credentials, the quotas of new connections, and the loggers for logins. A thread uses this state only while a connection opens
-//! or logs in.
+//! or logs in, or asks the schema registry.
 
 mod passwords;
 
@@ -9,6 +9,7 @@ pub use passwords::Passwords;
 use crate::arrivals::Arrivals;
 use crate::complaints::Complaints;
 use crate::limits::{AUDITED_FAILURES_MAX, LOGIN_POOL_BYTES_MAX};
+use crate::schema_check::{SchemaDirectory, SchemaUse};
 use crate::secret::{Purpose, Secret};
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use ottla_core::ids::ListenerId;
@@ -17,7 +18,7 @@ use ottla_core::security::{Logins, TokenKey};
 use ottla_core::time::Instant;
 use slog::{Logger, info, warn};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// Milliseconds for which [`AUDITED_FAILURES_MAX`] holds.
 const AUDIT_PERIOD_MS: u64 = 60_000;
@@ -56,6 +57,8 @@ pub struct Reception {
     failures: AtomicU64,
     log: Logger,
     audit: Logger,
+    /// The schema registry, once the host has started it.
+    pub(crate) schemas: OnceLock<Box<dyn SchemaDirectory>>,
 }
 
 impl Reception {
@@ -78,6 +81,7 @@ impl Reception {
             failures: AtomicU64::new(0),
             log,
             audit,
+            schemas: OnceLock::new(),
         }
     }
 
@@ -88,6 +92,16 @@ impl Reception {
             let keyring = Keyring::new(logins, self.settings.token_key.clone(), self.decoy_key, self.keyring().as_deref());
             *locked(&self.keyring) = Some(Arc::new(keyring));
         }
+    }
+
+    /// Whether the schemas are registered; `None` if the registry can't tell.
+    pub(crate) async fn look_up_schemas(&self, uses: Vec<SchemaUse>) -> Option<Vec<bool>> {
+        if uses.is_empty() {
+            return Some(Vec::new());
+        }
+        let (answer, answered) = futures_channel::oneshot::channel();
+        self.schemas.get()?.look_up(uses, answer);
+        answered.await.ok()
     }
 
     /// The session of a new connection; `None` on a listener without SASL.

@@ -4,7 +4,9 @@ use super::output::{Cell, Report, Section};
 use super::{Failed, Print};
 use crate::configuration::OWN_SETTINGS;
 use clap::Args;
-use ottla_core::config::{BROKER_SETTINGS, CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, Setting, TOPIC_SETTINGS, nearest_setting};
+use ottla_core::config::{
+    BROKER_SETTINGS, CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, SCHEMA_SETTINGS, Setting, TOPIC_SETTINGS, nearest_setting,
+};
 use std::process::ExitCode;
 
 /// Meaning of the columns, and examples.
@@ -39,9 +41,10 @@ impl Explain {
 
 /// The settings with these names, or all settings. Fails if a name is unknown.
 fn explained(names: &[String]) -> Result<Report, String> {
-    let tables: [(&str, &[Setting]); 4] = [
+    let tables: [(&str, &[Setting]); 5] = [
         ("broker", &BROKER_SETTINGS),
         ("topic", &TOPIC_SETTINGS),
+        ("topic", &SCHEMA_SETTINGS),
         ("group", &GROUP_SETTINGS),
         ("client metrics", &CLIENT_METRICS_SETTINGS),
     ];
@@ -140,7 +143,11 @@ mod tests {
     #[test]
     fn without_a_name_all_settings_are_explained() {
         let lines = explained(&[]).expect("nothing is asked for").render(Format::Table).lines().count();
-        let known = BROKER_SETTINGS.len() + TOPIC_SETTINGS.len() + GROUP_SETTINGS.len() + CLIENT_METRICS_SETTINGS.len();
+        let known = BROKER_SETTINGS.len()
+            + TOPIC_SETTINGS.len()
+            + SCHEMA_SETTINGS.len()
+            + GROUP_SETTINGS.len()
+            + CLIENT_METRICS_SETTINGS.len();
         assert_eq!(lines, 1 + known + OWN_SETTINGS.len());
     }
 }

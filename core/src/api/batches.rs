@@ -4,23 +4,25 @@
 //! request, and would delay other clients if they ran in the broker's main loop.
 
 use super::Ask;
+use super::conditional::{CONDITIONAL_CLIENT_ID, take_condition};
 use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX, PINNED_BATCH_BYTES_MIN, PINNED_FRAME_BYTES_MAX};
 use crate::protocol::messages::produce::ProduceRequest;
-use crate::protocol::{DecodeError, Reader};
+use crate::protocol::{DecodeError, Reader, RequestHeader};
 use crate::record::{BatchFault, BatchHeader, CheckLimits, CheckedBatch, Codec, check};
 use bytes::{Buf, Bytes, BytesMut};
 use core::ops::Range;
 
 /// Reads a Produce request from `reader`, which is behind the header in `frame`.
-pub(super) fn decode(version: i16, frame: Bytes, mut reader: Reader) -> Result<Ask, DecodeError> {
-    let request = ProduceRequest::decode(&mut reader, version)?;
+pub(super) fn decode(header: &RequestHeader, frame: Bytes, mut reader: Reader) -> Result<Ask, DecodeError> {
+    let request = ProduceRequest::decode(&mut reader, header.api_version)?;
     drop(reader);
-    Ok(split(frame, request, version, DECOMPRESSED_BYTES_PER_REQUEST_MAX))
+    Ok(split(frame, request, header, DECOMPRESSED_BYTES_PER_REQUEST_MAX))
 }
 
 /// Takes the record batches out of a produce frame, each as the only owner of its bytes, and checks them. Together they may take
 /// `allowance` bytes when decompressed.
-fn split(frame: Bytes, mut request: ProduceRequest, version: i16, mut allowance: usize) -> Ask {
+fn split(frame: Bytes, mut request: ProduceRequest, header: &RequestHeader, mut allowance: usize) -> Ask {
+    let (version, is_conditional) = (header.api_version, header.client_id.as_deref() == Some(CONDITIONAL_CLIENT_ID.as_bytes()));
     let start = frame.as_ptr().addr();
     let mut ranges: Vec<Option<Range<usize>>> = Vec::new();
     for topic in &mut request.topic_data {
@@ -48,10 +50,14 @@ fn split(frame: Bytes, mut request: ProduceRequest, version: i16, mut allowance:
             }
             rest.advance(range.start - taken);
             taken = range.end;
-            let batch = rest.split_to(range.len());
+            let mut batch = rest.split_to(range.len());
+            let condition = if is_conditional { take_condition(&mut batch) } else { None };
             let is_small = batch.len() < PINNED_BATCH_BYTES_MIN;
             let is_compressed = BatchHeader::parse(&batch).is_ok_and(|header| header.codec() != Ok(Codec::None));
-            let checked = check(if is_pinning && is_small { BytesMut::from(batch.as_ref()) } else { batch }, &limits);
+            let mut checked = check(if is_pinning && is_small { BytesMut::from(batch.as_ref()) } else { batch }, &limits);
+            if let Ok(batch) = &mut checked {
+                batch.log_end_expected = condition;
+            }
             if is_compressed {
                 allowance -= decompressed(&checked, &limits);
             }
@@ -75,8 +81,8 @@ fn decompressed(checked: &Result<CheckedBatch, BatchFault>, limits: &CheckLimits
 mod tests {
     use super::*;
     use crate::api;
+    use crate::protocol::encode_request;
     use crate::protocol::messages::produce::request::{PartitionData, TopicData};
-    use crate::protocol::{RequestHeader, encode_request};
     use crate::record::BatchBuilder;
 
     /// The faults of batches of one record each, sent in one request.
@@ -90,9 +96,9 @@ mod tests {
         let request = ProduceRequest { topic_data: vec![topic], ..ProduceRequest::default() };
         let frame = Bytes::from(encode_request(&request, 9, 1, "test").concat());
         let mut reader = Reader::new(frame.clone());
-        RequestHeader::decode(&mut reader).expect("a header");
+        let header = RequestHeader::decode(&mut reader).expect("a header");
         let request = ProduceRequest::decode(&mut reader, 9).expect("a body");
-        let Ask::Produce { batches, .. } = split(frame, request, 9, allowance) else { panic!("it is a produce request") };
+        let Ask::Produce { batches, .. } = split(frame, request, &header, allowance) else { panic!("it is a produce request") };
         batches.into_iter().map(Result::err).collect()
     }
 

@@ -9,7 +9,7 @@
 
 use super::Notes;
 use super::{Plan, View};
-use crate::config::{BrokerLayers, Source, TOPIC_SETTINGS, resource_value};
+use crate::config::{BrokerLayers, Source, described_settings, resource_value};
 use crate::controller::{ControllerRequest, ControllerResponse, CreatedTopic, NewTopic, Refusal};
 use crate::ids::BrokerId;
 use crate::protocol::Text;
@@ -87,7 +87,7 @@ fn succeeded(name: &str, created: &CreatedTopic, layers: BrokerLayers<'_>) -> To
         error_message: None,
         num_partitions: created.partitions,
         replication_factor: created.replication_factor,
-        configs: Some(TOPIC_SETTINGS.iter().map(describe).collect()),
+        configs: Some(described_settings(&overrides).map(describe).collect()),
         topic_config_error_code: 0,
     }
 }

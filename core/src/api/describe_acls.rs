@@ -73,6 +73,7 @@ fn why<'a>(view: &View<'a>, request: &DescribeAclsRequest) -> Option<(Vec<&'a Ac
     let (user, verdict) = (&identity.principal, if decision.is_allowed() { WHY_ALLOWED } else { "DENIED" });
     let (deciding, reason) = match decision {
         Decision::SuperUser => (None, format!("{user} is in super.users.")),
+        Decision::Registry => (None, format!("{decision}.")),
         Decision::Acl(acl) => (Some(acl), format!("this ACL decides: {acl}.")),
         Decision::NoAclAtAll => (None, "the resource has no ACL, and allow.everyone.if.no.acl.found is true.".to_owned()),
         Decision::NoAclAllows => (None, format!("no ACL allows it to {user}.")),

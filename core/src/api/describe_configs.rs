@@ -10,7 +10,7 @@
 use super::View;
 use crate::config::{
     BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym,
-    THROTTLE_SETTINGS, TOPIC_SETTINGS, Values, broker_setting, broker_value, cluster_values, resource_value,
+    THROTTLE_SETTINGS, Values, broker_setting, broker_value, cluster_values, described_settings, resource_value,
 };
 use crate::controller::Refusal;
 use crate::controller::{ConfigResource, check_topic_name};
@@ -99,7 +99,9 @@ fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resour
         TOPIC => {
             check_topic_name(name).map_err(|message| (ErrorCode::InvalidTopicException, message))?;
             let topic = view.cluster.topic(name).ok_or((ErrorCode::UnknownTopicOrPartition, String::new()))?;
-            Ok(all_of(&TOPIC_SETTINGS, &|setting| resource_value(setting, &topic.configs, Source::Topic, layers)))
+            let asked = described_settings(&topic.configs).filter(|setting| is_asked(setting.name));
+            let value = |setting| resource_value(setting, &topic.configs, Source::Topic, layers);
+            Ok(asked.map(|setting| entry(request, setting, value(setting))).collect())
         }
         BROKER if name.is_empty() => {
             let values = cluster_values(layers);

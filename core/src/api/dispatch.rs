@@ -121,13 +121,14 @@ macro_rules! serve {
             /// Reads the body of a request from `reader`, which is behind the header in `frame`.
             pub(super) fn decode(
                 api: Api,
-                version: i16,
+                header: &$crate::protocol::RequestHeader,
                 frame: $crate::protocol::Bytes,
                 mut reader: $crate::protocol::Reader,
             ) -> Result<Ask, $crate::protocol::DecodeError> {
                 use $crate::protocol::Message;
+                let version = header.api_version;
                 Ok(match api {
-                    Api::Produce => super::batches::decode(version, frame, reader)?,
+                    Api::Produce => super::batches::decode(header, frame, reader)?,
                     $(Api::$wait => Ask::$wait(Message::decode(&mut reader, version)?),)*
                     $(Api::$now => Ask::AtOnce(AtOnce::$now(Message::decode(&mut reader, version)?)),)*
                     $(Api::$job => Ask::Controller(ControllerJob::$job(Message::decode(&mut reader, version)?)),)*

@@ -41,6 +41,7 @@ pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
 mod batches;
+pub mod conditional;
 pub(crate) mod consumer_group_describe;
 pub(crate) mod consumer_group_heartbeat;
 pub(crate) mod create_acls;
@@ -117,7 +118,7 @@ pub use acl_filter::{ANY, MATCH};
 pub use describe_acls::{WHY, WHY_ALLOWED};
 pub use gate::{Gate, Need};
 pub use plan::{Notes, Plan};
-pub use recode::RecodePlan;
+pub use recode::{RecodePlan, ToValidate};
 pub use served::{Api, Ask, AtOnce, ControllerJob, CoordinatorJob, SERVED, Served, served};
 pub(crate) use view::CONTROLLER_LISTENER;
 use view::READ_COMMITTED;
@@ -241,7 +242,7 @@ pub fn decode(frame: BytesMut) -> Result<ClientRequest, Refusal> {
         };
     }
     let bytes = frame.len();
-    let ask = Ask::decode(served.api, version, frame, reader)?;
+    let ask = Ask::decode(served.api, &header, frame, reader)?;
     Ok(ClientRequest { bytes, ..ClientRequest::new(header, ask) })
 }
 

@@ -14,7 +14,7 @@ use crate::ids::{LogId, Offset, TopicId};
 use crate::partition::{Acks, AppendEnd};
 use crate::protocol::messages::produce::{ProduceRequest, ProduceResponse, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
-use crate::record::{BatchFault, CheckedBatch};
+use crate::record::{BatchFault, CheckedBatch, SchemaRule};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The result for one partition's batch.
@@ -256,10 +256,29 @@ fn judge(
         // No marker could ever end its transaction.
         return Err(Outcome::failed(ErrorCode::InvalidTxnState));
     }
+    if partition.rules().schemas.is_on() {
+        check_schema_verdict(&batch, partition.rules().schemas, log_start)?;
+    }
     let stamped = batch
         .apply_topic_rules(partition.rules(), view.now.wall, &partition.label)
         .map_err(|fault| Outcome::faulty(&fault, log_start))?;
     Ok((batch, stamped.map_or(-1, |time| time.0)))
+}
+
+/// Refuses a batch unless its connection has found all its schema ids in the registry.
+fn check_schema_verdict(batch: &CheckedBatch, rule: SchemaRule, log_start: Offset) -> Result<(), Outcome> {
+    let Some(verdict) = batch.schema_verdict.as_ref().filter(|verdict| verdict.rule == rule) else {
+        // The registry can't be read, or the setting has just changed. All clients retry after this error.
+        let message = "The broker can't check the schema ids at the moment: it can't read the schema registry.".to_owned();
+        return Err(Outcome { message: Some(message), ..Outcome::failed(ErrorCode::NotEnoughReplicas) });
+    };
+    let Some(first) = verdict.errors.first() else { return Ok(()) };
+    Err(Outcome {
+        log_start: log_start.0,
+        record_errors: verdict.errors.iter().map(|error| (error.batch_index, error.message.clone())).collect(),
+        message: Some(first.message.clone()),
+        ..Outcome::failed(ErrorCode::InvalidRecord)
+    })
 }
 
 impl ProduceJob {

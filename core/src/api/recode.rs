@@ -1,33 +1,34 @@
-//! Recompresses the batches of a Produce request if their topic's `compression.type` asks for another codec.
+//! Finds the batches of a Produce request that their connection must work on. A topic's `compression.type` may ask for another
+//! codec, or the topic may validate schema ids.
 //!
-//! The recompression happens before the request reaches the broker's main loop. It is separate from [`super::decode`], so that
-//! the network layer can run it on another thread.
+//! This work happens before the request reaches the broker's main loop. It is separate from [`super::decode`], so that the network
+//! layer can run it on another thread.
 
 use super::{Ask, ClientRequest};
 use crate::ids::TopicId;
-use crate::record::{CodecRule, Codecs};
+use crate::record::{CheckedBatch, CodecRule, Codecs, SchemaRule, TopicCodec};
 
 /// The batches of a request that need another codec, by number.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecodePlan(Vec<(usize, CodecRule)>);
 
+/// A batch whose topic validates schema ids.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ToValidate {
+    /// Its number in the request.
+    pub batch: usize,
+    /// The name of its topic.
+    pub topic: String,
+    /// The topic's rule.
+    pub rule: SchemaRule,
+}
+
 impl ClientRequest {
     /// The batches that need another codec; `None` for most requests. Cheap.
     #[must_use]
     pub fn recode_plan(&self, codecs: &Codecs) -> Option<RecodePlan> {
-        let Ask::Produce { request, batches } = &self.ask else { return None };
-        if codecs.is_empty() {
-            return None;
-        }
-        let is_by_id = self.header.api_version >= 13;
-        let rules = request.topic_data.iter().flat_map(|topic| {
-            let rule = if is_by_id { codecs.by_id(TopicId(topic.topic_id.0)) } else { codecs.by_name(&topic.name) };
-            topic.partition_data.iter().map(move |_| rule)
-        });
-        let wanted = rules.zip(batches).enumerate().filter_map(|(at, (rule, batch))| {
-            let rule = rule?;
-            batch.as_ref().is_ok_and(|batch| batch.needs(&rule)).then_some((at, rule))
-        });
+        let wanted =
+            self.batches_of(codecs)?.filter_map(|(at, topic, batch)| Some((at, topic.rule.filter(|rule| batch.needs(rule))?)));
         let plan: Vec<(usize, CodecRule)> = wanted.collect();
         (!plan.is_empty()).then_some(RecodePlan(plan))
     }
@@ -35,11 +36,37 @@ impl ClientRequest {
     /// Compresses these batches anew. The cost grows with their decompressed bytes: at most
     /// [`crate::limits::DECOMPRESSED_BYTES_PER_REQUEST_MAX`].
     pub fn recode(&mut self, plan: &RecodePlan) {
-        let Ask::Produce { batches, .. } = &mut self.ask else { return };
         for (at, rule) in &plan.0 {
-            if let Some(Ok(batch)) = batches.get_mut(*at) {
-                batch.recode(rule);
-            }
+            self.batch_mut(*at).into_iter().for_each(|batch| batch.recode(rule));
         }
+    }
+
+    /// The batches whose schema ids the connection must check; none for most requests. Cheap.
+    #[must_use]
+    pub fn to_validate(&self, codecs: &Codecs) -> Vec<ToValidate> {
+        let Some(batches) = self.batches_of(codecs) else { return Vec::new() };
+        let validated = batches.filter(|(_, topic, _)| topic.schemas.is_on());
+        validated.map(|(batch, topic, _)| ToValidate { batch, topic: topic.name.clone(), rule: topic.schemas }).collect()
+    }
+
+    /// The batch with this number, if this is a Produce request and the batch is valid.
+    pub fn batch_mut(&mut self, number: usize) -> Option<&mut CheckedBatch> {
+        let Ask::Produce { batches, .. } = &mut self.ask else { return None };
+        batches.get_mut(number)?.as_mut().ok()
+    }
+
+    /// The valid batches for the topics in `codecs`, with their numbers.
+    #[inline]
+    fn batches_of<'a>(&'a self, codecs: &'a Codecs) -> Option<impl Iterator<Item = (usize, &'a TopicCodec, &'a CheckedBatch)>> {
+        let Ask::Produce { request, batches } = &self.ask else { return None };
+        if codecs.is_empty() {
+            return None;
+        }
+        let is_by_id = self.header.api_version >= 13;
+        let topics = request.topic_data.iter().flat_map(move |topic| {
+            let known = if is_by_id { codecs.by_id(TopicId(topic.topic_id.0)) } else { codecs.by_name(&topic.name) };
+            topic.partition_data.iter().map(move |_| known)
+        });
+        Some(topics.zip(batches).enumerate().filter_map(|(at, (topic, batch))| Some((at, topic?, batch.as_ref().ok()?))))
     }
 }

@@ -1,10 +1,10 @@
-//! Tells the network layer which topics set `compression.type`. The network layer recompresses the produced batches of those
-//! topics before the broker's main loop receives them.
+//! Tells the network layer which topics set `compression.type` or validate schema ids. The network layer recompresses or checks
+//! the produced batches of those topics before the broker's main loop receives them.
 
 use super::Broker;
 use crate::ids::TopicId;
 use crate::output::{Output, Outputs};
-use crate::record::{CodecRule, TopicCodec};
+use crate::record::{SchemaRule, TopicCodec, TopicRules};
 use std::collections::BTreeMap;
 
 /// Topics with a codec of their own, and the changes that the shell does not know yet.
@@ -16,13 +16,14 @@ pub(crate) struct CodecNews {
 }
 
 impl CodecNews {
-    /// Notes the codec that the settings of a topic name.
-    pub(crate) fn note(&mut self, topic: TopicId, name: &str, rule: Option<CodecRule>) {
-        if self.known.get(&topic).and_then(|known| known.rule) == rule {
+    /// Notes the codec and the schema rule in the settings of a topic.
+    pub(crate) fn note(&mut self, topic: TopicId, name: &str, rules: &TopicRules) {
+        let (rule, schemas) = (rules.codec_rule(), rules.schemas);
+        if self.known.get(&topic).map(|known| (known.rule, known.schemas)).unwrap_or_default() == (rule, schemas) {
             return;
         }
-        let codec = TopicCodec { topic, name: name.to_owned(), rule };
-        if rule.is_some() {
+        let codec = TopicCodec { topic, name: name.to_owned(), rule, schemas };
+        if rule.is_some() || schemas.is_on() {
             self.known.insert(topic, codec.clone());
         } else {
             self.known.remove(&topic);
@@ -33,7 +34,7 @@ impl CodecNews {
     /// A topic was deleted.
     pub(crate) fn forget(&mut self, topic: TopicId) {
         if let Some(known) = self.known.remove(&topic) {
-            self.news.insert(topic, TopicCodec { rule: None, ..known });
+            self.news.insert(topic, TopicCodec { rule: None, schemas: SchemaRule::default(), ..known });
         }
     }
 
@@ -47,10 +48,10 @@ impl CodecNews {
 
 impl Broker {
     /// This broker created a replica of the topic, or the topic's settings changed.
-    pub(super) fn note_codec(&mut self, topic: TopicId, rule: Option<CodecRule>) {
+    pub(super) fn note_codec(&mut self, topic: TopicId, rules: &TopicRules) {
         // A deleted topic is forgotten in the same round.
         if let Some(topic) = self.local.controller.state().topic_by_id(topic) {
-            self.codecs.note(topic.id, &topic.name, rule);
+            self.codecs.note(topic.id, &topic.name, rules);
         }
     }
 }
@@ -78,7 +79,7 @@ mod tests {
 
     fn codec(rig: &Rig, id: TopicId, name: &str) -> Option<Codec> {
         assert_eq!(rig.codecs.by_id(id), rig.codecs.by_name(name));
-        rig.codecs.by_id(id).map(|rule| rule.codec)
+        rig.codecs.by_id(id)?.rule.map(|rule| rule.codec)
     }
 
     #[test]
@@ -88,7 +89,7 @@ mod tests {
         assert!(rig.codecs.is_empty(), "nothing to know");
         let packed = rig.topic("packed", 2, &[("compression.type", "zstd"), ("compression.zstd.level", "5")]);
         assert_eq!((codec(&rig, plain, "plain"), codec(&rig, packed, "packed")), (None, Some(Codec::Zstd)));
-        assert_eq!(rig.codecs.by_id(packed).and_then(|rule| rule.level), Some(5));
+        assert_eq!(rig.codecs.by_id(packed).and_then(|topic| topic.rule?.level), Some(5));
         set(&mut rig, 2, "packed", Some("lz4"));
         assert_eq!(codec(&rig, packed, "packed"), Some(Codec::Lz4));
         // Of all topics that say nothing.

@@ -244,8 +244,8 @@ impl Broker {
                 let rules = self.local.partitions.producer_rules();
                 let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, *settings, rules));
                 partition.factor = factor;
-                let rule = partition.rules().codec_rule();
-                self.note_codec(topic, rule);
+                let rules = *partition.rules();
+                self.note_codec(topic, &rules);
             }
             ClusterChange::ReplicaRemoved { log_id } => {
                 self.remove_replica(now, log_id, out);
@@ -297,8 +297,8 @@ impl Broker {
                 let segment_bytes = u64::try_from(settings.segment_bytes).unwrap_or(u64::MAX);
                 let segment_ms = settings.segment_ms;
                 partition.set_settings(*settings);
-                let (topic, rule) = (partition.topic, partition.rules().codec_rule());
-                self.note_codec(topic, rule);
+                let (topic, rules) = (partition.topic, *partition.rules());
+                self.note_codec(topic, &rules);
                 self.local.replicas.set_segment_bytes(log_id, segment_bytes);
                 self.local.replicas.set_segment_ms(log_id, segment_ms);
                 // With a lower min.insync.replicas, waiting batches may be acknowledged.

@@ -8,7 +8,7 @@ use super::Broker;
 use crate::controller::{ACCESS_LEVEL, AccessChange, ControllerRequest};
 use crate::output::{Output, Outputs};
 use crate::security::AuditEvents;
-use crate::security::{AccessEdit, ConnectionRates, Logins, SecurityNews};
+use crate::security::{AccessEdit, Authorizer, ConnectionRates, Logins, SecurityNews};
 use crate::time::{Instant, Now};
 use std::sync::Arc;
 
@@ -28,6 +28,23 @@ impl Broker {
     /// Takes out the events for the audit log.
     pub fn take_audit(&mut self, now: Now) -> AuditEvents {
         self.local.gate.take_audit(now.monotonic)
+    }
+
+    /// The revision of the ACLs; `None` until the broker has registered, because its ACLs may be out of date until then.
+    #[must_use]
+    pub fn acl_revision(&self) -> Option<u64> {
+        self.before_registration.is_open().then(|| self.local.controller.state().acl_revision())
+    }
+
+    /// Copies the ACLs. The cost grows with their number.
+    #[must_use]
+    pub fn authorizer(&self) -> Authorizer {
+        let cluster = self.local.controller.state();
+        Authorizer {
+            settings: self.local.gate.settings().clone(),
+            acls: cluster.access().acls().clone(),
+            revision: cluster.acl_revision(),
+        }
     }
 
     /// Tells the host what has changed in this round.

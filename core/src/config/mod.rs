@@ -27,12 +27,12 @@ pub use effective::{
 pub use other_tables::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, THROTTLE_SETTINGS};
 pub use setting::{Kind, Setting};
 pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
-pub use topic_table::TOPIC_SETTINGS;
+pub use topic_table::{SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 
 /// A topic setting by name.
 #[must_use]
 pub fn topic_setting(name: &str) -> Option<&'static Setting> {
-    TOPIC_SETTINGS.iter().find(|setting| setting.name == name)
+    TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).find(|setting| setting.name == name)
 }
 
 /// The broker setting whose name is most similar to a mistyped one, see [`nearest_setting`].
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn every_default_is_a_legal_value() {
-        for setting in TOPIC_SETTINGS.iter().chain(&BROKER_SETTINGS) {
+        for setting in TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).chain(&BROKER_SETTINGS) {
             if let Some(default) = setting.default.filter(|default| !default.is_empty()) {
                 assert_eq!(setting.check(default).as_deref(), Ok(default), "{}", setting.name);
             }

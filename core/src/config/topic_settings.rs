@@ -7,6 +7,7 @@
 
 use super::effective::topic_text;
 use super::{BrokerLayers, Values, topic_setting};
+use crate::record::{SchemaRule, SubjectNaming};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -49,6 +50,8 @@ pub struct TopicSettings {
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`.
     pub timestamp_after_max_ms: i64,
+    /// The four settings that begin with `confluent.`.
+    pub schemas: SchemaRule,
 }
 
 /// `cleanup.policy`, a set.
@@ -103,6 +106,14 @@ impl TopicSettings {
         };
         let long = |name: &str| -> i64 { text(name).parse().expect("checked or a default") };
         let int = |name: &str| -> i32 { text(name).parse().expect("checked or a default") };
+        let naming = |validation: &str, strategy: &str| {
+            let is_on = overrides.contains_key(validation) && text(validation).eq_ignore_ascii_case("true");
+            is_on.then(|| match text(strategy).rsplit('.').next() {
+                Some("RecordNameStrategy") => SubjectNaming::Record,
+                Some("TopicRecordNameStrategy") => SubjectNaming::TopicRecord,
+                _ => SubjectNaming::Topic,
+            })
+        };
         let policy = text("cleanup.policy");
         TopicSettings {
             max_message_bytes: int("max.message.bytes"),
@@ -139,6 +150,10 @@ impl TopicSettings {
             },
             timestamp_before_max_ms: long("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: long("message.timestamp.after.max.ms"),
+            schemas: SchemaRule {
+                key: naming("confluent.key.schema.validation", "confluent.key.subject.name.strategy"),
+                value: naming("confluent.value.schema.validation", "confluent.value.subject.name.strategy"),
+            },
         }
     }
 }

@@ -7,6 +7,7 @@
 //! Source: DescribeConfigs of Apache Kafka 4.3.1 for names, types, defaults, synonyms and order. The documentation is Ottla's
 //! own.
 
+use super::Values;
 use super::setting::Kind::{Boolean, Double, Int, List, Long, Text};
 use super::setting::{CLEANUP, COMPRESSION, Setting, TIMESTAMP_TYPE, rw};
 
@@ -47,3 +48,24 @@ pub static TOPIC_SETTINGS: [Setting; 33] = [
     rw("segment.ms", Long, "604800000").synonym("log.roll.ms").at_least(1).used("Milliseconds after which the broker begins a new segment."),
     rw("segment.index.bytes", Int, "10485760").synonym("log.index.size.max.bytes").at_least(4).idle("The broker keeps the index in memory."),
 ];
+
+const SUBJECT_NAMINGS: &[&str] = &[
+    "io.confluent.kafka.serializers.subject.TopicNameStrategy",
+    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
+];
+
+/// The topic settings for the schema registry. Apache Kafka lacks them, so the broker describes them only for a topic that sets
+/// them. Source: Confluent's documentation of broker-side schema id validation.
+#[rustfmt::skip]
+pub static SCHEMA_SETTINGS: [Setting; 4] = [
+    rw("confluent.key.schema.validation", Boolean, "false").used("The broker refuses a record whose key does not begin with the id of a registered schema. Null keys pass."),
+    rw("confluent.value.schema.validation", Boolean, "false").used("The broker refuses a record whose value does not begin with the id of a registered schema. Tombstones pass."),
+    rw("confluent.key.subject.name.strategy", Text, SUBJECT_NAMINGS[0]).one_of(SUBJECT_NAMINGS).used("The subjects in which the broker looks for a key's schema id: TOPIC-key, any subject, or any subject that begins with TOPIC-."),
+    rw("confluent.value.subject.name.strategy", Text, SUBJECT_NAMINGS[0]).one_of(SUBJECT_NAMINGS).used("The subjects in which the broker looks for a value's schema id: TOPIC-value, any subject, or any subject that begins with TOPIC-."),
+];
+
+/// The settings that the broker describes for a topic with these overrides.
+pub fn described_settings(overrides: &Values) -> impl Iterator<Item = &'static Setting> {
+    TOPIC_SETTINGS.iter().chain(SCHEMA_SETTINGS.iter().filter(|setting| overrides.contains_key(setting.name)))
+}

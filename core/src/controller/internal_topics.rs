@@ -5,10 +5,13 @@
 //! then come from broker settings such as `offsets.topic.num.partitions`, not from `num.partitions`. That count decides which
 //! broker coordinates a group.
 //!
+//! The schema registry's topic, `_schemas`, is an ordinary topic. But the broker always creates it compacted, with one partition.
+//!
 //! Source: Kafka `Topic.isInternal`, `AutoTopicCreationManager.creatableTopic`; answers of a real Kafka 4.3.1.
 
 use super::request::NewTopic;
 use crate::config::BrokerSettings;
+use crate::security::SCHEMAS_TOPIC;
 
 /// The topic of committed offsets and consumer groups.
 pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
@@ -76,6 +79,16 @@ pub fn auto_created_topic(name: &str, settings: &BrokerSettings, brokers: usize)
                 ("segment.bytes", number("share.coordinator.state.topic.segment.bytes").to_string()),
             ],
         ),
+        // With the defaults of other topics, retention would delete the schemas.
+        SCHEMAS_TOPIC => {
+            let factor = REPLICAS.min(i64::try_from(brokers).unwrap_or(REPLICAS));
+            let configs = vec![
+                ("cleanup.policy", "compact".to_string()),
+                ("min.insync.replicas", (factor / 2 + 1).to_string()),
+                ("unclean.leader.election.enable", "false".to_string()),
+            ];
+            (1, factor, configs)
+        }
         _ => (-1, -1, Vec::new()),
     };
     NewTopic {
@@ -104,6 +117,7 @@ mod tests {
         assert_eq!(created("__consumer_offsets"), (7, 3, "compact".to_string()));
         assert_eq!(created("__transaction_state"), (50, 3, "compact".to_string()));
         assert_eq!(created("__share_group_state"), (50, 3, "delete".to_string()));
+        assert_eq!(created("_schemas"), (1, 3, "compact".to_string()));
         let of_one = auto_created_topic("__consumer_offsets", &settings, 1).replication_factor;
         let set = [("offsets.topic.replication.factor".to_string(), "2".to_string())];
         let set = BrokerSettings::parse(&set).expect("legal settings");

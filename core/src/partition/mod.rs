@@ -19,5 +19,5 @@ pub use offline_table::OfflineTable;
 pub use partition::{Acks, Partition, PendingBatch};
 pub use partitions::Partitions;
 pub use producers::{Producers, Source, Verdict};
-pub use round::Round;
+pub use round::{CONDITION_FAILED, Round};
 pub use traffic::Traffic;

@@ -213,6 +213,7 @@ fn rules_of(settings: &TopicSettings) -> TopicRules {
         },
         before_ms_max: settings.timestamp_before_max_ms,
         after_ms_max: settings.timestamp_after_max_ms,
+        schemas: settings.schemas,
         is_compacted: settings.cleanup_policy.compact,
         codec: match settings.compression_type {
             CompressionType::Producer => None,

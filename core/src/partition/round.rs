@@ -5,6 +5,8 @@
 //! each new batch to the producer state at once, with the position that the batch will get in the log. A duplicate waits for the
 //! original batch, and is answered with that batch's offset.
 //!
+//! For the same reason, the leader checks the condition of a conditional batch here (`api/conditional.rs`).
+//!
 //! Source: Kafka `UnifiedLog.analyzeAndValidateProducerState`; the rules are in `partition::producers`.
 
 use super::producers::Source;
@@ -14,6 +16,9 @@ use crate::log::ProducerEntry;
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::raft::Proposed;
+
+/// The error of a conditional batch whose log ends at another offset.
+pub const CONDITION_FAILED: ErrorCode = ErrorCode::OffsetOutOfRange;
 
 /// The judged batches of one proposal.
 #[derive(Debug, Default)]
@@ -36,11 +41,15 @@ impl Round {
         mutant: Mutant,
     ) -> Round {
         let mut round = Round::default();
-        if taken.iter().all(|pending| pending.batch.header.producer_id < 0) {
+        if taken.iter().all(|pending| pending.batch.header.producer_id < 0 && pending.batch.log_end_expected.is_none()) {
             round.new = taken;
             return round;
         }
         for pending in taken {
+            if pending.batch.log_end_expected.is_some_and(|expected| expected != place.base_offset) {
+                round.refused.push((pending.asker, CONDITION_FAILED));
+                continue;
+            }
             let mut header = pending.batch.header;
             header.base_offset = place.base_offset;
             if let Some(entry) = ProducerEntry::of(place.index, &header, &pending.batch.bytes) {

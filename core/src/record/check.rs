@@ -34,6 +34,7 @@
 
 use super::batch::{BatchHeader, Codec, HeaderFault, patch_offset_and_epoch, verify_crc};
 use super::compression::{CompressionFault, decompress_body};
+use super::schema_rule::SchemaVerdict;
 use super::walker::{Record, RecordFault, Records};
 use crate::ids::{LeaderEpoch, Offset};
 use crate::limits;
@@ -65,6 +66,10 @@ pub struct CheckedBatch {
     pub facts: RecordFacts,
     /// Set if the broker has recompressed it.
     pub recoded: Option<Recoded>,
+    /// The leader appends the batch only if its log ends at this offset (`api/conditional.rs`).
+    pub log_end_expected: Option<Offset>,
+    /// Set if the connection has checked the schema ids of its records.
+    pub schema_verdict: Option<Box<SchemaVerdict>>,
 }
 
 /// How the connection recompressed a batch, before the leader applied the topic's settings.
@@ -197,7 +202,7 @@ pub fn check(mut bytes: BytesMut, limits: &CheckLimits) -> Result<CheckedBatch, 
         })?;
     let facts = check_records(&header, codec, &body)?;
     drop(body);
-    Ok(CheckedBatch { header, bytes, facts, recoded: None })
+    Ok(CheckedBatch::new(header, bytes, facts))
 }
 
 /// Length of the batch at the front, in any format. `None` if it is not complete.
@@ -257,6 +262,11 @@ pub(super) fn timestamp_of(header: &BatchHeader, record: &Record<'_>) -> i64 {
 }
 
 impl CheckedBatch {
+    /// A batch that the caller has checked, or has built itself.
+    pub(crate) fn new(header: BatchHeader, bytes: BytesMut, facts: RecordFacts) -> CheckedBatch {
+        CheckedBatch { header, bytes, facts, recoded: None, log_end_expected: None, schema_verdict: None }
+    }
+
     /// Writes base offset and leader epoch into the batch.
     pub fn patch(&mut self, base_offset: Offset, epoch: LeaderEpoch) {
         patch_offset_and_epoch(&mut self.bytes, base_offset, epoch);

@@ -49,7 +49,7 @@ impl EndMarker {
             null_key_first: None,
             decompressed_bytes: builder.body_bytes(),
         };
-        CheckedBatch { header, bytes, facts, recoded: None }
+        CheckedBatch::new(header, bytes, facts)
     }
 
     /// The marker in a batch. `None` for every other batch, also for control batches of other kinds.

@@ -8,6 +8,7 @@
 //! | `check` | which batches a producer may send, and the error for all others |
 //! | `rules` | the checks that depend on topic settings |
 //! | `recoding` | recompresses batches for topics that set `compression.type` |
+//! | `schema_rule` | a topic's demand for registered schema ids, which connections check |
 //! | `rewriting` | removes records from a batch, for compaction |
 //! | `marker` | the control batch that ends a transaction |
 //! | `private` | Ottla's own batches, which take a raft index but no Kafka offset |
@@ -26,6 +27,7 @@ mod recoding;
 mod rewriting;
 mod rules;
 mod scan;
+mod schema_rule;
 mod varint;
 mod walker;
 
@@ -41,4 +43,5 @@ pub use recoding::{CodecRule, Codecs, TopicCodec};
 pub use rewriting::{Rewritten, each_record, rewrite};
 pub use rules::{TimestampKind, TopicRules};
 pub use scan::{Continuity, ScanFault, verify_batch};
+pub use schema_rule::{SchemaRule, SchemaVerdict, SubjectNaming};
 pub use walker::{Headers, Record, RecordFault, Records};

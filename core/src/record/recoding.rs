@@ -7,6 +7,7 @@
 
 use super::batch::Codec;
 use super::check::{CheckedBatch, Recoded};
+use super::schema_rule::SchemaRule;
 use crate::ids::TopicId;
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ pub struct CodecRule {
     pub message_bytes_max: usize,
 }
 
-/// A topic whose codec has changed.
+/// A topic whose codec or schema rule has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicCodec {
     /// Its id.
@@ -30,9 +31,11 @@ pub struct TopicCodec {
     pub name: String,
     /// `None` if the broker stores batches as the producer sent them, or if the topic was deleted.
     pub rule: Option<CodecRule>,
+    /// The topic's check of schema ids; off if the topic was deleted.
+    pub schemas: SchemaRule,
 }
 
-/// The topics that set a codec. Most clusters have none.
+/// The topics that set a codec or validate schema ids. Most clusters have none.
 #[derive(Debug, Clone, Default)]
 pub struct Codecs {
     topics: BTreeMap<TopicId, TopicCodec>,
@@ -44,7 +47,7 @@ impl Codecs {
     /// a deleted one.
     pub fn learn(&mut self, news: Vec<TopicCodec>) {
         for news in news {
-            if news.rule.is_some() {
+            if news.rule.is_some() || news.schemas.is_on() {
                 self.names.insert(news.name.clone(), news.topic);
                 self.topics.insert(news.topic, news);
             } else {
@@ -56,21 +59,21 @@ impl Codecs {
         }
     }
 
-    /// Whether no topic sets a codec.
+    /// Whether no topic sets a codec or validates schema ids.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.topics.is_empty()
     }
 
-    /// The rule of the topic with this id.
+    /// The topic with this id.
     #[must_use]
-    pub fn by_id(&self, topic: TopicId) -> Option<CodecRule> {
-        self.topics.get(&topic)?.rule
+    pub fn by_id(&self, topic: TopicId) -> Option<&TopicCodec> {
+        self.topics.get(&topic)
     }
 
-    /// The rule of the topic with this name.
+    /// The topic with this name.
     #[must_use]
-    pub fn by_name(&self, name: &str) -> Option<CodecRule> {
+    pub fn by_name(&self, name: &str) -> Option<&TopicCodec> {
         self.by_id(*self.names.get(name)?)
     }
 }
@@ -183,15 +186,16 @@ mod tests {
 
     #[test]
     fn topics_are_known_by_id_and_by_name() {
-        let told = |id, rule| TopicCodec { topic: TopicId(id), name: "orders".to_string(), rule };
+        let told = |id, rule| TopicCodec { topic: TopicId(id), name: "orders".to_string(), rule, schemas: SchemaRule::default() };
+        let rules = |codecs: &Codecs| [codecs.by_id(TopicId(1)), codecs.by_name("orders")].map(|topic| topic?.rule);
         let mut codecs = Codecs::default();
         codecs.learn(vec![told(1, Some(rule(Codec::Zstd)))]);
-        assert_eq!((codecs.by_id(TopicId(1)), codecs.by_name("orders")), (Some(rule(Codec::Zstd)), Some(rule(Codec::Zstd))));
+        assert_eq!(rules(&codecs), [Some(rule(Codec::Zstd)); 2]);
         // The topic was deleted and created again. Both changes arrive at once, in either order.
         for news in [[told(1, None), told(2, Some(rule(Codec::Lz4)))], [told(2, Some(rule(Codec::Lz4))), told(1, None)]] {
             let mut codecs = codecs.clone();
             codecs.learn(news.to_vec());
-            assert_eq!((codecs.by_id(TopicId(1)), codecs.by_name("orders")), (None, Some(rule(Codec::Lz4))));
+            assert_eq!(rules(&codecs), [None, Some(rule(Codec::Lz4))]);
             codecs.learn(vec![told(2, None)]);
             assert!(codecs.is_empty() && codecs.by_name("orders").is_none());
         }

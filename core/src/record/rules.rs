@@ -16,6 +16,7 @@ use super::batch::{BatchHeader, Codec, crc_of, set_max_timestamp, stamp_log_appe
 use super::check::{BatchFault, CheckedBatch, RecordError, timestamp_of};
 use super::compression::{compress_at, decompress_body};
 use super::recoding::CodecRule;
+use super::schema_rule::SchemaRule;
 use super::walker::{Record, Records};
 use crate::time::WallTime;
 use bytes::BytesMut;
@@ -53,6 +54,8 @@ pub struct TopicRules {
     pub codec: Option<Codec>,
     /// `compression.gzip.level` or `compression.zstd.level`. `None` means the codec's default.
     pub level: Option<i32>,
+    /// `confluent.key.schema.validation` and `confluent.value.schema.validation`.
+    pub schemas: SchemaRule,
 }
 
 impl TopicRules {
@@ -75,6 +78,7 @@ impl Default for TopicRules {
             is_compacted: false,
             codec: None,
             level: None,
+            schemas: SchemaRule::default(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! [`Requester`]: a client as the authorizer sees it. It decides whether that client may do an operation.
 //!
 //! The authorizer decides on an operation by the first of these rules that applies:
-//! 1. If the client is a super user, the operation is allowed.
+//! 1. If the client is a super user, the operation is allowed. So is every operation of the schema registry on `_schemas`.
 //! 2. If an ACL denies the operation, it is denied.
 //! 3. If an ACL allows the operation, it is allowed. READ, WRITE, DELETE and ALTER also allow DESCRIBE, and ALTER_CONFIGS also
 //!    allows DESCRIBE_CONFIGS.
@@ -17,7 +17,7 @@
 
 use super::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use super::acls::{Acls, ByPrincipal};
-use super::{Identity, SecuritySettings};
+use super::{Identity, REGISTRY_PRINCIPAL, SCHEMAS_TOPIC, SecuritySettings};
 use core::fmt;
 use core::net::IpAddr;
 use std::sync::Arc;
@@ -41,6 +41,8 @@ pub struct Requester {
 pub enum Decision<'a> {
     /// Allowed by `super.users`.
     SuperUser,
+    /// Allowed, because the schema registry uses its own topic.
+    Registry,
     /// Allowed or denied by this ACL.
     Acl(&'a Acl),
     /// Allowed by `allow.everyone.if.no.acl.found`.
@@ -54,7 +56,7 @@ impl Decision<'_> {
     #[must_use]
     pub fn is_allowed(self) -> bool {
         match self {
-            Decision::SuperUser | Decision::NoAclAtAll => true,
+            Decision::SuperUser | Decision::Registry | Decision::NoAclAtAll => true,
             Decision::Acl(acl) => acl.permission == Permission::Allow,
             Decision::NoAclAllows => false,
         }
@@ -65,6 +67,7 @@ impl fmt::Display for Decision<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Decision::SuperUser => out.write_str("super.users"),
+            Decision::Registry => out.write_str("the schema registry owns this topic"),
             Decision::Acl(acl) => acl.fmt(out),
             Decision::NoAclAtAll => out.write_str("allow.everyone.if.no.acl.found"),
             Decision::NoAclAllows => out.write_str("no ACL allows it"),
@@ -97,6 +100,9 @@ impl Requester {
     pub fn decide<'a>(&self, acls: &'a Acls, operation: Operation, kind: ResourceType, name: &str) -> Decision<'a> {
         if self.settings.super_users.contains(&self.principals[0]) {
             return Decision::SuperUser;
+        }
+        if self.principals[0] == REGISTRY_PRINCIPAL && (kind, name) == (ResourceType::Topic, SCHEMAS_TOPIC) {
+            return Decision::Registry;
         }
         let covering = acls.covering(kind, name);
         if covering.is_empty() && self.settings.allows_without_acl {

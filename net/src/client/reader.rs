@@ -4,11 +4,12 @@ use super::admission::sit_out;
 use super::{Client, Clients, EVICTED};
 use crate::host::{Host, Reader, within};
 use crate::limits::TLS_HANDSHAKE_MS_MAX;
+use crate::schema_check::SchemaCheck;
 use core::future::poll_fn;
 use core::pin::pin;
 use core::task::Poll;
 use futures_util::future::{Either, select};
-use ottla_core::api::{ClientRequest, RecodePlan};
+use ottla_core::api::{ClientRequest, RecodePlan, ToValidate};
 use ottla_core::ids::RequestNumber;
 use ottla_core::input::Input;
 use ottla_core::time::Instant;
@@ -23,17 +24,18 @@ enum Next {
     Ousted,
     /// This many bytes arrived.
     Read(io::Result<usize>),
-    /// The host must recompress a request first.
+    /// The host must recompress or check a request first.
     Heavy(Heavy),
     /// The client must wait until then.
     Pause(Instant),
 }
 
-/// A request whose batches need another compression before the node sees it.
+/// A request whose batches need another compression, or a check of their schema ids, before the node sees it.
 pub(super) struct Heavy {
     number: RequestNumber,
     request: Box<ClientRequest>,
-    plan: RecodePlan,
+    plan: Option<RecodePlan>,
+    to_validate: Vec<ToValidate>,
 }
 
 pub(super) async fn read<H: Host>(clients: Clients, host: H, mut reader: impl Reader, client: Rc<Client>) {
@@ -124,17 +126,22 @@ pub(super) async fn shake_hands<H: Host>(clients: &Clients, host: &H, reader: &m
     false
 }
 
-/// Recompresses the batches of a request and sends it to the node. Later requests of the connection wait.
+/// Checks and recompresses the batches of a request, and sends it to the node. Later requests of the connection wait.
 async fn lighten<H: Host>(clients: &Clients, host: &H, client: &Client, heavy: Heavy) {
-    let Heavy { number, mut request, plan } = heavy;
+    let Heavy { number, mut request, plan, to_validate } = heavy;
     clients.count(client);
     client.is_busy.set(true);
-    let request = host
+    let (mut request, check) = host
         .work(move || {
-            request.recode(&plan);
-            request
+            let check = SchemaCheck::collect(&mut request, to_validate);
+            plan.iter().for_each(|plan| request.recode(plan));
+            (request, check)
         })
         .await;
+    // Without an answer the batches get no verdict, and the leader tells the producer to retry.
+    if let Some(known) = clients.0.reception.look_up_schemas(check.uses()).await {
+        check.conclude(&mut request, &known);
+    }
     client.is_busy.set(false);
     if !client.gone.get() {
         clients.0.inbox.send(Input::Request { connection: client.id, number, request });
@@ -144,7 +151,7 @@ async fn lighten<H: Host>(clients: &Clients, host: &H, client: &Client, heavy: H
 /// The client spoke it.
 pub(super) struct Nonsense;
 
-/// Sends complete requests to the node, up to the first one that needs another compression.
+/// Sends complete requests to the node, up to the first one that needs work on another thread.
 pub(super) fn hand_over(clients: &Clients, client: &Client) -> Result<Option<Heavy>, Nonsense> {
     let mut connection = client.connection.borrow_mut();
     loop {
@@ -155,8 +162,12 @@ pub(super) fn hand_over(clients: &Clients, client: &Client) -> Result<Option<Hea
                 }
                 client.frame.set(None);
                 clients.0.counters.asks(&mut client.asked.borrow_mut(), &request, client.heard.get());
-                if let Some(plan) = request.recode_plan(&clients.0.codecs.borrow()) {
-                    return Ok(Some(Heavy { number, request, plan }));
+                let codecs = clients.0.codecs.borrow();
+                if !codecs.is_empty() {
+                    let (plan, to_validate) = (request.recode_plan(&codecs), request.to_validate(&codecs));
+                    if plan.is_some() || !to_validate.is_empty() {
+                        return Ok(Some(Heavy { number, request, plan, to_validate }));
+                    }
                 }
                 clients.0.inbox.send(Input::Request { connection: client.id, number, request });
             }

@@ -9,7 +9,7 @@ use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;
 use super::tree::File;
 use super::{Findings, Tree};
-use ottla_core::config::{BROKER_SETTINGS, THROTTLE_SETTINGS, TOPIC_SETTINGS};
+use ottla_core::config::{BROKER_SETTINGS, SCHEMA_SETTINGS, THROTTLE_SETTINGS, TOPIC_SETTINGS};
 use ottla_core::protocol::{ApiKey, ErrorCode};
 use ottla_core::security::Operation;
 
@@ -41,7 +41,12 @@ pub fn unknown_names(tree: &Tree) -> Findings {
         .collect::<String>();
     let is_setting = |name: &str| {
         let name = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.')).map_or(name, |(_, name)| name);
-        BROKER_SETTINGS.iter().chain(&TOPIC_SETTINGS).chain(&THROTTLE_SETTINGS).any(|setting| setting.name == name)
+        BROKER_SETTINGS
+            .iter()
+            .chain(&TOPIC_SETTINGS)
+            .chain(&SCHEMA_SETTINGS)
+            .chain(&THROTTLE_SETTINGS)
+            .any(|setting| setting.name == name)
             || CLIENT_SETTINGS.contains(&name)
             || own.iter().any(|text| text.contains(&format!("\"{name}\"")))
     };

@@ -521,7 +521,7 @@ impl Cluster {
             let header = BatchHeader::parse(&bytes).expect("a batch");
             let facts =
                 RecordFacts { timestamp_highest: 1000, timestamp_lowest: None, null_key_first: None, decompressed_bytes: 0 };
-            Proposal::Records { batch: CheckedBatch { header, bytes, facts, recoded: None }, is_awaited: true }
+            Proposal::Records { batch: CheckedBatch::new(header, bytes, facts), is_awaited: true }
         };
         let Ok(placed) = node.replicas.propose(GROUP, vec![proposal]) else { return false };
         let term = node.replicas.group(GROUP).expect("it was just proposed to").term();
