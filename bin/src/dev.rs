@@ -7,13 +7,15 @@
 //! restarts the brokers that such a fault has stopped.
 
 mod effects;
+mod http_ports;
 mod player;
 
 use self::player::Player;
 use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAULT, for_clients};
 use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security};
 use crate::configuration::{
-    CONSOLE_LISTENER, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs, property,
+    CONSOLE_LISTENER, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, REGISTRY_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs,
+    property,
 };
 use crate::entropy::random_hex;
 use crate::private_file;
@@ -21,6 +23,7 @@ use crate::probe::brokers_alive;
 use crate::shell_word::quote;
 use crate::signals::{self, Signal};
 use clap::Args;
+use http_ports::HttpPorts;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -39,10 +42,6 @@ const NODES_MAX: u16 = 9;
 const PEER_PORTS: u16 = 100;
 /// The metrics ports are this much above the clients' ports.
 const METRICS_PORTS: u16 = 200;
-/// The first broker's console, if the brokers have their default ports.
-const CONSOLE_PORT: u16 = 8080;
-/// Otherwise, or if it is taken, the consoles' ports are this much above the clients' ports. The first range that is free applies.
-const CONSOLE_PORTS: [u16; 4] = [300, 310, 320, 330];
 /// Pause between two questions whether the brokers are ready.
 const READY_EVERY: Duration = Duration::from_millis(20);
 const READY_MAX: Duration = Duration::from_secs(30);
@@ -71,10 +70,14 @@ pub struct Dev {
     /// Port of the first broker. The other brokers use the next ports.
     #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
-    /// Port of the first broker's web console. The other brokers' consoles use the next ports. The default is 8080. If you change
-    /// --port, or if 8080 is taken, the default is the value of --port plus 300.
+    /// Port of the first broker's web console. The other brokers' consoles use the next ports. By default, the consoles begin at the
+    /// value of --port plus 300. With the default of --port, the first one is at 8080 if that is free.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     console: Option<u16>,
+    /// Port of the first broker's schema registry. The other brokers' registries use the next ports. The default is 8081. If you
+    /// change --port, or if 8081 is taken, the default is the value of --port plus 400.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    registry: Option<u16>,
     /// Turn on TLS, SCRAM logins and ACLs. `ottla dev` creates the certificates and a super user, as `ottla security init` does,
     /// and prints how to connect.
     #[arg(long)]
@@ -134,10 +137,10 @@ impl Dev {
     fn dev(&self, plan: Option<&ottla_plan::Plan>) -> Result<(), String> {
         let data = absolute(&self.data).map_err(|error| format!("{} is no usable path: {error}.", self.data.display()))?;
         self.check_ports()?;
-        let console = self.console_port()?;
+        let http = self.http_ports()?;
         let stops = signals::watch()?;
         let folder = SecurityFolder::at(&data.join("security"))?;
-        let configs = self.write_configs(&data, &folder, console)?;
+        let configs = self.write_configs(&data, &folder, &http)?;
         let admin = if self.secure { ClientFile::read(&folder.admin())? } else { ClientFile::default() };
         let settings = plan.iter().flat_map(|plan| &plan.configs).map(|(name, value)| format!("--set={name}={value}"));
         let options: Vec<String> = settings.chain(plan.map(|_| "--faults-from-parent".to_string())).collect();
@@ -152,7 +155,7 @@ impl Dev {
             if let Some(plan) = plan {
                 Player::new(plan, &mut brokers, &admin.security).create_topics()?;
             }
-            self.explain(&data, &folder, &brokers, console);
+            self.explain(&data, &folder, &brokers, &http);
             let play = |plan| Player::new(plan, &mut brokers, &admin.security).play(self.repeat, &stops);
             if plan.map_or(Ok(true), play)? {
                 watch(&mut brokers, &stops);
@@ -176,21 +179,8 @@ impl Dev {
         Ok(())
     }
 
-    /// The first of as many free ports as there are brokers.
-    fn console_port(&self) -> Result<u16, String> {
-        let is_brokers = |port: u16| {
-            [0, PEER_PORTS, METRICS_PORTS].iter().any(|above| (self.port + above..self.port + above + self.nodes).contains(&port))
-        };
-        let is_free = |port: u16| !is_brokers(port) && TcpListener::bind(("127.0.0.1", port)).is_ok();
-        let are_free = |first: &u16| (0..self.nodes).all(|above| first.checked_add(above).is_some_and(is_free));
-        let usual = (self.port == DEFAULT_PORT).then_some(CONSOLE_PORT);
-        let mut choices = usual.into_iter().chain(CONSOLE_PORTS.into_iter().filter_map(|above| self.port.checked_add(above)));
-        let found = if self.console.is_some() { self.console.filter(are_free) } else { choices.find(are_free) };
-        found.ok_or_else(|| format!("The consoles need {} free ports in a row. Choose the first one with --console.", self.nodes))
-    }
-
     /// Writes one configuration file per broker. The number of brokers of an existing cluster can't change.
-    fn write_configs(&self, data: &Path, security: &SecurityFolder, console: u16) -> Result<Vec<PathBuf>, String> {
+    fn write_configs(&self, data: &Path, security: &SecurityFolder, http: &[HttpPorts]) -> Result<Vec<PathBuf>, String> {
         let failed = |error: io::Error| format!("{} can't be prepared: {error}.", data.display());
         fs::create_dir_all(data).map_err(failed)?;
         let config = |id: u16| data.join(format!("broker-{id}.properties"));
@@ -209,8 +199,8 @@ impl Dev {
         let voters: Vec<String> =
             (1..=self.nodes).map(|id| format!("{id}@127.0.0.1:{}", self.port + PEER_PORTS + id - 1)).collect();
         let mut configs = Vec::new();
-        for id in 1..=self.nodes {
-            let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","), console + (id - 1));
+        for (id, http) in (1..).zip(http) {
+            let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","), *http);
             let keys =
                 if self.secure { security.key_settings(id.into()) } else { format!("{SECRET_FILE}={}\n", secret.display()) };
             let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared));
@@ -241,7 +231,7 @@ impl Dev {
         folder.shared_settings()
     }
 
-    fn config_text(&self, id: u16, folder: &Path, voters: &str, console: u16) -> String {
+    fn config_text(&self, id: u16, folder: &Path, voters: &str, HttpPorts { console, registry }: HttpPorts) -> String {
         let protocol = if self.secure { "SASL_SSL" } else { "PLAINTEXT" };
         let (clients, peers) = (self.port + id - 1, self.port + PEER_PORTS + id - 1);
         let replicas = self.nodes.min(3);
@@ -255,6 +245,7 @@ impl Dev {
              controller.quorum.voters={voters}\n\
              {METRICS_LISTENER}=127.0.0.1:{}\n\
              {CONSOLE_LISTENER}=127.0.0.1:{console}\n\
+             {REGISTRY_LISTENER}=127.0.0.1:{registry}\n\
              log.dirs={}\n\
              default.replication.factor={replicas}\n\
              group.initial.rebalance.delay.ms=0\n\
@@ -296,7 +287,7 @@ impl Dev {
         }
     }
 
-    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running], console: u16) {
+    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running], http: &[HttpPorts]) {
         let program = program();
         // The first user's properties name the ports of the first run.
         let first_run = ClientFile::read(&security.admin()).unwrap_or_default();
@@ -308,16 +299,18 @@ impl Dev {
             format!(" --bootstrap-server 127.0.0.1:{}", self.port)
         };
         let bootstrap: Vec<String> = brokers.iter().map(|broker| format!("127.0.0.1:{}", broker.port)).collect();
-        say(&format!("Console: http://127.0.0.1:{console}/"));
+        say(&format!("Console: http://127.0.0.1:{}/", http[0].console));
         if self.secure {
             say(&format!("Log in as {USER_DEFAULT}, with the password in {}.", security.admin().display()));
         }
         say(&format!("The cluster is ready. Its data is in {}.\n", data.display()));
-        say(&format!("bootstrap servers:  {}\n", bootstrap.join(",")));
-        for broker in brokers {
+        say(&format!("bootstrap servers:  {}", bootstrap.join(",")));
+        let registries: Vec<String> = http.iter().map(|ports| format!("http://127.0.0.1:{}", ports.registry)).collect();
+        say(&format!("schema registry:    {}\n", registries.join(",")));
+        for (broker, http) in brokers.iter().zip(http) {
             let (port, pid, metrics) = (broker.port, broker.child.id(), broker.port + METRICS_PORTS);
             say(&format!("broker {}   127.0.0.1:{port}   pid {pid}   log {}", broker.id, broker.log.display()));
-            say(&format!("   console:     http://127.0.0.1:{}/", console + (broker.id - 1)));
+            say(&format!("   console:     http://127.0.0.1:{}/", http.console));
             say(&format!("   metrics:     http://127.0.0.1:{metrics}/metrics   health: http://127.0.0.1:{metrics}/health"));
             say(&format!("   kill it:     kill -9 {pid}"));
             say(&format!("   restart it:  {}", broker.restart_command()));

@@ -1,17 +1,19 @@
 //! [`HttpPorts`]: binds a broker's HTTP listeners, and decides what each one serves.
 //!
-//! The metrics and health pages answer even while the broker recovers its logs. The web console does not: its connections wait
-//! in the kernel's accept queue until the broker has started.
+//! The metrics and health pages answer even while the broker recovers its logs. The web console and the schema registry do not:
+//! their connections wait in the kernel's accept queue until the broker has started.
 
-use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration};
+use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration, REGISTRY_LISTENER};
 use crate::console::ROUTES;
 use crate::host::TokioHost;
 use crate::http::{Assets, Front, Gateway, Here, Server, Sessions, embedded};
 use crate::metrics::{Counted, Guard, Metrics};
+use crate::registry::{Directory, RegistrySite, Service};
 use crate::tls::{Credentials, ListenerCredentials};
 use ottla_net::{Lookout, Node};
 use slog::{Logger, warn};
 use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
 use tokio::runtime::Handle;
 
 /// The server and its listeners.
@@ -20,6 +22,7 @@ pub struct HttpPorts {
     tls: Option<Credentials>,
     metrics: Option<(Metrics, SocketAddr)>,
     console: Option<(TcpListener, SocketAddr)>,
+    registry: Option<(TcpListener, SocketAddr)>,
 }
 
 impl HttpPorts {
@@ -35,8 +38,9 @@ impl HttpPorts {
             let served = Metrics::serve(&server, listener, guard).map_err(|error| format!("{METRICS_LISTENER}: {error}."))?;
             metrics = Some((served, address));
         }
-        let console = bind_console(node, log)?;
-        Ok(HttpPorts { server, tls: credentials.http.clone(), metrics, console })
+        let console = bind_for_users(node, &node.console.place, CONSOLE_LISTENER, "the console", log)?;
+        let registry = bind_for_users(node, &node.registry, REGISTRY_LISTENER, "the schema registry", log)?;
+        Ok(HttpPorts { server, tls: credentials.http.clone(), metrics, console, registry })
     }
 
     /// The runtime of the HTTP thread.
@@ -54,22 +58,37 @@ impl HttpPorts {
         self.console.as_ref().map(|(_, address)| format!("{}://{address}/", self.scheme()))
     }
 
-    /// The broker's loop runs. The error is a sentence.
+    /// The URL of the schema registry.
+    pub fn registry_url(&self) -> Option<String> {
+        self.registry.as_ref().map(|(_, address)| format!("{}://{address}", self.scheme()))
+    }
+
+    /// The broker's loop runs. `loggers` are the broker's log and its audit log. The error is a sentence.
     pub fn running(
         self,
         node: &NodeConfiguration,
         running: (&Node<TokioHost>, &TokioHost),
-        here: Here,
-        lookout: Lookout,
-        counted: Counted,
+        (here, cluster_id): (Here, &str),
+        (lookout, counted): (Lookout, Counted),
+        loggers: (Logger, Logger),
     ) -> Result<(), String> {
         if let Some((metrics, _)) = &self.metrics {
-            metrics.running(lookout, counted);
+            metrics.running(lookout.clone(), counted);
         }
         let (gateway, passwords) = Gateway::open(node, running, &self.server, here, ROUTES);
+        let sessions = Arc::new(Sessions::new(node, passwords, running.1));
+        // Also without its listener: the console and the validation of produced records need the registry.
+        let registry = Arc::new(Service::new(&gateway, (lookout, self.runtime()), cluster_id, loggers));
+        running.0.check_schemas_in(Directory::new(registry.clone()));
+        let asked = registry.clone();
+        gateway.serve_registry(Box::new(move |caller, is_read_only, request| asked.answer(caller, is_read_only, request)));
+        if let Some((listener, _)) = self.registry {
+            let site = RegistrySite::new(node, registry, sessions.clone());
+            self.server.serve(listener, self.tls.clone(), site).map_err(|error| format!("{REGISTRY_LISTENER}: {error}."))?;
+        }
         let Some((listener, _)) = self.console else { return Ok(()) };
         let assets = node.console.assets.clone().map_or_else(|| Assets::embedded(embedded::CONSOLE), Assets::folder);
-        let front = Front::new(node, ROUTES, assets, gateway, Sessions::new(node, passwords, running.1));
+        let front = Front::new(node, ROUTES, assets, gateway, sessions);
         self.server.serve(listener, self.tls, front).map_err(|error| format!("{CONSOLE_LISTENER}: {error}."))
     }
 
@@ -78,22 +97,29 @@ impl HttpPorts {
     }
 }
 
-/// A process that is only a controller has no console: it has no listener for clients that could tell who may log in.
-fn bind_console(node: &NodeConfiguration, log: &Logger) -> Result<Option<(TcpListener, SocketAddr)>, String> {
+/// Binds a listener at which users log in. A process that is only a controller has none: it has no listener for clients that could
+/// tell who may log in.
+fn bind_for_users(
+    node: &NodeConfiguration,
+    place: &HttpPlace,
+    setting: &str,
+    pages: &str,
+    log: &Logger,
+) -> Result<Option<(TcpListener, SocketAddr)>, String> {
     if node.clients.is_empty() {
-        if matches!(node.console.place, HttpPlace::At(_)) {
-            warn!(log, "{CONSOLE_LISTENER} has no effect on a process that is only a controller; use the console of a broker");
+        if matches!(place, HttpPlace::At(_)) {
+            warn!(log, "{setting} has no effect on a process that is only a controller; use {pages} of a broker");
         }
         return Ok(None);
     }
-    let console = bind(&node.console.place, CONSOLE_LISTENER, "the console", log)?;
-    if let Some((_, address)) = console.as_ref().filter(|(_, address)| !address.ip().to_canonical().is_loopback())
+    let bound = bind(place, setting, pages, log)?;
+    if let Some((_, address)) = bound.as_ref().filter(|(_, address)| !address.ip().to_canonical().is_loopback())
         && node.checks_clients()
         && node.http.tls.is_none()
     {
-        warn!(log, "passwords reach the console at {address} without encryption; set {HTTP_TLS}=true");
+        warn!(log, "passwords reach {pages} at {address} without encryption; set {HTTP_TLS}=true");
     }
-    Ok(console)
+    Ok(bound)
 }
 
 /// Binds the listener of a setting. A default address that is taken is only a warning.

@@ -39,6 +39,7 @@ mod oauth;
 mod ports;
 mod private_file;
 mod probe;
+mod registry;
 #[cfg(test)]
 mod scratch;
 mod serve;

@@ -8,7 +8,7 @@ use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
 use crate::configuration::AUDIT_FILE;
 use crate::configuration::{
     CONSOLE_LISTENER, Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, NodeConfiguration,
-    SECRET_FILE, Sources, Thoroughness,
+    REGISTRY_LISTENER, SECRET_FILE, Sources, Thoroughness,
 };
 use crate::data_folder::cluster_id_of;
 use crate::data_folders::DataFolders;
@@ -76,6 +76,9 @@ pub struct Serve {
     /// Serve the console and its API at this address; `off` disables them. This option sets ottla.console.listener.
     #[arg(long, value_name = "HOST:PORT")]
     console: Option<String>,
+    /// Serve the schema registry at this address; `off` disables it. This option sets ottla.registry.listener.
+    #[arg(long, value_name = "HOST:PORT")]
+    registry: Option<String>,
     /// Format of the broker's log messages on standard error. With `json`, the broker writes one JSON object per line, and
     /// nothing to standard output. This option sets ottla.log.format.
     #[arg(long, value_name = "FORMAT", value_parser = ["human", "json"])]
@@ -129,12 +132,13 @@ impl Serve {
         }
     }
 
-    /// The sources of the settings. `--metrics`, `--console`, `--log-format` and `--log-level` are short for `--set`.
+    /// The sources of the settings. `--metrics`, `--console`, `--registry`, `--log-format` and `--log-level` are short for `--set`.
     fn sources(&self) -> Sources {
         let level = self.log_level.clone().or_else(|| self.verbose.then(|| "debug".to_string()));
         let options = [
             (METRICS_LISTENER, self.metrics.clone()),
             (CONSOLE_LISTENER, self.console.clone()),
+            (REGISTRY_LISTENER, self.registry.clone()),
             (LOG_FORMAT, self.log_format.clone()),
             (LOG_LEVEL, level),
         ];
@@ -297,7 +301,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     };
     let history = History { journal: journal.clone(), series: Series::default() };
     let running = Node::start(host.clone(), broker, disk, (inbox, receiver), settings).with_timeline(journal.keeper());
-    let (metrics_place, console_place) = (http.metrics_url(), http.console_url());
+    let urls = [("metrics", http.metrics_url()), ("console", http.console_url()), ("registry", http.registry_url())];
     // Also without a console of its own: the console of another broker asks this one.
     let sampling = history.series.sample(lookout.clone(), http.runtime(), flushes.clone(), node.data.clone());
     sampling.map_err(|error| format!("The thread that samples figures can't start: {error}."))?;
@@ -306,10 +310,17 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let here = Here::new(node.broker.0, history, fsyncs, lookout.clone(), http.runtime());
     let volumes = Volumes(node.data.clone());
     let counted = Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials, volumes: volumes.clone() };
-    http.running(&node, (&running, &host), here, lookout, counted)?;
-    info!(log, "ready: the broker accepts connections"; "console" => console_place.as_deref(), "metrics" => metrics_place.as_deref());
+    http.running(
+        &node,
+        (&running, &host),
+        (here, &cluster_id.to_string()),
+        (lookout, counted),
+        (log.clone(), shell.audit.clone()),
+    )?;
+    info!(log, "ready: the broker accepts connections"; "registry" => urls[2].1.as_deref(), "console" => urls[1].1.as_deref(),
+        "metrics" => urls[0].1.as_deref());
     if !shell.is_quiet {
-        announce(&node, &cluster_id, metrics_place.as_deref(), console_place.as_deref());
+        announce(&node, &cluster_id, &urls);
     }
     crate::systemd::notify_ready(log);
     let ended = running.run().await;
@@ -469,17 +480,16 @@ fn stop_on_signals(inbox: &Inbox, with_parent: bool, log: &Logger) -> Result<(),
 }
 
 /// Prints the line that scripts wait for.
-fn announce(node: &NodeConfiguration, cluster_id: &str, metrics: Option<&str>, console: Option<&str>) {
+fn announce(node: &NodeConfiguration, cluster_id: &str, urls: &[(&str, Option<String>)]) {
     let peers = node.peers.as_ref().map_or_else(String::new, |address| format!(", brokers {}", address.to_bind()));
-    let metrics = metrics.map_or_else(String::new, |url| format!(", metrics {url}"));
-    let console = console.map_or_else(String::new, |url| format!(", console {url}"));
+    let urls: String = urls.iter().filter_map(|(name, url)| Some(format!(", {name} {}", url.as_ref()?))).collect();
     let clients: Vec<String> = match node.clients.as_slice() {
         [] => vec!["none".to_string()],
         [alone] => vec![alone.address.to_bind()],
         several => several.iter().map(|listener| format!("{}://{}", listener.name, listener.address.to_bind())).collect(),
     };
     let clients = clients.join(" ");
-    let line = format!("Broker {} is ready: clients {clients}{peers}{metrics}{console}, cluster {cluster_id}", node.broker.0);
+    let line = format!("Broker {} is ready: clients {clients}{peers}{urls}, cluster {cluster_id}", node.broker.0);
     let mut out = std::io::stdout();
     // A closed pipe does not stop the broker.
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());

@@ -1,7 +1,7 @@
 //! [`ConsoleSettings`]: the address of the console, and who may use it.
 
 use super::layers::Counting;
-use super::own::{CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_HOSTS, CONSOLE_LISTENER};
+use super::own::{CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_HOSTS, CONSOLE_LISTENER, REGISTRY_LISTENER};
 use super::{HttpPlace, NodeConfiguration};
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -48,19 +48,22 @@ impl ConsoleSettings {
     }
 }
 
-/// The setting at fault and a sentence, if the console would let in visitors whom the operator may not expect.
+/// The setting at fault and a sentence, if the console or the schema registry would let in visitors whom the operator may not expect.
 pub(super) fn openness_fault(node: &NodeConfiguration) -> Option<(&'static str, String)> {
-    let address = node.console.place.address().filter(|_| !node.clients.is_empty())?;
-    if node.console.anonymous.is_some() {
+    let listeners = [(CONSOLE_LISTENER, &node.console.place, "the cluster"), (REGISTRY_LISTENER, &node.registry, "the schemas")];
+    listeners.into_iter().filter(|_| !node.clients.is_empty()).find_map(|(setting, place, served)| {
+        let address = place.address()?;
+        if node.console.anonymous.is_some() {
+            let sentence = format!(
+                "{CONSOLE_ANONYMOUS} opens the console without a login, but all listeners for clients need one; remove the setting."
+            );
+            return (!node.admits_anonymous()).then_some((CONSOLE_ANONYMOUS, sentence));
+        }
+        let is_loopback = address.host.parse().map_or(address.host == "localhost", |ip: IpAddr| ip.to_canonical().is_loopback());
         let sentence = format!(
-            "{CONSOLE_ANONYMOUS} opens the console without a login, but all listeners for clients need one; remove the setting."
+            "{setting}={address} lets other machines read and change {served} without a login; if you mean that, set \
+             {CONSOLE_ANONYMOUS}=read or {CONSOLE_ANONYMOUS}=write."
         );
-        return (!node.admits_anonymous()).then_some((CONSOLE_ANONYMOUS, sentence));
-    }
-    let is_loopback = address.host.parse().map_or(address.host == "localhost", |ip: IpAddr| ip.to_canonical().is_loopback());
-    let sentence = format!(
-        "{CONSOLE_LISTENER}={address} lets other machines read and change the cluster without a login; if you mean that, set \
-         {CONSOLE_ANONYMOUS}=read or {CONSOLE_ANONYMOUS}=write."
-    );
-    (!is_loopback && !node.checks_clients()).then_some((CONSOLE_LISTENER, sentence))
+        (!is_loopback && !node.checks_clients()).then_some((setting, sentence))
+    })
 }

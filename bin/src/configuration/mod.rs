@@ -47,7 +47,7 @@ pub use log_settings::{LogFormat, LogSettings, level_word};
 pub use node::NodeConfiguration;
 pub use own::{
     AUDIT_FILE, CONSOLE_ANONYMOUS, CONSOLE_HOSTS, CONSOLE_LISTENER, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL,
-    METRICS_LISTENER, OWN_SETTINGS, SECRET_FILE, own_setting,
+    METRICS_LISTENER, OWN_SETTINGS, REGISTRY_LISTENER, SECRET_FILE, own_setting,
 };
 pub use protocol::{CLIENT_AUTH, Protocol};
 pub use sasl::{plain_passwords, reception};

@@ -104,6 +104,8 @@ pub struct NodeConfiguration {
     pub rack: Option<String>,
     /// `ottla.metrics.listener`.
     pub metrics: HttpPlace,
+    /// `ottla.registry.listener`.
+    pub registry: HttpPlace,
     /// The settings that begin with `ottla.console.`.
     pub console: ConsoleSettings,
     /// The TLS of the HTTP listeners, and the login for metrics.
@@ -143,6 +145,8 @@ impl NodeConfiguration {
         let data = reader.data();
         let (cluster_id, rack) = (reader.filled(CLUSTER_ID), reader.filled("broker.rack"));
         let metrics = HttpPlace::read(counting, METRICS_LISTENER).map_err(|(name, sentence)| reader.note(name, sentence));
+        let registry =
+            HttpPlace::read(counting, super::REGISTRY_LISTENER).map_err(|(name, sentence)| reader.note(name, sentence));
         let console = ConsoleSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
@@ -178,6 +182,7 @@ impl NodeConfiguration {
             audit_file,
             rack: rack.map(str::to_string),
             metrics: metrics.ok()?,
+            registry: registry.ok()?,
             console: console.ok()?,
             http: http.ok()?,
             disk_reserve: disk_reserve?,

@@ -23,6 +23,8 @@ pub const HTTP_USERS_FILE: &str = "ottla.http.users.file";
 pub const HTTP_TLS: &str = "ottla.http.tls.enable";
 /// Address of the console and its API: `host:port`, or `off`.
 pub const CONSOLE_LISTENER: &str = "ottla.console.listener";
+/// Address of the schema registry: `host:port`, or `off`.
+pub const REGISTRY_LISTENER: &str = "ottla.registry.listener";
 /// The rights of a visitor of the console in a cluster without logins: `read` or `write`.
 pub const CONSOLE_ANONYMOUS: &str = "ottla.console.anonymous";
 /// Further host names under which browsers reach the console.
@@ -64,7 +66,7 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 21] = [
+pub const OWN_SETTINGS: [OwnSetting; 22] = [
     setting(
         CLUSTER_ID,
         None,
@@ -81,8 +83,8 @@ pub const OWN_SETTINGS: [OwnSetting; 21] = [
     setting(
         CONSOLE_ANONYMOUS,
         None,
-        "Opens the console without a login, if a listener for clients needs none: read or write. Without it, such a console must \
-         be on loopback.",
+        "Opens the console and the schema registry without a login, if a listener for clients needs none: read or write. Without \
+         it, they must then be on loopback.",
     ),
     setting(
         CONSOLE_HOSTS,
@@ -91,6 +93,7 @@ pub const OWN_SETTINGS: [OwnSetting; 21] = [
          advertised hosts always work.",
     ),
     setting(CONSOLE_ASSETS, None, "Folder from which the console serves its page, instead of the files in the program."),
+    setting(REGISTRY_LISTENER, Some("127.0.0.1:8081"), "Address of the schema registry: host:port, or off."),
     setting(
         DISK_RESERVE,
         Some("67108864"),

@@ -36,13 +36,24 @@ pub struct Call {
     query: Vec<(String, String)>,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
+    /// The caller may not change anything.
+    pub(super) is_read_only: bool,
     client: Option<Client>,
 }
 
 impl Call {
     /// A call without headers and body.
     pub(super) fn new(gateway: Gateway, caller: Caller, parts: Parts, query: &str) -> Call {
-        Call { gateway, caller, parts, query: url::pairs(query), headers: HeaderMap::new(), body: Bytes::new(), client: None }
+        Call {
+            gateway,
+            caller,
+            parts,
+            query: url::pairs(query),
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+            is_read_only: true,
+            client: None,
+        }
     }
 
     /// The decoded segment `{name}` of the path; empty if the route has none.
@@ -94,6 +105,12 @@ impl Call {
         let request = DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
         let bits = self.client().ask(Target::Any, &request)?.cluster_authorized_operations;
         Ok((0..31).filter(|code| bits >> code & 1 == 1).filter_map(Operation::of_code).collect())
+    }
+
+    /// Sends a request to this broker's schema registry, as the caller.
+    pub fn ask_registry(&self, request: &ottla_registry::Request) -> Result<ottla_registry::Answer, ottla_registry::Error> {
+        let starting = || ottla_registry::Error::new(ottla_registry::Code::Store, "The schema registry is starting. Try again.");
+        self.here().registry.get().ok_or_else(starting)?(&self.caller, self.is_read_only, request)
     }
 
     /// This broker.

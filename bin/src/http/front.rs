@@ -3,6 +3,7 @@
 //! The console checks a request in this order: the header `Host`, the rules against cross-site request forgery (CSRF), the login,
 //! the route, the body.
 
+use super::incoming::{read, read_body};
 use super::limits::{
     BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_MAX, CONNECTIONS_MAX, FILES_MAX, HANDLERS_MAX, LOGIN_BYTES_MAX, REUSE_MAX,
     STACK_BYTES, STREAM_MAX, STREAMS_MAX,
@@ -11,8 +12,6 @@ use super::origin::{Hosts, check_change, check_site};
 use super::pool::Pool;
 use super::{Assets, Body, Bounds, Call, Caller, Gateway, Refusal, Reply, Route, Sessions, Sink, Site};
 use crate::configuration::{CONSOLE_ANONYMOUS, NodeConfiguration};
-use bytes::Bytes;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION, SET_COOKIE};
 use hyper::http::request::Parts;
@@ -21,7 +20,7 @@ use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 /// The headers of every response.
 const PROTECTION: [(&str, &str); 5] = [
@@ -46,7 +45,7 @@ struct Shared {
     book: Assets,
     gateway: Gateway,
     hosts: Hosts,
-    sessions: Sessions,
+    sessions: Arc<Sessions>,
     handlers: Pool,
     files: Pool,
     streams: Arc<Semaphore>,
@@ -60,7 +59,7 @@ impl Front {
         routes: &'static [Route],
         assets: Assets,
         gateway: Gateway,
-        sessions: Sessions,
+        sessions: Arc<Sessions>,
     ) -> Front {
         Front(Arc::new(Shared {
             routes,
@@ -106,11 +105,10 @@ impl Front {
             return Err(Refusal::new(403, "READ_ONLY", format!("This console changes nothing: {CONSOLE_ANONYMOUS} is read.")));
         }
         // A visitor who may only read must not take the room of changes.
-        let (end, bytes_max) = (Instant::now() + BODY_MAX, if method == Method::GET { 0 } else { BODY_BYTES_MAX });
-        let room = self.0.body_bytes.acquire_many(announced_bytes(&body, bytes_max)?);
-        let _room = timeout_at(end, room).await.map_err(|_| late_body())?;
+        let (body, _room) = read_body(body, if method == Method::GET { 0 } else { BODY_BYTES_MAX }, &self.0.body_bytes).await?;
         let mut call = Call::new(self.0.gateway.clone(), caller, parts, head.uri.query().unwrap_or_default());
-        call.body = read(body, bytes_max, end).await?;
+        call.is_read_only = method == Method::GET;
+        call.body = body;
         call.headers = head.headers;
         let front = self.clone();
         let work = move || {
@@ -216,34 +214,4 @@ fn credentials(body: &[u8]) -> Result<(String, String), Refusal> {
     let login: Value = serde_json::from_slice(body).unwrap_or_default();
     let text = |name: &str| login[name].as_str().map(str::to_owned);
     text("user").zip(text("password")).ok_or_else(|| Refusal::invalid("A login is JSON with the texts user and password."))
-}
-
-/// Reads a body until `end`.
-async fn read(body: Incoming, bytes_max: usize, end: Instant) -> Result<Bytes, Refusal> {
-    announced_bytes(&body, bytes_max)?;
-    let mut body = Limited::new(body, bytes_max);
-    // Each piece is copied at once, because a tiny piece keeps a whole buffer of the connection alive.
-    let mut bytes = Vec::new();
-    while let Some(frame) = timeout_at(end, body.frame()).await.map_err(|_| late_body())? {
-        match frame {
-            Ok(frame) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
-            Err(error) if error.is::<LengthLimitError>() => return Err(large_body(bytes_max)),
-            Err(error) => return Err(Refusal::invalid(format!("The body can't be read: {error}."))),
-        }
-    }
-    Ok(bytes.into())
-}
-
-/// The Content-Length of a body; the bound for a body in chunks.
-fn announced_bytes(body: &Incoming, bytes_max: usize) -> Result<u32, Refusal> {
-    let bytes = body.size_hint().exact().unwrap_or(bytes_max as u64);
-    u32::try_from(bytes).ok().filter(|_| bytes <= bytes_max as u64).ok_or_else(|| large_body(bytes_max))
-}
-
-fn large_body(bytes_max: usize) -> Refusal {
-    Refusal::new(413, "MESSAGE_TOO_LARGE", format!("The body may have at most {bytes_max} bytes."))
-}
-
-fn late_body() -> Refusal {
-    Refusal::new(408, "REQUEST_TIMED_OUT", format!("The body took over {} seconds.", BODY_MAX.as_secs()))
 }

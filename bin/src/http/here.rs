@@ -1,10 +1,12 @@
 //! [`Here`]: the facts about its own broker that an HTTP handler can read directly, without a Kafka request. No ACL protects
 //! these reads, so the handler must first check the user's permission with [`super::Call::require`].
 
+use super::Caller;
 use super::limits::LOOK_MAX;
 use crate::history::History;
 use ottla_net::{Lookout, NodeMetrics};
-use std::sync::{Arc, Mutex, PoisonError};
+use ottla_registry::{Answer, Error, Request};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -17,6 +19,9 @@ const VALID_MAX: Duration = Duration::from_secs(1);
 /// Returns how many fsyncs the broker has done.
 pub type Fsyncs = Arc<dyn Fn() -> u64 + Send + Sync>;
 
+/// Answers a request of the schema registry's API for a user. The flag says that the user may only read. Blocks the thread.
+pub type AskRegistry = Box<dyn Fn(&Caller, bool, &Request) -> Result<Answer, Error> + Send + Sync>;
+
 /// This broker.
 pub struct Here {
     /// Its `node.id`.
@@ -27,6 +32,8 @@ pub struct Here {
     pub history: History,
     /// Grows while producers write to it or to its leaders.
     pub fsyncs: Fsyncs,
+    /// Its schema registry, which checks ACLs itself. It is set before the first request.
+    pub(super) registry: OnceLock<AskRegistry>,
     lookout: Lookout,
     runtime: Handle,
     latest: Latest<Option<Arc<NodeMetrics>>>,
@@ -38,7 +45,16 @@ struct Latest<T>(Mutex<Option<(T, Instant)>>);
 impl Here {
     /// The broker with this id. The runtime is that of the HTTP thread.
     pub fn new(id: i32, history: History, fsyncs: Fsyncs, lookout: Lookout, runtime: Handle) -> Here {
-        Here { id, started: Instant::now(), history, fsyncs, lookout, runtime, latest: Latest(Mutex::new(None)) }
+        Here {
+            id,
+            started: Instant::now(),
+            history,
+            fsyncs,
+            registry: OnceLock::new(),
+            lookout,
+            runtime,
+            latest: Latest(Mutex::new(None)),
+        }
     }
 
     /// The broker's figures; `None` if its loop has ended or does not answer within [`LOOK_MAX`]. Blocks the thread.

@@ -5,7 +5,7 @@ use super::Refusal;
 use super::limits::JSON_VALUES_MAX;
 
 /// Refuses a body in which one JSON text has too many values. The parser finds all other faults.
-pub(super) fn check_size(body: &[u8]) -> Result<(), Refusal> {
+pub fn check_size(body: &[u8]) -> Result<(), Refusal> {
     let (mut bytes, mut depth, mut values, mut is_in_string) = (body.iter(), 0_usize, 0, false);
     while let Some(byte) = bytes.next() {
         match byte {

@@ -5,7 +5,7 @@
 //! [`Call`], and reaches the brokers as a Kafka client through the [`Gateway`]. It returns a response ([`Reply`]) or an error
 //! ([`Refusal`]).
 //!
-//! The code in `http/` has nothing about topics or groups: the handlers for them are in `console/`. The HTTP server's limits are
+//! The code in `http/` has nothing about topics or groups: the handlers for them are in `console/`, and the schema registry is in `registry/`. The HTTP server's limits are
 //! in [`limits`].
 
 mod assets;
@@ -15,6 +15,7 @@ mod caller;
 mod front;
 mod gateway;
 mod here;
+mod incoming;
 mod json;
 pub mod limits;
 mod origin;
@@ -26,7 +27,7 @@ mod sessions;
 mod sink;
 mod stall;
 mod tls;
-mod url;
+pub mod url;
 
 /// The folders that `build.rs` embeds.
 pub mod embedded {
@@ -40,6 +41,10 @@ pub use caller::Caller;
 pub use front::{Front, protect};
 pub use gateway::Gateway;
 pub use here::{Fsyncs, Here};
+pub use incoming::read_body;
+pub use json::check_size as check_json_size;
+pub use origin::{Hosts, check_site};
+pub use pool::Pool;
 pub use refusal::Refusal;
 pub use route::Route;
 pub use server::{Bounds, Server, Site};

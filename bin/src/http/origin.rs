@@ -13,10 +13,10 @@ use std::net::IpAddr;
 const JSON: [&str; 3] = ["application/json", "application/x-ndjson", "application/jsonl"];
 
 /// The names under which browsers reach the console.
-pub(super) struct Hosts(Vec<String>);
+pub struct Hosts(Vec<String>);
 
 impl Hosts {
-    pub(super) fn of(node: &NodeConfiguration) -> Hosts {
+    pub fn of(node: &NodeConfiguration) -> Hosts {
         let own = node.console.place.address().cloned().map(Address::with_host);
         let known = node.clients.iter().map(|listener| listener.advertised.clone()).chain(own).map(|address| address.host);
         let given = node.console.hosts.iter().map(|host| without_port(host).to_owned());
@@ -24,7 +24,7 @@ impl Hosts {
     }
 
     /// DNS rebinding needs a name, so every IP address passes. The port may differ behind a tunnel or a container.
-    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), Refusal> {
+    pub fn check(&self, headers: &HeaderMap) -> Result<(), Refusal> {
         let host = without_port(header(headers, "host").unwrap_or_default());
         if host.parse::<IpAddr>().is_ok() || self.0.iter().any(|known| known.eq_ignore_ascii_case(host)) {
             return Ok(());
@@ -34,7 +34,7 @@ impl Hosts {
 }
 
 /// Refuses a request of another site's page. It could not read the answer, but it could start searches and downloads, and time them.
-pub(super) fn check_site(headers: &HeaderMap) -> Result<(), Refusal> {
+pub fn check_site(headers: &HeaderMap) -> Result<(), Refusal> {
     // With `none`, the user has typed the address.
     if headers.get("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none") {
         return Err(cross_site("Only the console's own page may use the API from a browser."));

@@ -12,15 +12,15 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// A number of places.
-pub(super) struct Pool(Arc<Semaphore>);
+pub struct Pool(Arc<Semaphore>);
 
 impl Pool {
-    pub(super) fn new(places: usize) -> Pool {
+    pub fn new(places: usize) -> Pool {
         Pool(Arc::new(Semaphore::new(places)))
     }
 
     /// Runs the work as soon as a place is free. Refuses after [`QUEUE_MAX`].
-    pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+    pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
         let busy = || Refusal::busy("The console has too many requests. Try again.");
         let Ok(Ok(place)) = timeout(QUEUE_MAX, self.0.clone().acquire_owned()).await else { return Err(busy()) };
         let done = spawn_blocking(move || {

@@ -63,12 +63,12 @@ impl Sessions {
         self.anonymous.is_none()
     }
 
-    pub(super) fn is_read_only(&self, caller: &Caller) -> bool {
+    pub fn is_read_only(&self, caller: &Caller) -> bool {
         caller.proof == Proof::None && self.anonymous != Some(Anonymous::Write)
     }
 
     /// The sender of a request; `None` if it must log in first.
-    pub(super) async fn caller(&self, head: &Parts, address: IpAddr) -> Result<Option<Caller>, Refusal> {
+    pub async fn caller(&self, head: &Parts, address: IpAddr) -> Result<Option<Caller>, Refusal> {
         let mut identity = None;
         // Without passwords, these headers belong to a proxy or to another cluster on the same host.
         if self.passwords.exist() && self.takes_password(head) {

@@ -3,7 +3,7 @@
 //! Source: RFC 3986 for percent-encoding, such as `%20`; WHATWG's URL standard for `+` as a space in a query.
 
 /// Replaces each `%XX` by its byte. Another percent sign stays, and bytes that are no UTF-8 become U+FFFD.
-pub(super) fn decode(text: &str) -> String {
+pub fn decode(text: &str) -> String {
     let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
     let (mut rest, mut bytes) = (text.as_bytes(), Vec::with_capacity(text.len()));
     while let [first, more @ ..] = rest {
@@ -21,7 +21,7 @@ pub(super) fn decode(text: &str) -> String {
 }
 
 /// The names and values of a query, in order.
-pub(super) fn pairs(query: &str) -> Vec<(String, String)> {
+pub fn pairs(query: &str) -> Vec<(String, String)> {
     let word = |text: &str| decode(&text.replace('+', " "));
     let pairs = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     pairs.map(|(name, value)| (word(name), word(value))).collect()

@@ -66,8 +66,13 @@ pub fn upward_imports(tree: &Tree) -> Findings {
 
 /// The modules of `bin/src/` that serve the console, from the bottom up, and the command line above them. A broker must not run
 /// code that prints or exits, and the HTTP server must not know its handlers. Other modules are free.
-pub const BINARY_LAYERS: &[&[&str]] =
-    &[&["client", "decode", "history"], &["cel", "http"], &["metrics"], &["console"], &["cli", "kafka", "dev", "docs", "serve"]];
+pub const BINARY_LAYERS: &[&[&str]] = &[
+    &["client", "decode", "history"],
+    &["cel", "http"],
+    &["metrics", "registry"],
+    &["console"],
+    &["cli", "kafka", "dev", "docs", "serve"],
+];
 
 /// Every import between the modules of [`BINARY_LAYERS`] that goes up.
 #[must_use]

@@ -1,5 +1,5 @@
 //! Checks the dependencies between Ottla's packages, as cargo resolves them. Of our packages, `core` depends only on `protocol`,
-//! and `net` on `core`. `sim` and `bin` depend on `net` and `core`. No package depends on `tests`. The simulator's runtime and
+//! and `net` on `core`. `sim` and `bin` depend on `net`, `core` and `registry`, which knows no broker. No package depends on `tests`. The simulator's runtime and
 //! the deliberate bugs never get into the broker's binary.
 //!
 //! The dependencies of each package come from `cargo tree --frozen`, which resolves that package alone, as `cargo build -p` does.
@@ -22,12 +22,29 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
     ("ottla-plan", &[]),
     ("ottla-history", &[]),
+    ("ottla-formats", &[]),
+    ("ottla-registry", &["ottla-formats"]),
     ("ottla-core", &["ottla-protocol"]),
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
-    ("ottla-sim", &["ottla-plan", "ottla-history", "ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla", &["ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    (
+        "ottla-sim",
+        &["ottla-plan", "ottla-history", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
+    ),
+    ("ottla", &["ottla-plan", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
-    ("ottla-tests", &["ottla-plan", "ottla-history", "ottla-sim", "ottla-net", "ottla-core", "ottla-protocol"]),
+    (
+        "ottla-tests",
+        &[
+            "ottla-plan",
+            "ottla-history",
+            "ottla-sim",
+            "ottla-registry",
+            "ottla-formats",
+            "ottla-net",
+            "ottla-core",
+            "ottla-protocol",
+        ],
+    ),
     // These two have dependencies only in their tests.
     ("ottla-core-tests", &[]),
     ("ottla-oracle", &[]),

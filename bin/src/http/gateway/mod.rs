@@ -9,6 +9,7 @@ mod dialler;
 mod questions;
 mod shelf;
 
+use super::here::AskRegistry;
 use super::limits::{ANSWERERS_MAX, BROKER_MAX};
 use super::pool::Pool;
 use super::{Call, Caller, Here, Reply, Route, Server};
@@ -73,16 +74,25 @@ impl Gateway {
         (gateway, passwords)
     }
 
+    /// Lets handlers reach the schema registry, which itself needs the gateway.
+    pub fn serve_registry(&self, ask: AskRegistry) {
+        let _ = self.0.here.registry.set(ask);
+    }
+
     pub(super) fn here(&self) -> &Here {
         &self.0.here
     }
 
     /// A client for this caller, with the connections of an earlier call if there are any.
     pub(super) fn client(&self, caller: &Caller) -> Client {
-        let fresh = || Client::through(Arc::new(Visitor(self.0.dialler.clone(), caller.clone())), BROKER_MAX).named(CLIENT_ID);
-        let mut client = self.0.clients.take(caller).unwrap_or_else(fresh);
+        let mut client = self.0.clients.take(caller).unwrap_or_else(|| self.new_client(caller));
         client.reset(BROKER_MAX);
         client
+    }
+
+    /// A client for this caller, without connections.
+    pub fn new_client(&self, caller: &Caller) -> Client {
+        Client::through(Arc::new(Visitor(self.0.dialler.clone(), caller.clone())), BROKER_MAX).named(CLIENT_ID)
     }
 
     /// Keeps the client of a finished call.

@@ -1,0 +1,22 @@
+//! The three formats of the schema registry: Avro, Protobuf and JSON Schema. Each parses schemas, compares two of them, and decodes
+//! records to JSON.
+//!
+//! This package knows nothing of subjects, versions, ids, brokers or HTTP, and has no clock. Every function that reads a user's
+//! input takes a [`Budget`], so hostile input ends in an error.
+//!
+//! Reading order: `format` (the trait), `parsed` (the choice among the formats), then one folder for each format.
+
+#![forbid(unsafe_code)]
+
+mod avro;
+mod budget;
+mod format;
+pub mod json;
+mod json_schema;
+mod parsed;
+#[cfg(feature = "protobuf")]
+mod protobuf;
+
+pub use budget::{Budget, DEPTH_MAX};
+pub use format::{Comparison, DECODED_BYTES_MAX, FAULTS_MAX, Fault, Format, Invalid, Source};
+pub use parsed::{Parsed, SchemaType};
