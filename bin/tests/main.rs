@@ -40,6 +40,7 @@ mod manual;
 mod metrics;
 mod network_threads;
 mod reference;
+mod registry;
 mod sasl;
 mod secure_client;
 mod secured;

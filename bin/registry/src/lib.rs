@@ -28,9 +28,16 @@ mod registry;
 mod rights;
 mod schema;
 mod subject;
-#[cfg(test)]
-mod tests;
 mod write;
+
+#[cfg(test)]
+mod api_tests;
+#[cfg(test)]
+mod limits_tests;
+#[cfg(test)]
+mod log_tests;
+#[cfg(test)]
+mod rig;
 
 pub use api::{Answer, Decision, Request, decide};
 pub use entry::Record;

@@ -7,7 +7,7 @@ pub const SUBJECT_BYTES_MAX: usize = 512;
 /// Schemas that one schema refers to, directly or not: error 42201.
 pub const REFERENCES_MAX: usize = 100;
 /// Bytes of a schema together with the schemas that it refers to: error 42201.
-pub const SOURCES_BYTES_MAX: usize = 4 << 20;
+pub const SOURCES_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Steps of parsing and comparing for one request, less than a second of one core: error 42201.
 pub const STEPS_MAX: u64 = 5_000_000;
 /// Versions of one subject, with the soft-deleted ones: error 42205.
@@ -15,8 +15,8 @@ pub const VERSIONS_MAX: usize = 10_000;
 /// Contexts besides the default one: error 42205.
 pub const CONTEXTS_MAX: usize = 1_000;
 /// Bytes of all schemas and settings, which every broker keeps in memory: error 42205. Deletions still work.
-pub const STATE_BYTES_MAX: usize = 256 << 20;
+pub const STATE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Bytes of the schemas in one listing: error 42205. The client must use `offset` and `limit`.
-pub const LISTING_BYTES_MAX: usize = 32 << 20;
+pub const LISTING_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The registry remembers so many of the last records, to tell whether a write without an acknowledgement has succeeded.
 pub const RECENT_RECORDS_MAX: usize = 1_024;

@@ -20,3 +20,7 @@ pub const STALE_AFTER: Duration = Duration::from_secs(3);
 pub const ID_FRESH: Duration = Duration::from_secs(1);
 /// Pause between two attempts.
 pub const PAUSE: Duration = Duration::from_millis(20);
+/// Denied requests that the audit log gets in one [`DENIALS_PERIOD`]. It only counts further ones.
+pub const DENIALS_MAX: u64 = 100;
+/// The period of [`DENIALS_MAX`].
+pub const DENIALS_PERIOD: Duration = Duration::from_secs(10);

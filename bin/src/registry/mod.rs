@@ -8,6 +8,7 @@
 //! costs no thread, connection or partition.
 
 mod acls;
+mod audit;
 mod directory;
 mod limits;
 mod service;

@@ -5,6 +5,7 @@
 //! deserializer would give up on that answer.
 
 use super::acls::UserRights;
+use super::audit::Audit;
 use super::limits::{ID_FRESH, REQUEST_MAX, STALE_AFTER};
 use super::store::{Snapshot, Store};
 use crate::http::limits::LOOK_MAX;
@@ -14,7 +15,7 @@ use ottla_core::security::Authorizer;
 use ottla_net::Lookout;
 use ottla_registry::{Answer, Code, Decision, Error, Registry, Request, decide};
 use serde_json::json;
-use slog::{Logger, info};
+use slog::Logger;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::runtime::Handle;
@@ -30,7 +31,7 @@ pub struct Service {
     lookout: Lookout,
     runtime: Handle,
     cluster_id: String,
-    audit: Logger,
+    audit: Audit,
 }
 
 impl Service {
@@ -41,7 +42,7 @@ impl Service {
         cluster_id: &str,
         (log, audit): (Logger, Logger),
     ) -> Service {
-        let (authorizer, gave_up) = Default::default();
+        let (authorizer, gave_up, audit) = (Mutex::default(), Mutex::default(), Audit::new(audit));
         Service {
             store: Store::new(gateway, log),
             authorizer,
@@ -67,16 +68,7 @@ impl Service {
             }
             Some(_) => self.store.write((topic_id, decision), decide),
         });
-        let event = match &outcome {
-            Ok((_, has_written)) => has_written.then_some("schema registry changed"),
-            Err(error) if error.is(Code::Timeout) => Some("schema registry may have changed"),
-            Err(error) => (error.is(Code::Forbidden) && request.method != "GET").then_some("schema registry denied"),
-        };
-        if let Some(event) = event {
-            let path = request.path.join("/");
-            info!(self.audit, "{event}"; "principal" => &caller.principal, "address" => %caller.address,
-                "request" => format!("{} /{}", request.method, path[..path.floor_char_boundary(600)].escape_debug()));
-        }
+        self.audit.note(caller, request, outcome.as_ref().map(|(_, has_written)| *has_written));
         outcome.map(|(answer, _)| answer)
     }
 

@@ -59,13 +59,17 @@ impl Candidate {
         subject: &Subject,
         versions: &[(i32, &'v Version)],
     ) -> Option<(i32, &'v Version)> {
+        // Each stored version is normalized once. After this budget, the older versions count only with an equal text for now.
+        let mut budget = Budget::of(STEPS_MAX);
         let mut alike = versions.iter().rev().copied().filter(|(_, version)| self.has_parts_of(&version.stored.schema, subject));
-        let is_same_normalized = |version: &Version| {
-            let normalize = || {
-                let parsed = registry.parse(&version.stored.schema, &subject.context, &mut Budget::of(STEPS_MAX)).ok()?;
-                Some(digest(&[parsed.normalized().as_bytes()]))
-            };
-            *version.stored.normalized.get_or_init(normalize) == Some(self.normalized)
+        let mut is_same_normalized = |version: &Version| {
+            if version.stored.normalized.get().is_none() && budget.spend(1).is_ok() {
+                let parsed = registry.parse(&version.stored.schema, &subject.context, &mut budget).ok();
+                if parsed.is_some() || budget.spend(1).is_ok() {
+                    let _ = version.stored.normalized.set(parsed.map(|parsed| digest(&[parsed.normalized().as_bytes()])));
+                }
+            }
+            version.stored.normalized.get() == Some(&Some(self.normalized))
         };
         let same_text = alike.clone().find(|(_, version)| version.stored.schema.text == self.schema.text);
         same_text.or_else(|| alike.find(|(_, version)| is_same_normalized(version)))
