@@ -1,4 +1,4 @@
-// Formats numbers, sizes and times for people. A missing value is a dash.
+// Formats numbers, sizes, times and JSON for people. A missing value is a dash.
 const orDash = (format) => (value) => (value == null || Number.isNaN(value) ? '–' : format(value));
 const short = (n) => String(+n.toFixed(Math.abs(n) < 10 ? 1 : 0));
 const two = (n) => String(n).padStart(2, '0');
@@ -33,3 +33,11 @@ export const ago = orDash((ms) => {
   const age = Date.now() - ms;
   return age < -2000 ? time(ms) : age < 2000 ? 'now' : duration(age) + ' ago';
 });
+
+// Indents valid JSON without parsing it, so large numbers keep their digits. It indents 32 levels at most.
+export function indented(text) {
+  let depth = 0;
+  const line = (step) => '\n' + '  '.repeat(Math.max(0, Math.min(depth += step, 32)));
+  return text.replace(/"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g, (token) => (token.length > 1 || token <= ' ' ? token.trim()
+    : '{['.includes(token) ? token + line(1) : token === ',' ? token + line(0) : token === ':' ? ': ' : line(-1) + token));
+}

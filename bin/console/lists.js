@@ -2,10 +2,10 @@
 import { url, usePoll } from './api.js';
 import { html, count, link, setQuery, useEffect, useRef, useState, Empty, Field, Problem, Table } from './ui.js';
 
-// `more` has further parameters of the route, and can name the first `sort`.
-export function useList(parts, query, more = {}) {
+// `more` has further parameters of the route, and can name the first `sort`. `every` is as in `usePoll`.
+export function useList(parts, query, more = {}, every) {
   const [q, after, sort] = [query.get('q') ?? '', query.get('after'), query.get('sort') ?? more.sort];
-  return { q, after, sort, ...usePoll(url(parts, { ...more, q, sort, after })) };
+  return { q, after, sort, ...usePoll(url(parts, { ...more, q, sort, after }), every) };
 }
 
 function Search({ label, q }) {

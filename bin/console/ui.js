@@ -44,9 +44,9 @@ export function Page({ title, parent, badge, actions, children }) {
 export const Tabs = ({ label, tabs }) => html`<nav class="tabs" aria-label=${label}>
   ${tabs.map(([text, href, isCurrent]) => html`<a href=${href} aria-current=${isCurrent ? 'page' : null}>${text}</a>`)}</nav>`;
 
-// A Page with the tabs of a topic. `tab` is records, partitions, consumers or settings.
+// A Page with the tabs of a topic. `tab` is records, partitions, consumers, schemas or settings.
 export const TopicPage = ({ topic, tab, children, ...rest }) => html`<${Page} title=${topic} parent=${['Topics', '#/topics']} ...${rest}>
-  <${Tabs} label="Topic" tabs=${['Records', 'Partitions', 'Consumers', 'Settings'].map((text) =>
+  <${Tabs} label="Topic" tabs=${['Records', 'Partitions', 'Consumers', 'Schemas', 'Settings'].map((text) =>
     [text, link(['topics', topic, text.toLowerCase()]), text.toLowerCase() === tab])} />${children}<//>`;
 
 export const Section = ({ title, actions, children }) => html`<section>

@@ -31,6 +31,7 @@ mod host_tests;
 #[cfg(test)]
 mod host_work_tests;
 mod http;
+mod http_client;
 mod http_ports;
 mod kafka;
 mod logs;

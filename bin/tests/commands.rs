@@ -72,8 +72,21 @@ const DONE: &[(&str, &str)] = &[
     ("config delete", r#"{"deleted":[{"set_for":"topic walk","setting":"retention.ms","value":null}]}"#),
 ];
 
-/// Commands that print data and have tests of their own: one never ends by itself, the other needs an open transaction.
-const ELSEWHERE: &[&str] = &["bench null", "txn abort", "cluster drain"];
+/// Commands that print data and have tests of their own: they never end by themselves, or need an open transaction, more
+/// brokers or a schema registry.
+const ELSEWHERE: &[&str] = &[
+    "bench null",
+    "txn abort",
+    "cluster drain",
+    "schema list",
+    "schema show",
+    "schema register",
+    "schema check",
+    "schema delete",
+    "schema level",
+    "schema mode",
+    "schema import",
+];
 
 /// Commands that print nothing a program would read: they run or repair something, or write a script.
 const FOR_PEOPLE: &[&str] = &[

@@ -19,6 +19,15 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// connections.
 const PORT_FIRST: u16 = 30_000;
 const PORTS: u16 = 220;
+/// The first registry's port is this much above the first port.
+const REGISTRY_PORT: u16 = 50;
+
+/// The files that the examples of `ottla schema` name.
+const SCHEMAS: [(&str, &str); 3] = [
+    ("orders-value.avsc", r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#),
+    ("customer.proto", r#"syntax = "proto3"; message Customer { string name = 1; }"#),
+    ("payment.proto", r#"syntax = "proto3"; import "customer.proto"; message Payment { Customer payer = 1; }"#),
+];
 
 /// How many independent examples run at the same time.
 const SIDE_BY_SIDE: usize = 6;
@@ -45,7 +54,8 @@ const REFUSED: &str = "ottla kafka-cluster unregister";
 const SILENT: [&str; 2] = ["ottla kafka-console-producer", "ottla kafka-acls --remove"];
 
 /// Examples that others need come first, and examples that delete something come last.
-const FIRST: [&str; 10] = [
+const FIRST: [&str; 11] = [
+    "ottla schema register",
     "ottla security init",
     "ottla topic create ",
     "ottla kafka-topics --create",
@@ -57,7 +67,9 @@ const FIRST: [&str; 10] = [
     "ottla consume orders --group",
     "ottla kafka-console-consumer --topic user-events --group",
 ];
-const LAST: [&str; 7] = [
+const LAST: [&str; 9] = [
+    "ottla schema import",
+    "ottla schema delete",
     "ottla cluster balance",
     "ottla kafka-delete-records",
     "ottla topic delete-records",
@@ -115,10 +127,15 @@ impl Place {
         panic!("no range of ports is free: see {}", folder.display());
     }
 
+    fn registry(&self) -> String {
+        format!("http://127.0.0.1:{}", self.port + REGISTRY_PORT)
+    }
+
     /// The example with the ports of this place.
     fn adapt(&self, example: &str, commands: &[Described]) -> String {
         let address = |broker: u16| format!("127.0.0.1:{}", self.port + broker);
         let mut text = example.replace("127.0.0.1:9092", &address(0)).replace("127.0.0.1:9093", &address(1));
+        text = text.replace("http://127.0.0.1:8081", &self.registry()).replace("http://old-registry:8081", &self.registry());
         let path = commands.iter().map(|command| (format!("ottla {}", command.path), command));
         let path =
             path.filter(|(path, command)| !command.is_group && text.contains(path.as_str())).max_by_key(|(path, _)| path.len());
@@ -141,7 +158,7 @@ impl Place {
         without_settings(&mut shell);
         shell.args(["-o", "pipefail", "-c", text]).current_dir(&self.folder).env("HOME", &self.folder).stdin(Stdio::null());
         shell.env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default()));
-        shell.env("BROWSER", "true");
+        shell.env("BROWSER", "true").env("OTTLA_REGISTRY", self.registry());
         if SECURE.iter().any(|words| text.contains(words)) {
             shell.env("OTTLA_CLIENT_CONFIG", "secure/security/admin.properties");
         }
@@ -175,7 +192,9 @@ impl Place {
     fn start_server(&self, example: &str) -> (Process, bool) {
         let (clients, controller) = (free_port(), free_port());
         let text = match example.strip_prefix("ottla dev") {
-            Some(options) if !options.contains("--port") => format!("ottla dev --port {}{options}", self.port),
+            Some(options) if !options.contains("--port") => {
+                format!("ottla dev --port {} --registry {}{options}", self.port, self.port + REGISTRY_PORT)
+            }
             Some(_) | None => example.replace("19092", &(self.port + 10).to_string()).replace("9999", &clients.to_string()),
         };
         let mut shell = self.shell(&text.replacen("ottla", "exec ottla", 1));
@@ -226,6 +245,7 @@ fn every_example_works_as_typed() {
     let (place, cluster) = Place::start();
     let mut cluster = Some(cluster);
     std::fs::write(place.folder.join("server.properties"), include_str!("fixtures/server.properties")).expect("writable");
+    SCHEMAS.iter().for_each(|(name, text)| std::fs::write(place.folder.join(name), text).expect("writable"));
     std::fs::create_dir_all(place.folder.join(".config/fish/completions")).expect("writable");
     // Examples that neither begin nor end something run side by side, after the ones that others need.
     let is_server = |example: &&str| *example == "ottla docs" || SERVERS.iter().any(|server| example.contains(server));

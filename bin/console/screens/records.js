@@ -1,7 +1,7 @@
 // The records of a topic: search, live view, one record in detail, export and writing. The address holds the whole search.
 import { get, post, stream, url, usePoll } from '../api.js';
 import { html, useState, useEffect, useRef, useMemo, TopicPage, Table, Field, Dialog, Badge, Empty, Problem } from '../ui.js';
-import { announce, link, me, setQuery, bytes, count, plural, timeMs } from '../ui.js';
+import { announce, link, me, setQuery, bytes, count, indented, plural, timeMs } from '../ui.js';
 
 // The page keeps so many rows, each with at most 1,000 characters. The table starts with one page of them.
 const ROWS_MAX = 2000, PAGE = 100;
@@ -19,14 +19,6 @@ const formatOf = (part) => (part.note ? `${part.format}, ${part.note}` : part.fo
 
 // The table shows times in the browser's zone, so the form takes them in that zone too. The address gets them in UTC.
 const withZone = (text) => (/^\d{4}-\d\d-\d\d[ T][\d:.]+$/.test(text) && new Date(text.replace(' ', 'T')).toJSON()) || text;
-
-// Indents valid JSON without parsing it, so large numbers keep their digits.
-function indented(text) {
-  let depth = 0;
-  const line = (step) => '\n' + '  '.repeat(depth += step);
-  return text.replace(/"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g, (token) => (token.length > 1 || token <= ' ' ? token.trim()
-    : '{['.includes(token) ? token + line(1) : token === ',' ? token + line(0) : token === ':' ? ': ' : line(-1) + token));
-}
 
 // Sixteen bytes in each line, with their text beside them.
 const dump = (hex) => hex.replace(/.{1,32}/g, (line, at) => {
@@ -120,7 +112,7 @@ function Part({ title, part, download }) {
       <small>${part ? `${bytes(part.bytes)}, ${formatOf(part)}` : title === 'Value' ? 'null: a tombstone' : 'null'}</small>
       ${part && html`<a class="actions" href=${download} download>Download the ${title.toLowerCase()}</a>`}</div>
     ${part && html`<pre class="content" tabindex="0" role="group" aria-label=${title}>${text}</pre>`}
-    ${part?.is_cut && html`<p class="note warn">This shows the first 64 KiB. The download has all bytes.</p>`}</section>`;
+    ${part?.is_cut && html`<p class="note warn">This shows the first 64 KiB. The download has all bytes, and an export has all of the decoded text.</p>`}</section>`;
 }
 
 function Detail({ topic, partition, offset, search, onAgain }) {

@@ -3,15 +3,18 @@
 //! Without a consumer group, `ottla consume` starts where `--from` says and commits no offsets. With `--group`, the group assigns
 //! it partitions, and it continues at the committed offsets.
 
+mod decoding;
 mod session;
 mod subscription;
 
 use super::names::TopicName;
 use super::output::{Cell, Format, object};
+use super::schema::RegistryUrls;
 use super::{Failed, Print, Reach};
 use crate::client::{Client, Committed, EARLIEST, Found, LATEST, OutOfRange, Reader, TopicPartition};
-use crate::decode::{self, Decoded, Decoder, Layout};
+use crate::decode::Decoded;
 use crate::signals::Stop;
+use decoding::Decoding;
 use ottla_core::protocol::Text;
 pub use session::{End, Limits, Session};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +27,7 @@ Examples:
   ottla consume orders --max-messages 3
   ottla consume --bootstrap-server 127.0.0.1:9092 --topic orders --from-beginning --max-messages 3
   ottla consume orders --partition 0 --offset 1 --timeout-ms 1000 --output json
-  ottla consume orders --decode --max-messages 3          # shows binary values as hex, and internal topics as JSON
+  ottla consume orders --decode --max-messages 3          # shows Avro and Protobuf as JSON, and other binary values as hex
   ottla consume orders --isolation read_committed --timeout-ms 1000
   ottla consume orders --group billing --max-messages 1   # the next call continues after this record";
 
@@ -89,11 +92,13 @@ pub struct Consume {
     /// Print each record's key, then this text, then its value. A missing key appears as `null`.
     #[arg(long, value_name = "TEXT")]
     key_separator: Option<String>,
-    /// Decode keys and values as the web console does: records of internal topics appear as JSON, and binary data as hex. To
-    /// force one format for all values, use --decode=json, --decode=text or --decode=hex. With --output json, each record also
-    /// names the formats of its key and value.
+    /// Decode keys and values as the web console does: records with a schema id and records of internal topics appear as JSON,
+    /// and other binary data as hex. The schemas come from --registry. To force one format for all values, use --decode=json,
+    /// --decode=text or --decode=hex. With --output json, each record also names the formats of its key and value.
     #[arg(long, value_name = "FORMAT", num_args = 0..=1, require_equals = true, default_missing_value = "auto", value_parser = ["auto", "json", "text", "hex"])]
     decode: Option<String>,
+    #[command(flatten)]
+    registry: RegistryUrls,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -106,13 +111,14 @@ impl Consume {
         if self.max_messages == Some(0) {
             return Ok(ExitCode::SUCCESS);
         }
+        let mut decoding = self.decode.as_deref().map(|format| self.decoding(format)).transpose()?;
         let mut session = match &self.group {
             Some(group) => self.join(group)?,
             None => self.read_alone()?,
         };
         let limits = Limits { records: self.max_messages, idle: self.timeout_ms.map(Duration::from_millis) };
         let end = session.run(&limits, |found, output| {
-            self.write(output, found);
+            self.write(output, found, decoding.as_mut());
             Ok(())
         })?;
         if let End::Stopped(signal) = end {
@@ -122,6 +128,12 @@ impl Consume {
             eprintln!("No records.");
         }
         Ok(ExitCode::SUCCESS)
+    }
+
+    fn decoding(&self, format: &str) -> Result<Decoding, Failed> {
+        let patience = self.reach.patience().min(decoding::PATIENCE_MAX);
+        let registry = self.registry.client(&self.reach.config.file(), &self.reach.servers(), patience)?;
+        Ok(Decoding::new(self.topic.as_str(), format, registry))
     }
 
     fn join(&self, group: &str) -> Result<Session, Failed> {
@@ -174,12 +186,10 @@ impl Consume {
         if self.from_beginning { From::Earliest } else { self.from }
     }
 
-    fn write(&self, output: &mut Vec<u8>, found: &Found<'_>) {
+    fn write(&self, output: &mut Vec<u8>, found: &Found<'_>, decoding: Option<&mut Decoding>) {
         let (key, value) = (found.record.key, found.record.value);
-        let decoded = self.decode.as_ref().map(|name| {
-            let insisted = decode::Format::chosen(name).ok().flatten();
-            Decoder { layout: Layout::of(self.topic.as_str()), key: None, value: insisted }.decode(key, value)
-        });
+        let shows_key = self.key_separator.is_some() || self.print.output == Format::Json;
+        let decoded = decoding.map(|decoding| decoding.decode(found, shows_key));
         let texts = decoded.as_ref().map(|parts| parts.each_ref().map(|part| part.as_ref().map(|part| part.text(usize::MAX))));
         let [key, value] =
             texts.as_ref().map_or([key, value], |texts| texts.each_ref().map(|text| text.as_deref().map(str::as_bytes)));

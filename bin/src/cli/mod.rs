@@ -20,6 +20,7 @@ pub mod produce;
 mod quota;
 mod reach;
 mod role;
+mod schema;
 pub mod security;
 mod topic;
 mod txn;
@@ -59,6 +60,9 @@ pub enum Command {
     /// List, describe and abort transactions.
     #[command(subcommand, after_help = txn::EXAMPLES)]
     Txn(txn::TxnCommand),
+    /// Register, check, show and delete schemas, and import another schema registry.
+    #[command(subcommand, after_help = schema::EXAMPLES)]
+    Schema(schema::SchemaCommand),
     /// Show and change settings of topics and brokers; explain settings; check a broker's configuration file.
     #[command(subcommand, after_help = config::EXAMPLES)]
     Config(config::ConfigCommand),
@@ -100,6 +104,7 @@ impl Command {
             Command::Consume(command) => command.run(),
             Command::Group(command) => command.run(),
             Command::Txn(command) => command.run(),
+            Command::Schema(command) => command.run(),
             Command::Config(command) => command.run(),
             Command::Cluster(command) => command.run(),
             Command::Security(command) => command.run(),

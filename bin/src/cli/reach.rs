@@ -56,8 +56,7 @@ impl Reach {
         if !self.bootstrap_server.is_empty() {
             return self.bootstrap_server.clone();
         }
-        let of_file = servers(&self.config.file()).ok().flatten();
-        of_file.unwrap_or_else(|| vec![DEFAULT_SERVER.to_owned()])
+        self.config.servers()
     }
 
     /// How long a tool retries.
@@ -70,6 +69,11 @@ impl CommandConfig {
     /// The file; one without settings if the user names none.
     pub fn file(&self) -> ClientFile {
         self.command_config.clone().unwrap_or_default()
+    }
+
+    /// The bootstrap servers of the file, or the default.
+    pub fn servers(&self) -> Vec<String> {
+        servers(&self.file()).ok().flatten().unwrap_or_else(|| vec![DEFAULT_SERVER.to_owned()])
     }
 }
 

@@ -48,7 +48,7 @@ const OF_LIBRDKAFKA: [(&str, &str, &str); 3] = [
 /// The settings, ready for connections. Cheap to clone.
 #[derive(Clone)]
 pub struct Encryption {
-    config: Arc<ClientConfig>,
+    pub(super) config: Arc<ClientConfig>,
     /// Whether the client has a certificate of its own.
     pub has_certificate: bool,
     /// The source of the trusted CAs, in words.

@@ -28,6 +28,11 @@ impl ClientFile {
         self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
+    /// Whether the name of a setting begins with this text.
+    pub fn has_prefix(&self, prefix: &str) -> bool {
+        self.pairs.iter().any(|(name, _)| name.starts_with(prefix))
+    }
+
     /// The text of a file for a SCRAM user of the same cluster. It has this file's addresses and trust, and none of its keys.
     pub fn for_user(&self, name: &str, password: &str, mechanism: &str) -> String {
         const SHARED: [&str; 5] =

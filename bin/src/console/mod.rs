@@ -23,6 +23,7 @@ mod reset;
 mod roles;
 mod round;
 mod routes;
+mod schemas;
 mod series;
 mod settings;
 mod sizes;

@@ -1,6 +1,8 @@
 //! Maps each path of the console's HTTP API to its handler. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
-use super::{acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, series, settings, topics, users};
+use super::{
+    acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, schemas, series, settings, topics, users,
+};
 use crate::http::Route;
 
 /// All routes. The first one that matches wins.
@@ -23,6 +25,13 @@ pub const ROUTES: &[Route] = &[
     Route::get("/api/groups/{group}", groups::describe),
     Route::delete("/api/groups/{group}", groups::delete),
     Route::post("/api/groups/{group}/reset", reset::reset),
+    Route::get("/api/subjects", schemas::list),
+    Route::get("/api/subjects/{subject}", schemas::describe),
+    Route::patch("/api/subjects/{subject}", schemas::set_level),
+    Route::delete("/api/subjects/{subject}", schemas::delete),
+    Route::post("/api/subjects/{subject}/versions", schemas::register),
+    Route::get("/api/subjects/{subject}/versions/{version}", schemas::version),
+    Route::delete("/api/subjects/{subject}/versions/{version}", schemas::delete_version),
     Route::get("/api/users", users::list),
     Route::post("/api/users", users::create),
     Route::patch("/api/users/{user}", users::replace_password),

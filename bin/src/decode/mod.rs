@@ -3,17 +3,18 @@
 //! The decoder tries these formats in order: a record of an internal topic, a JSON object or array, UTF-8 text, hex. The user
 //! may choose a format instead. The decoder returns JSON exactly as the producer wrote it, so large numbers are not rounded.
 //!
-//! The decoder does not use a schema registry. If a value begins with Confluent's prefix (the byte 0 and a big-endian `i32`), it
-//! only shows the schema id.
+//! If a key or value begins with Confluent's prefix (the byte 0 and a big-endian schema id), [`Decoder::decode_with`] first tries
+//! the schema with that id. The caller sends the requests to the schema registry.
 
 pub mod json;
 mod layout;
+mod schemas;
 
 pub use layout::Layout;
+use ottla_formats::SchemaType;
+use ottla_net::{SCHEMA_PREFIX_BYTES, schema_id};
+pub use schemas::{Ask, Schemas};
 use std::borrow::Cow;
-
-/// Bytes of Confluent's prefix.
-const PREFIX_BYTES: usize = 5;
 
 /// The form in which bytes are shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,13 +51,16 @@ pub struct Decoded<'a> {
     pub format: Format,
     /// A remark on the decoding, unless the format says it all.
     pub note: Option<String>,
+    /// The reason why the schema of its id did not decode it. The note has this reason too.
+    pub fault: Option<String>,
     content: Cow<'a, [u8]>,
 }
 
 impl Decoded<'_> {
     /// Decodes bytes that have no layout.
     pub fn of(bytes: &[u8], insisted: Option<Format>) -> Decoded<'_> {
-        let whole = |format, note: Option<&str>| Decoded { format, note: note.map(str::to_owned), content: bytes.into() };
+        let whole =
+            |format, note: Option<&str>| Decoded { format, note: note.map(str::to_owned), fault: None, content: bytes.into() };
         let is_utf8 = || str::from_utf8(bytes).is_ok();
         match insisted {
             Some(Format::Hex) => return whole(Format::Hex, None),
@@ -70,14 +74,35 @@ impl Decoded<'_> {
         match (verdict, id) {
             (Ok(()), _) => {
                 let note = id.map(|id| format!("after Confluent's prefix with schema id {id}"));
-                Decoded { format: Format::Json, note, content: payload.into() }
+                Decoded { format: Format::Json, note, fault: None, content: payload.into() }
             }
             (Err(json::Fault::TooDeep), _) => whole(plain(), Some(&format!("JSON with more than {} levels", json::DEPTH_MAX))),
             (Err(json::Fault::Malformed), Some(id)) => {
-                whole(Format::Hex, Some(&format!("begins like Confluent's prefix with schema id {id}; Ottla can't read schemas")))
+                whole(Format::Hex, Some(&format!("begins like Confluent's prefix with schema id {id}")))
             }
             (Err(json::Fault::Malformed), None) => whole(plain(), insisted.map(|_| "not JSON")),
         }
+    }
+
+    /// Decodes the bytes after Confluent's prefix to one line of JSON, with the schema of this id.
+    fn with_schema(payload: &[u8], id: i32, schema: &ottla_formats::Parsed) -> Result<Decoded<'static>, String> {
+        let name = match schema.schema_type() {
+            SchemaType::Avro => "Avro",
+            SchemaType::Json => "JSON Schema",
+            SchemaType::Protobuf => "Protobuf",
+        };
+        let misfit = |reason: &str| schemas::shortened(&format!("the bytes do not fit the schema ({name}): {reason}"));
+        let mut content = schema.decode(payload).map_err(|invalid| misfit(&invalid.0))?.into_bytes();
+        let (format, note) = match json::check(&content) {
+            Ok(()) => (Format::Json, format!("{name}, schema id {id}")),
+            Err(json::Fault::TooDeep) => {
+                (Format::Text, format!("{name}, schema id {id}: JSON with more than {} levels", json::DEPTH_MAX))
+            }
+            Err(json::Fault::Malformed) => return Err(misfit("they are not JSON")),
+        };
+        // Valid JSON has these bytes only as white space.
+        content.iter_mut().filter(|byte| **byte < b' ').for_each(|byte| *byte = b' ');
+        Ok(Decoded { format, note: Some(note), fault: None, content: content.into() })
     }
 
     /// The bytes that [`Decoded::text`] shows.
@@ -112,28 +137,48 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// The key and the value; null stays `None`.
-    pub fn decode<'a>(&self, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> [Option<Decoded<'a>>; 2] {
+    /// The key and the value of an internal topic's record.
+    fn by_layout<'a>(&self, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> [Option<Decoded<'a>>; 2] {
         let unpacked = self.layout.and_then(|layout| layout.unpack(key, value));
         let note = unpacked.as_ref().map(|unpacked| format!("Kafka's layout {}", unpacked.kind));
         let (key_json, value_json) = unpacked.map_or((None, None), |unpacked| (Some(unpacked.key), unpacked.value));
         [(key, key_json, self.key), (value, value_json, self.value)].map(|(bytes, json, insisted)| match (json, insisted) {
             (Some(json), None | Some(Format::Json)) => {
-                Some(Decoded { format: Format::Json, note: note.clone(), content: json.into_bytes().into() })
+                Some(Decoded { format: Format::Json, note: note.clone(), fault: None, content: json.into_bytes().into() })
             }
             _ => bytes.map(|bytes| Decoded::of(bytes, insisted)),
+        })
+    }
+
+    /// The key and the value; null stays `None`. A part with a schema id becomes JSON by its schema, or its note says why not.
+    pub fn decode_with<'a>(
+        &self,
+        schemas: &mut Schemas,
+        topic: &str,
+        ask: Ask<'_>,
+        key: Option<&'a [u8]>,
+        value: Option<&'a [u8]>,
+    ) -> [Option<Decoded<'a>>; 2] {
+        if self.layout.is_some() {
+            return self.by_layout(key, value);
+        }
+        [("key", key, self.key), ("value", value, self.value)].map(|(part, bytes, insisted)| {
+            let bytes = bytes?;
+            let Some(id) = schema_id(bytes).filter(|_| matches!(insisted, None | Some(Format::Json))) else {
+                return Some(Decoded::of(bytes, insisted));
+            };
+            let schema = schemas.get(format!("{topic}-{part}"), id, ask);
+            Some(schema.and_then(|schema| Decoded::with_schema(without_prefix(bytes), id, schema)).unwrap_or_else(|reason| {
+                let note = Some(format!("not decoded with schema id {id}: {reason}"));
+                Decoded { note, fault: Some(reason), ..Decoded::of(bytes, insisted) }
+            }))
         })
     }
 }
 
 /// The bytes after Confluent's prefix, or all if they have none.
 pub fn without_prefix(bytes: &[u8]) -> &[u8] {
-    if schema_id(bytes).is_some() { &bytes[PREFIX_BYTES..] } else { bytes }
-}
-
-fn schema_id(bytes: &[u8]) -> Option<i32> {
-    let [0, id @ ..] = *bytes.first_chunk::<PREFIX_BYTES>()? else { return None };
-    Some(i32::from_be_bytes(id)).filter(|id| *id > 0)
+    if schema_id(bytes).is_some() { &bytes[SCHEMA_PREFIX_BYTES..] } else { bytes }
 }
 
 #[cfg(test)]
@@ -157,6 +202,27 @@ mod tests {
         check(b"\0\0\0\0\0\0\0\x05", None, (Format::Hex, "0000000000000005", ""));
         check(b"\0\0\0\0\x0c{}", None, (Format::Json, "{}", "schema id 12"));
         check(b"\0\0\0\0\x0c\x02a", None, (Format::Hex, "000000000c0261", "schema id 12"));
+    }
+
+    #[test]
+    fn a_schema_gives_one_line_of_json_or_a_reason() {
+        let mut ask = |request: &ottla_registry::Request| match request.path[2].as_str() {
+            "1" => Ok(serde_json::json!({ "schema": "\"int\"" })),
+            "2" => Ok(serde_json::json!({ "schema": "{}", "schemaType": "JSON" })),
+            _ => Err("Schema\x1b not found.".to_owned()),
+        };
+        let mut shown = |id: u8, payload: &[u8], insisted| {
+            let (decoder, bytes) = (Decoder { layout: None, key: None, value: insisted }, [&[0, 0, 0, 0, id], payload].concat());
+            let [_, value] = decoder.decode_with(&mut Schemas::new(), "orders", &mut ask, None, Some(&bytes));
+            let value = value.expect("a value");
+            format!("{} {} | {}", value.format.name(), value.text(12), value.note.as_deref().unwrap_or_default())
+        };
+        assert_eq!(shown(1, b"\x54", None), "json 42 | Avro, schema id 1");
+        assert_eq!(shown(1, b"\x54", Some(Format::Hex)), "hex 000000000154 | ");
+        assert_eq!(shown(2, b"[\r\n1]", None), "json [  1] | JSON Schema, schema id 2");
+        assert!(shown(2, ("[".repeat(65) + &"]".repeat(65)).as_bytes(), None).starts_with("text [[["));
+        assert!(shown(1, b"\xff", None).starts_with("hex 0000000001ff | not decoded with schema id 1: the bytes do not fit"));
+        assert_eq!(shown(3, b"{}", None), "json {} | not decoded with schema id 3: Schema  not found");
     }
 
     #[test]

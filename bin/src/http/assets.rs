@@ -2,7 +2,7 @@
 //! folder.
 //!
 //! The server compresses an embedded file at the first request for it, so that the broker's start takes no longer. A browser
-//! revalidates each file every time, and gets the status 304 while its ETag matches.
+//! revalidates each file but the icon every time, and gets the status 304 while its ETag matches.
 
 use super::{Body, url};
 use bytes::Bytes;
@@ -73,7 +73,9 @@ impl Assets {
         };
         // The tag is weak, because both encodings share it.
         response.headers_mut().insert(ETAG, HeaderValue::from_str(&format!("W/{}", file.tag)).expect("hex digits in quotes"));
-        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+        // Chromium asks for the page's icon again at each change of the address, unless it may keep the icon.
+        let caching = if path == "icon.svg" { "max-age=3600" } else { "no-cache" };
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static(caching));
         response.headers_mut().insert(VARY, HeaderValue::from_static("Accept-Encoding"));
         response
     }

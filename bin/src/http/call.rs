@@ -8,6 +8,7 @@ use hyper::HeaderMap;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_cluster::DescribeClusterRequest;
 use ottla_core::security::Operation;
+use ottla_registry::{Answer, Code, Error, Request};
 use serde_json::Value;
 
 /// Writes a stream. It runs on a thread of its own, after the head of the response has left.
@@ -108,9 +109,15 @@ impl Call {
     }
 
     /// Sends a request to this broker's schema registry, as the caller.
-    pub fn ask_registry(&self, request: &ottla_registry::Request) -> Result<ottla_registry::Answer, ottla_registry::Error> {
-        let starting = || ottla_registry::Error::new(ottla_registry::Code::Store, "The schema registry is starting. Try again.");
-        self.here().registry.get().ok_or_else(starting)?(&self.caller, self.is_read_only, request)
+    pub fn ask_registry(&self, request: &Request) -> Result<Answer, Error> {
+        self.registry()(request)
+    }
+
+    /// [`Call::ask_registry`] as a function that does not borrow the call, so that a search can also use [`Call::client`].
+    pub fn registry(&self) -> impl Fn(&Request) -> Result<Answer, Error> + Send + use<> {
+        let (gateway, caller, is_read_only) = (self.gateway.clone(), self.caller.clone(), self.is_read_only);
+        let starting = || Error::new(Code::Store, "The schema registry is starting. Try again.");
+        move |request| gateway.here().registry.get().ok_or_else(starting)?(&caller, is_read_only, request)
     }
 
     /// This broker.

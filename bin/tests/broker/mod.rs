@@ -227,7 +227,7 @@ pub fn without_settings(command: &mut Command) {
     {
         command.env_remove(name);
     }
-    command.env_remove("OTTLA_CLIENT_CONFIG");
+    command.env_remove("OTTLA_CLIENT_CONFIG").env_remove("OTTLA_REGISTRY");
 }
 
 /// A folder of this name for this run.

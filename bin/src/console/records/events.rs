@@ -7,19 +7,19 @@
 use super::hit::Hit;
 use super::limits::{SHOWN_BYTES_MAX, SHOWN_HEADERS_MAX};
 use super::output::{End, Output, Progress, TOO_OLD};
-use crate::decode::{Decoded, Decoder};
+use super::reader::Reader;
+use crate::decode::Decoded;
 use crate::http::{Gone, Sink};
 use serde_json::{Value, json};
 
 /// The stream of one search.
 pub struct Events<'a> {
     pub sink: &'a mut Sink,
-    pub decoder: Decoder,
 }
 
 impl Output for Events<'_> {
-    fn hit(&mut self, hit: Hit) -> Result<(), Gone> {
-        self.sink.event("record", &record(&hit, &self.decoder))
+    fn hit(&mut self, hit: Hit, reader: &mut Reader) -> Result<(), Gone> {
+        self.sink.event("record", &record(&hit, reader))
     }
 
     fn progress(&mut self, progress: &Progress) -> Result<(), Gone> {
@@ -47,9 +47,9 @@ impl Output for Events<'_> {
 }
 
 /// A record as the API shows it.
-pub fn record(hit: &Hit, decoder: &Decoder) -> Value {
+pub fn record(hit: &Hit, reader: &mut Reader) -> Value {
     let record = hit.record();
-    let [key, value] = decoder.decode(record.key, record.value);
+    let [key, value] = reader.shown(record.key, record.value);
     let (header_count, mut room, mut headers) = (record.headers.left(), SHOWN_BYTES_MAX, Vec::new());
     for (name, bytes) in record.headers.take(SHOWN_HEADERS_MAX) {
         let Some(left) = room.checked_sub(name.len()) else { break };

@@ -7,7 +7,8 @@
 
 use super::hit::Hit;
 use super::output::{End, Output, Progress, TOO_OLD};
-use crate::decode::{Decoded, Decoder};
+use super::reader::Reader;
+use crate::decode::{Decoded, Format};
 use crate::http::limits::PIECE_BYTES_MAX;
 use crate::http::{Gone, Refusal, Sink};
 use base64::Engine;
@@ -63,19 +64,18 @@ impl Write for Stream<'_> {
 pub struct Export<'a> {
     file: BufWriter<Stream<'a>>,
     table: Table,
-    decoder: Decoder,
 }
 
 impl<'a> Export<'a> {
     /// Begins the file.
-    pub fn new(sink: &'a mut Sink, table: Table, decoder: Decoder) -> Export<'a> {
+    pub fn new(sink: &'a mut Sink, table: Table) -> Export<'a> {
         if table == Table::Csv {
             let _ = sink.send("partition,offset,timestamp,key,value,headers,key_format,value_format\r\n");
         }
-        Export { file: BufWriter::with_capacity(PIECE_BYTES_MAX, Stream(sink)), table, decoder }
+        Export { file: BufWriter::with_capacity(PIECE_BYTES_MAX, Stream(sink)), table }
     }
 
-    fn line(&mut self, hit: &Hit) -> io::Result<()> {
+    fn line(&mut self, hit: &Hit, reader: &mut Reader) -> io::Result<()> {
         let (file, record) = (&mut self.file, hit.record());
         write!(file, r#"{{"partition":{},"offset":"{}","timestamp":{},"#, hit.partition, hit.offset, hit.timestamp)?;
         pair(file, record.key, record.value)?;
@@ -86,16 +86,17 @@ impl<'a> Export<'a> {
             file.write_all(b"}")?;
         }
         file.write_all(b"]")?;
-        if let Some(json) = self.decoder.layout.and_then(|layout| layout.unpack(record.key, record.value)) {
+        if let Some(json) = reader.decoder.layout.and_then(|layout| layout.unpack(record.key, record.value)) {
             write!(file, r#","decoded":{{"key":{},"value":{}}}"#, json.key, json.value.as_deref().unwrap_or("null"))?;
         }
+        by_schema(file, reader.by_schema(record.key, record.value))?;
         file.write_all(b"}\n")
     }
 
-    fn row(&mut self, hit: &Hit) -> io::Result<()> {
+    fn row(&mut self, hit: &Hit, reader: &mut Reader) -> io::Result<()> {
         let (file, record) = (&mut self.file, hit.record());
         write!(file, "{},{},{},", hit.partition, hit.offset, hit.timestamp)?;
-        let parts = self.decoder.decode(record.key, record.value);
+        let parts = reader.shown(record.key, record.value);
         for part in &parts {
             if let Some(part) = part {
                 cell(file, &part.text(usize::MAX))?;
@@ -123,11 +124,11 @@ impl<'a> Export<'a> {
 }
 
 impl Output for Export<'_> {
-    fn hit(&mut self, hit: Hit) -> Result<(), Gone> {
+    fn hit(&mut self, hit: Hit, reader: &mut Reader) -> Result<(), Gone> {
         match (hit.marker, self.table) {
             (Some(_), _) => Ok(()),
-            (None, Table::JsonLines) => self.line(&hit).map_err(|_| Gone),
-            (None, Table::Csv) => self.row(&hit).map_err(|_| Gone),
+            (None, Table::JsonLines) => self.line(&hit, reader).map_err(|_| Gone),
+            (None, Table::Csv) => self.row(&hit, reader).map_err(|_| Gone),
         }
     }
 
@@ -168,6 +169,22 @@ fn pair(file: &mut impl Write, key: Option<&[u8]>, value: Option<&[u8]>) -> io::
     Ok(())
 }
 
+/// The member `decoded`, with the parts that a schema has decoded, if there are any.
+fn by_schema(file: &mut impl Write, parts: [Option<Decoded<'_>>; 2]) -> io::Result<()> {
+    let mut is_first = true;
+    for (name, part) in ["key", "value"].into_iter().zip(parts) {
+        let Some(part) = part.filter(|part| part.fault.is_none()) else { continue };
+        write!(file, r#"{}"{name}":"#, if is_first { r#","decoded":{"# } else { "," })?;
+        is_first = false;
+        if part.format == Format::Json {
+            file.write_all(part.content())?;
+        } else {
+            serde_json::to_writer(&mut *file, &part.text(usize::MAX))?;
+        }
+    }
+    file.write_all(if is_first { b"" } else { b"}" })
+}
+
 fn cell(file: &mut impl Write, text: &str) -> io::Result<()> {
     file.write_all(b"\"")?;
     file.write_all(guard(text))?;
@@ -205,8 +222,7 @@ mod tests {
     #[test]
     fn an_export_that_the_broker_ends_says_so() {
         let (mut sink, Body::Pieces(mut pieces)) = Sink::new() else { panic!("a sink sends pieces") };
-        let decoder = Decoder { layout: None, key: None, value: None };
-        Export::new(&mut sink, Table::JsonLines, decoder).end(End::Cancelled, &Progress::default(), None);
+        Export::new(&mut sink, Table::JsonLines).end(End::Cancelled, &Progress::default(), None);
         assert!(pieces.try_recv().is_ok_and(|line| line.starts_with(br#"{"error":"INCOMPLETE""#)));
     }
 }

@@ -3,6 +3,7 @@
 //! The memory of a record search in the console is bounded. A search holds one fetched batch, its decompressed records (up to
 //! [`DECOMPRESSED_BYTES_MAX`]), and two copies of one record. It also holds the matching records from one range of offsets (up
 //! to [`WINDOW_HIT_BYTES_MAX`]). Matches that wait to be merged with those of other partitions take up to [`HELD_BYTES_MAX`].
+//! Matches wait undecoded. So the search holds the decoded key and value of only one record, and a bounded cache of schemas.
 
 use std::time::Duration;
 
@@ -26,6 +27,10 @@ pub const SHOWN_BYTES_MAX: usize = 64 * 1024;
 pub const SHOWN_HEADERS_MAX: usize = 100;
 /// Sentences about skipped records that a search keeps.
 pub const GAPS_MAX: usize = 10;
+/// Records and steps of the expression between two looks at the time and the connection: about a tenth of a millisecond.
+pub const WORK_BETWEEN_LOOKS: usize = 1_000;
+/// Time after which a live search asks the registry again for a schema that it did not get.
+pub const SCHEMA_FAILURE_MAX: Duration = Duration::from_secs(10);
 /// Time between two progress events.
 pub const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 /// Time for one answer of a broker.

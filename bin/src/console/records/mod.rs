@@ -8,6 +8,7 @@
 //! | `cursor` | reads one partition forwards, or backwards in ranges of offsets |
 //! | `source` | fetches from the nearest replica |
 //! | `scan`, `sieve`, `hit` | walks through batches, applies the filters, keeps the matches |
+//! | `reader` | decodes keys and values, with the registry's schemas |
 //! | `events`, `export` | send the results as server-sent events, or as a file |
 //! | `write` | produces records |
 //! | `pace` | slows a search down while producers write |
@@ -25,6 +26,7 @@ mod output;
 mod pace;
 mod plan;
 mod query;
+mod reader;
 mod scan;
 mod search;
 mod sieve;
@@ -41,6 +43,7 @@ use hit::Hit;
 use output::{End, Output, Progress};
 use pace::Pace;
 use query::Query;
+use reader::Reader;
 use search::Search;
 use slot::{LOOKUPS, SEARCHES};
 
@@ -49,13 +52,13 @@ pub fn search(call: &mut Call) -> Result<Reply, Refusal> {
     let table = Table::chosen(call.query("format"))?;
     let query = Query::of_search(call, if table.is_some() { u64::MAX } else { limits::RECORDS_DEFAULT })?;
     let slot = SEARCHES.take()?;
-    let (decoder, file_name) = (query.decoder, table.map(|table| format!("{}.{}", query.topic, table.extension())));
+    let file_name = table.map(|table| format!("{}.{}", query.topic, table.extension()));
     let search = Search::start(call, query)?;
     let write = move |call: &mut Call, sink: &mut Sink| {
         lower_priority();
         let mut output: Box<dyn Output> = match table {
-            Some(table) => Box::new(Export::new(sink, table, decoder)),
-            None => Box::new(Events { sink, decoder }),
+            Some(table) => Box::new(Export::new(sink, table)),
+            None => Box::new(Events { sink }),
         };
         search.run(Pace::new(call.here().fsyncs.clone()), call.client(), &mut *output);
         drop(slot);
@@ -66,8 +69,8 @@ pub fn search(call: &mut Call) -> Result<Reply, Refusal> {
 /// `GET /api/topics/{topic}/records/{partition}/{offset}`: one record, as in a search.
 pub fn record(call: &mut Call) -> Result<Reply, Refusal> {
     let (_slot, query) = (LOOKUPS.take()?, Query::of_record(call)?);
-    let decoder = query.decoder;
-    Ok(Reply::Json(events::record(&look_up(call, query)?, &decoder)))
+    let mut reader = Reader::new(call, &query);
+    Ok(Reply::Json(events::record(&look_up(call, query)?, &mut reader)))
 }
 
 /// `GET /api/topics/{topic}/records/{partition}/{offset}/{part}`: all bytes of the key or the value.
@@ -102,7 +105,7 @@ fn look_up(call: &mut Call, query: Query) -> Result<Hit, Refusal> {
 struct Only(Result<Hit, Refusal>);
 
 impl Output for Only {
-    fn hit(&mut self, hit: Hit) -> Result<(), Gone> {
+    fn hit(&mut self, hit: Hit, _: &mut Reader) -> Result<(), Gone> {
         self.0 = Ok(hit);
         Ok(())
     }

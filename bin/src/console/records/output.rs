@@ -2,13 +2,14 @@
 
 use super::hit::Hit;
 use super::limits::GAPS_MAX;
+use super::reader::Reader;
 use crate::client::Failure;
 use crate::http::{Gone, Refusal};
 
 /// The receiver of a search.
 pub trait Output {
     /// The next match. It may block while the reader is behind.
-    fn hit(&mut self, hit: Hit) -> Result<(), Gone>;
+    fn hit(&mut self, hit: Hit, reader: &mut Reader) -> Result<(), Gone>;
     /// The search is still running.
     fn progress(&mut self, progress: &Progress) -> Result<(), Gone>;
     /// The last call. `next` is the parameter `resume` that continues the search.
@@ -52,7 +53,7 @@ impl From<Failure> for End {
 pub struct Tally {
     /// The filters have seen so many.
     pub read: u64,
-    /// The expression has failed for so many, for example because they lack a field.
+    /// The filters have no result for so many, for example because they lack a field or their schema is unknown.
     pub failed: u64,
 }
 
@@ -70,7 +71,7 @@ pub struct Progress {
     pub at: Option<(i32, i64)>,
     /// Whether it has begun to follow new records.
     pub is_live: bool,
-    /// The first failure of the expression.
+    /// The first reason for that.
     pub failure: Option<String>,
     /// Sentences about records that it could not read.
     pub gaps: Vec<String>,

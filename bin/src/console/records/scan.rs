@@ -1,14 +1,16 @@
 //! [`Scan`]: walks through fetched batches, gives each record to the filters, and keeps the matches in a [`Catch`].
 //!
 //! A search in the console stops soon after the browser disconnects, even if its filter is slow. To do so, it counts its work:
-//! the records that it reads and the operations of its filter. Whenever that count has grown by [`WORK_BETWEEN_LOOKS`], the
-//! search checks the time and the browser's connection.
+//! the records that it reads, their decoding and the operations of its filter. Whenever that count has grown by
+//! [`WORK_BETWEEN_LOOKS`], the search checks the time and the browser's connection.
 
 use super::hit::{Hit, take_record};
-use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX};
+use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX, WORK_BETWEEN_LOOKS};
 use super::output::{End, Output, Progress, Tally};
 use super::pace::Pace;
 use super::query::{Order, Query};
+use super::reader::Reader;
+use super::sieve::Doubt;
 use super::source::Fetched;
 use crate::cel::{Fault, Subject};
 use crate::client::{Aborted, Failure, next_batch};
@@ -17,12 +19,10 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Instant;
 
-/// Records and steps of the expression: about a tenth of a millisecond.
-const WORK_BETWEEN_LOOKS: usize = 1_000;
-
 /// The part of a running search that sees records.
 pub struct Scan<'a> {
     pub query: Query,
+    pub reader: Reader,
     pub progress: Progress,
     pub output: &'a mut dyn Output,
     pace: Pace,
@@ -67,8 +67,8 @@ impl Catch {
 
 impl<'a> Scan<'a> {
     /// A scan that has seen no record.
-    pub fn new(query: Query, progress: Progress, pace: Pace, output: &'a mut dyn Output) -> Scan<'a> {
-        Scan { query, progress, output, pace, reported: Instant::now(), work: 0 }
+    pub fn new(query: Query, reader: Reader, progress: Progress, pace: Pace, output: &'a mut dyn Output) -> Scan<'a> {
+        Scan { query, reader, progress, output, pace, reported: Instant::now(), work: 0 }
     }
 
     /// Ends the search if its reader has left, and rests and reports the progress when these are due.
@@ -88,7 +88,8 @@ impl<'a> Scan<'a> {
     /// Sends a match.
     pub fn send(&mut self, hit: Hit) -> Result<(), End> {
         self.progress.matched += 1;
-        Ok(self.output.hit(hit)?)
+        self.output.hit(hit, &mut self.reader)?;
+        self.worked(0)
     }
 
     /// Scans the records of an answer that lie in the range, and returns the first offset that it has not passed.
@@ -169,14 +170,14 @@ impl<'a> Scan<'a> {
     }
 
     fn passes(&mut self, subject: &Subject<'_>) -> Result<bool, End> {
-        let (verdict, steps) = self.query.sieve.judge(subject, self.query.decoder.layout);
+        let (verdict, steps) = self.query.sieve.judge(subject, &mut self.reader);
         self.progress.tally.read += 1;
         self.worked(1 + steps)?;
-        verdict.or_else(|fault| {
+        verdict.or_else(|doubt| {
             let sieve = &self.query.sieve;
             let sentence =
-                || format!("At offset {} of partition {}, {}.", subject.offset, subject.partition, sieve.explain(fault));
-            if fault == Fault::Budget {
+                || format!("At offset {} of partition {}, {}.", subject.offset, subject.partition, sieve.explain(&doubt));
+            if doubt == Doubt::Expression(Fault::Budget) {
                 return Err(End::Budget(sentence()));
             }
             self.progress.tally.failed += 1;
@@ -186,7 +187,7 @@ impl<'a> Scan<'a> {
     }
 
     fn worked(&mut self, work: usize) -> Result<(), End> {
-        self.work += work;
+        self.work += work + self.reader.take_work();
         if self.work >= WORK_BETWEEN_LOOKS { self.look() } else { Ok(()) }
     }
 

@@ -1,0 +1,72 @@
+//! [`Decoding`]: decodes the records of `ottla consume --decode`, with the schemas of a registry.
+//!
+//! A record that can't be decoded never ends the command. Standard error gets one note for each reason. A topic without schema
+//! ids causes no request, so it needs no registry.
+
+use crate::client::{Found, RegistryClient};
+use crate::decode::{Decoded, Decoder, Format, Layout, Schemas};
+use ottla_registry::Request;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// Time for one request. The consumer prints nothing meanwhile.
+pub(super) const PATIENCE_MAX: Duration = Duration::from_secs(5);
+/// The command asks again for a schema that has failed after this time.
+const RETRY_AFTER: Duration = Duration::from_secs(30);
+/// Different reasons on standard error.
+const NOTES_MAX: usize = 20;
+
+/// The decoder of one topic, with its schemas.
+pub(super) struct Decoding {
+    topic: String,
+    decoder: Decoder,
+    schemas: Schemas,
+    registry: RegistryClient,
+    /// The reason why the registry did not answer. Other ids get this reason without a request.
+    outage: Option<String>,
+    retry_at: Instant,
+    noted: BTreeSet<String>,
+}
+
+impl Decoding {
+    /// `format` is the value of `--decode`.
+    pub(super) fn new(topic: &str, format: &str, registry: RegistryClient) -> Decoding {
+        Decoding {
+            topic: topic.to_owned(),
+            decoder: Decoder { layout: Layout::of(topic), key: None, value: Format::chosen(format).ok().flatten() },
+            schemas: Schemas::new(),
+            registry,
+            outage: None,
+            retry_at: Instant::now() + RETRY_AFTER,
+            noted: BTreeSet::new(),
+        }
+    }
+
+    /// The key and the value. `shows_key` says whether the output has the key.
+    pub(super) fn decode<'a>(&mut self, found: &Found<'a>, shows_key: bool) -> [Option<Decoded<'a>>; 2] {
+        if Instant::now() >= self.retry_at {
+            self.schemas.forget_failures();
+            (self.outage, self.retry_at) = (None, Instant::now() + RETRY_AFTER);
+        }
+        let mut ask = |request: &Request| {
+            self.outage.clone().map_or(Ok(()), Err)?;
+            self.registry.ask(request).map_err(|failure| {
+                self.outage = failure.is_general().then(|| failure.message.clone());
+                failure.message
+            })
+        };
+        // The layout of an internal topic needs the key.
+        let key = found.record.key.filter(|_| shows_key || self.decoder.layout.is_some());
+        let parts = self.decoder.decode_with(&mut self.schemas, &self.topic, &mut ask, key, found.record.value);
+        for (name, part) in ["key", "value"].into_iter().zip(&parts) {
+            if let Some(Decoded { fault: Some(reason), note: Some(note), .. }) = part
+                && self.noted.len() < NOTES_MAX
+                && self.noted.insert(reason.clone())
+            {
+                let last = if self.noted.len() == NOTES_MAX { " Only --output json shows further reasons." } else { "" };
+                eprintln!("note: the {name} at offset {} of partition {} is {note}.{last}", found.offset, found.at.partition);
+            }
+        }
+        parts
+    }
+}
