@@ -123,9 +123,14 @@ def java_program(name, sources, pom=os.path.join(HERE, "java", "pom.xml"), log="
 
 
 def node():
+    return node_program("kafkajs")
+
+
+def node_program(folder):
+    """The command line of a folder's client.js, with the packages of its lock file."""
     need_command("node", "nodejs", "npm")
     need_command("npm", "npm")
-    source, build = os.path.join(HERE, "kafkajs"), os.path.join(BUILD, "clients", "kafkajs")
+    source, build = os.path.join(HERE, folder), os.path.join(BUILD, "clients", folder)
     os.makedirs(build, exist_ok=True)
     lock = os.path.join(source, "package-lock.json")
     done = os.path.join(build, "installed")
