@@ -3,6 +3,7 @@
 #   docker compose --file bin/deploy/compose.single.yaml up --wait
 #
 # Clients on this machine connect to localhost:9092, and other containers to ottla:19092. The console is at http://localhost:8080.
+# The schema registry is at http://localhost:8081, and for other containers at http://ottla:8081.
 name: ottla-single
 
 services:
@@ -17,11 +18,12 @@ services:
       KAFKA_LISTENERS: HOST://:9092,CONTAINERS://:19092
       KAFKA_ADVERTISED_LISTENERS: HOST://localhost:9092,CONTAINERS://ottla:19092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
-      # Every program that reaches the console may change the cluster. So the ports are published on loopback only.
+      # Every program that reaches the console or the registry may make changes. So the ports are published on loopback only.
       KAFKA_OTTLA_CONSOLE_ANONYMOUS: write
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:8080:8080
+      - 127.0.0.1:8081:8081
     volumes:
       - data:/var/lib/ottla
     read_only: true

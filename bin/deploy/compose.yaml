@@ -3,8 +3,8 @@
 #   docker compose --file bin/deploy/compose.yaml up --wait
 #
 # Clients on this machine connect to localhost:9092, and other containers to ottla-1:19092. The console is at http://localhost:8080,
-# Grafana at http://localhost:3000 and Prometheus at http://localhost:9090. None of them asks for a login, so the ports are published
-# on loopback only.
+# the schema registry at http://localhost:8081, Grafana at http://localhost:3000 and Prometheus at http://localhost:9090. None of them
+# asks for a login, so the ports are published on loopback only. The brokers have the same ports as those of `ottla dev`.
 name: ottla
 
 x-broker: &broker
@@ -42,6 +42,7 @@ services:
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:8080:8080
+      - 127.0.0.1:8081:8081
     volumes:
       - ottla-1:/var/lib/ottla
 
@@ -55,7 +56,8 @@ services:
       KAFKA_ADVERTISED_LISTENERS: CONTAINERS://ottla-2:19092,HOST://localhost:9093
     ports:
       - 127.0.0.1:9093:9093
-      - 127.0.0.1:8081:8080
+      - 127.0.0.1:9393:8080
+      - 127.0.0.1:8082:8081
     volumes:
       - ottla-2:/var/lib/ottla
 
@@ -69,7 +71,8 @@ services:
       KAFKA_ADVERTISED_LISTENERS: CONTAINERS://ottla-3:19092,HOST://localhost:9094
     ports:
       - 127.0.0.1:9094:9094
-      - 127.0.0.1:8082:8080
+      - 127.0.0.1:9394:8080
+      - 127.0.0.1:8083:8081
     volumes:
       - ottla-3:/var/lib/ottla
 

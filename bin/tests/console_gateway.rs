@@ -129,7 +129,8 @@ fn only_a_broker_can_use_the_gateway_and_within_bounds() {
     let (clients, port) = (free_port(), free_port());
     let properties = format!(
         "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{port}\ncluster.id={CLUSTER}\n\
-         ottla.cluster.secret={SECRET}\nottla.console.listener=off\n"
+         ottla.cluster.secret={SECRET}\nottla.console.listener=off\n\
+         ottla.registry.listener=off\n"
     );
     let broker = Broker::start_with("gateway-stranger", clients, ("broker.properties", &properties), &[]);
     let (mut stranger, verdict) = Visitor::connect(port, "a guess of the secret", VISIT);
@@ -149,7 +150,8 @@ fn a_broker_whose_listeners_need_a_login_refuses_a_visitor_without_one() {
     let (clients, port) = (free_port(), free_port());
     let properties = format!(
         "node.id=1\nlisteners=SASL_PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{port}\ncluster.id={CLUSTER}\n\
-         ottla.cluster.secret={SECRET}\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\nottla.console.listener=off\n"
+         ottla.cluster.secret={SECRET}\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\nottla.console.listener=off\n\
+         ottla.registry.listener=off\n"
     );
     let folder = folder("gateway-anonymous");
     std::fs::write(folder.join("b.properties"), properties + "log.dirs=data").expect("writable");

@@ -10,7 +10,7 @@ use std::process::{ChildStderr, Command, Stdio};
 fn serve(name: &str, port: u16, options: &[&str]) -> Command {
     let mut serve = ottla();
     serve
-        .args(["serve", "--metrics", "off", "--console", "off", "--set", "node.id=7"])
+        .args(["serve", "--metrics", "off", "--console", "off", "--registry", "off", "--set", "node.id=7"])
         .args(["--set", &format!("listeners=PLAINTEXT://127.0.0.1:{port}")])
         .args(options)
         .env("KAFKA_LOG_DIRS", folder(name).join("data"))

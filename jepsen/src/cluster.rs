@@ -18,11 +18,12 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 pub const RESERVE_BYTES: u64 = 16 << 20;
 
 /// The settings of every broker, unless the plan has others. The timeouts are short, so that they run out during a fault.
-const SETTINGS: [(&str, &str); 18] = [
+const SETTINGS: [(&str, &str); 19] = [
     ("cluster.id", "b3R0bGEtamVwc2VuLXJ1bg"),
     ("controller.listener.names", "CONTROLLER"),
     ("ottla.cluster.secret", "only inside the namespaces of jepsen"),
     ("ottla.console.listener", "off"),
+    ("ottla.registry.listener", "off"),
     ("auto.create.topics.enable", "false"),
     ("log.segment.bytes", "1048576"),
     ("replica.lag.time.max.ms", "5000"),

@@ -3,6 +3,7 @@
 A producer outside of the cluster writes all the time, and no write may fail. `kubernetes.py` says which parts are real.
 """
 import os
+import re
 import subprocess
 import threading
 
@@ -48,10 +49,17 @@ def check_files():
         ("external.enabled=true", "opens the cluster"),
         ("console.expose=true", "opens the console"),
         ("console.expose=true,users.enabled=true,tls.secret=x", "passwords without TLS"),
+        ("registry.expose=true", "opens the registry"),
+        ("registry.expose=true,users.enabled=true,tls.secret=x", "registry.expose would send passwords without TLS"),
         ("controllers=2", "must be 1, 3 or 5"),
         ("settings.listeners=x", "sets listeners itself"),
     ]:
         expect(sentence in helm("template", IMAGE, "--set", values, fails=True), f"the chart accepts {values}")
+    for exposed, other in [("console", "registry"), ("registry", "console")]:
+        text = helm("template", IMAGE, f"--set={exposed}.expose=true,console.anonymous=write")
+        hosts = dict(re.findall(r'KAFKA_OTTLA_(CONSOLE|REGISTRY)_LISTENER\s+value: "(.*):', text))
+        expect(hosts == {exposed.upper(): "0.0.0.0", other.upper(): "127.0.0.1"}, f"with {exposed}.expose, the brokers listen on {hosts}")
+        expect(f"name: {exposed}, port" in text and f"name: {other}, port" not in text, f"with {exposed}.expose, the service has other ports")
     # The API server does not know the kinds of the Prometheus Operator.
     text = helm("template", IMAGE, "--set=monitoring.serviceMonitor=true", f"--set-file=monitoring.rules={DEPLOY}/monitoring/alerts.yml")
     expect("kind: ServiceMonitor" in text and '"alert":' in text, "the chart has no ServiceMonitor or no alerts")
@@ -61,7 +69,7 @@ def install(cluster, folder):
     """Returns the options of a client outside of the cluster."""
     # The other branches of the templates, with one broker and no protection.
     call("helm", "install", "plain", CHART, IMAGE, "--set=replicas=1,console.expose=true,console.anonymous=read,storage.className=fast",
-         "--set=external.enabled=true,external.anonymous=true", "--set-string=external.host=kafka-\\{id\\}.example.com")
+         "--set=registry.expose=true,external.enabled=true,external.anonymous=true", "--set-string=external.host=kafka-\\{id\\}.example.com")
     names = [f"ottla-{number}.ottla-brokers.{NAMESPACE}.svc.cluster.local" for number in range(4)]
     call(binary(), "security", "init", "--dir", f"{folder}/keys", "--broker", ",".join(names + [BRIDGE]))
     keys = {"tls-combined.pem": read(f"{folder}/keys/broker-1/broker.pem"), "ca.crt": read(f"{folder}/keys/ca.pem")}
@@ -70,6 +78,8 @@ def install(cluster, folder):
     cluster.wait_rollout("plain-ottla")
     cluster.pod("plain-ottla-0").container.run("ottla topic create orders")
     cluster.wait_rollout("ottla")
+    subjects = inside(cluster, f"wget -q -O - http://plain-ottla-0.plain-ottla-brokers.{NAMESPACE}.svc.cluster.local:8081/subjects")
+    expect(subjects == "[]", f"the exposed registry answers another pod with {subjects!r}")
 
     inside(cluster, "ottla topic create orders --partitions 8 && echo secret-of-alice | ottla user create alice --password-file - &&"
                     " ottla acl allow alice --producer --topic orders && ottla acl allow alice --consumer --topic orders --group g")

@@ -10,6 +10,9 @@ import urllib.request
 from brokers import binary, say
 from containers import DEPLOY, Container, Engine, call, expect, read, wait_for
 
+# The published ports of the brokers, as the book lists them.
+CONSOLES, REGISTRIES = [8080, 9393, 9394], [8081, 8082, 8083]
+
 
 def run(folder, files):
     engine = Engine(folder, files, 4)
@@ -27,7 +30,7 @@ def run(folder, files):
     call(binary(), "produce", "orders", "--bootstrap-server", "localhost:9093", feed="while one is away\n")
     three[0].start()
     wait_for("the restarted broker", three[0].is_healthy)
-    say("compose: both files are valid; their brokers serve the machine, each other, the console and Prometheus's targets")
+    say("compose: both files are valid; their brokers serve the machine, each other, the console, the registry and Prometheus's targets")
 
 
 def up(engine, file):
@@ -57,6 +60,17 @@ def use(brokers, inner_address, replicas):
     got = brokers[-1].run(f"kafka-topics --describe --topic orders --bootstrap-server {inner_address} &&"
                           f" kafka-console-consumer --topic orders --from-beginning --max-messages 1 --bootstrap-server {inner_address}")
     expect(replicas in got and got.endswith("paid\n"), f"another container reads {got!r}")
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open("http://localhost:8080/api/me", timeout=30) as answer:
-        me = json.load(answer)
-    expect(not me["login"] and not me["read_only"], f"the console says {me}")
+    for port in CONSOLES[:len(brokers)]:
+        me = http(port, "/api/me")
+        expect(not me["login"] and not me["read_only"], f"the console at port {port} says {me}")
+    schema = "/schemas/ids/%d" % http(REGISTRIES[0], "/subjects/orders-value/versions", {"schema": '"string"'})["id"]
+    for port in REGISTRIES[:len(brokers)]:
+        expect(http(port, schema)["schema"] == '"string"', f"the registry at port {port} has another schema")
+    got = brokers[-1].run(f"wget -q -O - http://{brokers[0].name}:8081/subjects")
+    expect(got == '["orders-value"]', f"another container finds the subjects {got!r}")
+
+
+def http(port, path, body=None):
+    request = urllib.request.Request(f"http://localhost:{port}{path}", body and json.dumps(body).encode(), {"Content-Type": "application/json"})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as answer:
+        return json.load(answer)

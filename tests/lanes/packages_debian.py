@@ -87,7 +87,7 @@ def serve(root, system):
 
         def with_tls():
             system("ottla consume t --from-beginning --max-messages 1 --bootstrap-server localhost:9092 --command-config /tmp/client")
-            for url in ("9404/metrics", "8080/api/me", "8080/api/topics/t/records"):
+            for url in ("9404/metrics", "8080/api/me", "8080/api/topics/t/records", "8081/subjects"):
                 fetch(url)
 
         traced(as_installed)

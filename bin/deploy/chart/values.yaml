@@ -57,10 +57,14 @@ external:
 console:
   # Serves the console on port 8080 of the service. Otherwise only `kubectl port-forward` reaches it.
   expose: false
-  # The rights of a visitor if the cluster has no users: read or write.
+  # The rights of a visitor if the cluster has no users: read or write. They apply to the schema registry, too.
   anonymous: ""
   # Further host names under which browsers reach it.
   hosts: []
+
+registry:
+  # Serves the schema registry on port 8081 of the service. Otherwise only `kubectl port-forward` reaches it.
+  expose: false
 
 monitoring:
   # Creates a ServiceMonitor for the Prometheus Operator.

@@ -36,18 +36,20 @@
 {{- $_ := set $all "super.users" "User:admin" -}}
 {{- end -}}
 
+{{- /* Both listeners always get an address. Without one, the image opens them as soon as console.anonymous is set. */ -}}
+{{- range $part, $port := dict "console" 8080 "registry" 8081 -}}
+{{- $exposed := dig $part "expose" false $.Values.AsMap -}}
+{{- if and $exposed (not (or $.Values.users.enabled $.Values.console.anonymous)) }}
+{{- fail (printf "%s.expose opens the %s to all pods. Set users.enabled=true, or console.anonymous to read or write." $part $part) }}
+{{- end -}}
+{{- if and $exposed $.Values.users.enabled (not (hasKey $.Values.settings "ottla.http.tls.enable")) }}
+{{- fail (printf "%s.expose would send passwords without TLS. Add ottla.http.tls.enable to settings: true, or false if your network encrypts." $part) }}
+{{- end -}}
+{{- $_ := set $all (printf "ottla.%s.listener" $part) (printf "%s:%d" (empty $exposed | ternary "127.0.0.1" "0.0.0.0") $port) -}}
+{{- end -}}
 {{- if .Values.console.expose -}}
-{{- if not (or .Values.users.enabled .Values.console.anonymous) }}
-{{- fail "console.expose opens the console to all pods. Set users.enabled=true, or console.anonymous to read or write." }}
-{{- end -}}
-{{- if and .Values.users.enabled (not (hasKey .Values.settings "ottla.http.tls.enable")) }}
-{{- fail "console.expose would send passwords without TLS. Add ottla.http.tls.enable to settings: true, or false if your network encrypts." }}
-{{- end -}}
-{{- $_ := set $all "ottla.console.listener" "0.0.0.0:8080" -}}
 {{- $service := printf "%s.%s.svc.%s" (include "ottla.name" .) .Release.Namespace .Values.clusterDomain -}}
 {{- $_ := set $all "ottla.console.hosts" (append .Values.console.hosts $service | join ",") -}}
-{{- else -}}
-{{- $_ := set $all "ottla.console.listener" "127.0.0.1:8080" -}}
 {{- end -}}
 {{- with .Values.console.anonymous }}{{ $_ := set $all "ottla.console.anonymous" . }}{{ end -}}
 

@@ -27,6 +27,9 @@ spec:
     {{- if .Values.console.expose }}
     - {name: console, port: 8080}
     {{- end }}
+    {{- if (.Values.registry).expose }}
+    - {name: registry, port: 8081}
+    {{- end }}
 {{- $external := .Values.external }}
 {{- if $external.enabled }}
 {{- if not (or .Values.users.enabled $external.anonymous) }}

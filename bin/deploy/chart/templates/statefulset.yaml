@@ -76,6 +76,9 @@ spec:
             {{- if .Values.console.expose }}
             - {name: console, containerPort: 8080}
             {{- end }}
+            {{- if (.Values.registry).expose }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
           # The broker may take an hour to recover its logs.
           startupProbe:
             httpGet: {path: /health/live, port: metrics, scheme: {{ $scheme }}}
