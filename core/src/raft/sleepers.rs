@@ -44,7 +44,7 @@ pub(super) enum SleepMessage {
 impl SleepMessage {
     pub(super) fn encode(self) -> Bytes {
         let (kind, numbers): (u8, &[u64]) = match self {
-            SleepMessage::Pulse => (0, &[]),
+            SleepMessage::Pulse => return Bytes::from_static(&[0]),
             SleepMessage::Sleep(log_id, term, last) => (1, &[log_id.0, term.0, last.0]),
             SleepMessage::Wake(log_id) => (2, &[log_id.0]),
             SleepMessage::WakeAll => (3, &[]),

@@ -89,9 +89,12 @@ impl Controller {
     /// The partitions from `first` on are new.
     fn assign_replicas(&self, topic: &TopicState, first: usize, changes: &mut Vec<ClusterChange>) {
         let me = self.registration.id;
-        let settings = self.topic_settings(topic);
         let own = topic.partitions.iter().skip(first).filter(|partition| partition.replicas.contains(&me));
-        changes.extend(own.filter_map(|partition| self.assigned(partition.log_id, Some(&settings))));
+        let mut settings = None;
+        for partition in own {
+            let settings = settings.get_or_insert_with(|| self.topic_settings(topic));
+            changes.extend(self.assigned(partition.log_id, Some(settings)));
+        }
         let logs = topic.partitions.iter().skip(first).map(|partition| partition.log_id).collect();
         changes.push(ClusterChange::PartitionsCreated { logs });
     }
