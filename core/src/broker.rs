@@ -96,7 +96,7 @@ use crate::limits::ROUND_PASSES_MAX;
 use crate::log::{ProducerTable, ReplicaLog};
 use crate::output::Outputs;
 use crate::partition::{Asker, Producers};
-use crate::raft::{RaftGroup, ReadDone};
+use crate::raft::{GroupRevision, RaftGroup, ReadDone};
 use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use before_registration::BeforeRegistration;
@@ -275,6 +275,11 @@ impl Broker {
     /// All logs that take part in elections, for checkers, ascending.
     pub fn log_views(&self) -> impl Iterator<Item = crate::raft::LogView> {
         self.local.replicas.views()
+    }
+
+    /// All replicas with their revisions, for checkers, ascending.
+    pub fn revised_replicas(&self) -> impl Iterator<Item = (GroupRevision, &RaftGroup)> {
+        self.local.replicas.revised_groups()
     }
 
     /// How much of a log each voter has fsynced, as its leader knows it, for checkers. Empty unless this broker leads.

@@ -21,7 +21,7 @@ use crate::controller::ControllerRevision;
 use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::limits::{BATCHES_PER_PRODUCER, FETCH_SESSION_PARTITIONS_MAX, PRODUCERS_PER_PARTITION_MAX, REQUESTS_IN_FLIGHT_MAX};
 use crate::partition::{Asker, Partition, Producers};
-use crate::raft::RaftGroup;
+use crate::raft::{GroupRevision, RaftGroup};
 use std::collections::BTreeSet;
 
 /// What was already checked of one life of a broker.
@@ -33,7 +33,7 @@ pub struct Checked {
     partitions: Option<u64>,
     leaders: Option<u64>,
     /// All logs, ascending.
-    logs: Vec<LogState>,
+    logs: Vec<(GroupRevision, LogState)>,
     /// Whether askers waited for a partition. Their checks read more of its log than [`LogState`] has.
     has_acks: bool,
 }
@@ -49,6 +49,19 @@ struct LogState {
     high_watermark: Offset,
 }
 
+impl LogState {
+    fn of(raft: &RaftGroup) -> LogState {
+        LogState {
+            log_id: raft.id(),
+            term: raft.term(),
+            leader: raft.leader(),
+            is_leader: raft.is_leader(),
+            last_index: raft.log().last_index(),
+            high_watermark: raft.high_watermark(),
+        }
+    }
+}
+
 impl Checked {
     /// Checks all of them, except those whose values are the same as at the last call.
     ///
@@ -61,19 +74,20 @@ impl Checked {
         let has_new_partitions = is_news(&mut self.partitions, broker.local.partitions.revision());
         let has_new_leaders = is_news(&mut self.leaders, broker.local.leaders.revision());
         let (mut count, mut has_other_logs) = (0, false);
-        for raft in broker.local.replicas.groups() {
-            check_offsets(raft);
-            raft.log().check_tail();
-            let state = LogState {
-                log_id: raft.id(),
-                term: raft.term(),
-                leader: raft.leader(),
-                is_leader: raft.is_leader(),
-                last_index: raft.log().last_index(),
-                high_watermark: raft.high_watermark(),
-            };
-            let before = self.logs.get(count).copied();
-            let is_changed = before != Some(state);
+        for (revision, raft) in broker.local.replicas.revised_groups() {
+            let mut is_changed = false;
+            if self.logs.get(count).is_none_or(|(known, _)| *known != revision) {
+                check_offsets(raft);
+                raft.log().check_tail();
+                let state = LogState::of(raft);
+                let before = self.logs.get(count).map(|(_, before)| *before);
+                is_changed = before != Some(state);
+                has_other_logs |= before.is_none_or(|before| before.log_id != state.log_id);
+                match self.logs.get_mut(count) {
+                    Some(known) => *known = (revision, state),
+                    None => self.logs.push((revision, state)),
+                }
+            }
             if is_changed || has_new_leaders {
                 check_leader_table(broker, raft);
             }
@@ -81,11 +95,6 @@ impl Checked {
                 && let Some(producers) = broker.local.partitions.producers(raft.id())
             {
                 check_producers(producers, raft);
-            }
-            has_other_logs |= before.is_none_or(|before| before.log_id != state.log_id);
-            match self.logs.get_mut(count) {
-                Some(known) => *known = state,
-                None => self.logs.push(state),
             }
             count += 1;
         }

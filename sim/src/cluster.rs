@@ -37,7 +37,7 @@ use crate::network::{End, Network};
 use crate::report::{Counters, Failure, FailureKind};
 use crate::shape::Shape;
 use crate::trace::Trace;
-use crate::views::LogSeen;
+use crate::views::Views;
 use bytes::{BufMut, Bytes, BytesMut};
 use event::{Agenda, Event};
 use ottla_core::Broker;
@@ -45,7 +45,7 @@ use ottla_core::coordinator::tally;
 use ottla_core::ids::{BrokerId, ConnectionId, LogId};
 use ottla_core::input::Input;
 use ottla_core::invariants::Checked;
-use ottla_core::output::Outputs;
+use ottla_core::output::{Output, Outputs};
 use ottla_core::record::Codecs;
 use ottla_core::time::Instant;
 use shuffle::Shuffler;
@@ -82,6 +82,7 @@ pub(crate) enum Happening {
 struct Node {
     broker: Option<Broker>,
     checked: Checked,
+    views: Views,
     disk: SimDisk,
     clock: Clock,
     life: u64,
@@ -128,6 +129,8 @@ pub(crate) struct Cluster {
     links: BTreeMap<ConnectionId, Link>,
     next_connection: u64,
     outputs: Outputs,
+    /// Memory for the shuffled outputs of a round.
+    shuffled: Vec<Output>,
     shuffler: Shuffler,
     pub(crate) watch: Watch,
     pub(crate) trace: Trace,
@@ -138,7 +141,6 @@ pub(crate) struct Cluster {
     flip_next: Vec<Option<u64>>,
     is_buggy: bool,
     pub(crate) aims: aim::Aims,
-    views: Vec<LogSeen>,
     /// Answers of the tally that its clients have not taken yet.
     pub(crate) tally_replies: Vec<(ConnectionId, Bytes)>,
     /// The logs of `__consumer_offsets`, by partition.
@@ -168,6 +170,7 @@ impl Cluster {
                 timer_at: u64::MAX,
                 timer_for: Instant(0),
                 checked: Checked::default(),
+                views: Views::default(),
                 is_upgraded: false,
                 is_replaced: false,
                 sessions: vec![0; shape.brokers],
@@ -182,6 +185,7 @@ impl Cluster {
             links: BTreeMap::new(),
             next_connection: 0,
             outputs: Outputs::default(),
+            shuffled: Vec::new(),
             shuffler: Shuffler::default(),
             watch: Watch::new(shape.brokers),
             trace: Trace::new(is_printing),
@@ -190,7 +194,6 @@ impl Cluster {
             flip_next: vec![None; shape.clients],
             is_buggy: true,
             aims: aim::Aims::default(),
-            views: Vec::new(),
             tally_replies: Vec::new(),
             group_logs: Vec::new(),
             failure: None,
@@ -386,10 +389,7 @@ impl Cluster {
 
     /// The log with this folder name on any broker.
     pub(crate) fn log_of(&self, label: &str) -> Option<LogId> {
-        self.nodes
-            .iter()
-            .flat_map(|n| n.disk.inventory().logs.into_iter().filter(|g| n.disk.label(*g) == Some(label)).collect::<Vec<_>>())
-            .max()
+        self.nodes.iter().flat_map(|node| node.disk.logs_called(label)).max()
     }
 }
 

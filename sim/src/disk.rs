@@ -214,6 +214,16 @@ impl SimDisk {
         }
     }
 
+    /// The logs on the disk, ascending.
+    pub(crate) fn logs(&self) -> impl Iterator<Item = LogId> + '_ {
+        self.logs.keys().copied()
+    }
+
+    /// The logs whose folders have this name, ascending.
+    pub(crate) fn logs_called(&self, label: &str) -> impl Iterator<Item = LogId> {
+        self.logs.iter().filter(move |(_, folder)| folder.label == label).map(|(log_id, _)| *log_id)
+    }
+
     /// Readable content of a file, and the length of its durable part.
     #[must_use]
     pub fn content(&self, file: FileName) -> Option<(&[u8], u64)> {
@@ -422,7 +432,10 @@ impl SimDisk {
                         slot.data.len()
                     ));
                 }
-                slot.append(&data.concat());
+                match data.as_slice() {
+                    [part] => slot.append(part),
+                    parts => slot.append(&parts.concat()),
+                }
                 changes.push(DiskChange::Appended { file: *file, end: pending.end });
             }
             DiskAction::Read { .. } => {}

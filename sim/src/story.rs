@@ -136,10 +136,7 @@ impl World {
         let up: Vec<usize> = (0..self.cluster.shape.brokers).filter(|n| self.cluster.is_up(*n)).collect();
         let mut logs: BTreeMap<LogId, Vec<crate::views::LogSeen>> = BTreeMap::new();
         for node in up {
-            let mut seen = Vec::new();
-            if let Some(broker) = self.cluster.broker(node) {
-                crate::views::look(broker, &[], &mut seen);
-            }
+            let seen = self.cluster.broker(node).map(crate::views::Views::of).unwrap_or_default().logs;
             for view in seen {
                 logs.entry(view.log_id).or_default().push(view);
             }
@@ -338,10 +335,7 @@ impl World {
         let log_id = self.log_id(topic, partition)?;
         let mut best = None;
         for node in 0..self.cluster.shape.brokers {
-            let mut seen = Vec::new();
-            if let Some(broker) = self.cluster.broker(node) {
-                crate::views::look(broker, &[], &mut seen);
-            }
+            let seen = self.cluster.broker(node).map(crate::views::Views::of).unwrap_or_default().logs;
             for view in seen.into_iter().filter(|v| v.log_id == log_id && v.is_leader) {
                 let found = (
                     view.term,

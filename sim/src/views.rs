@@ -4,7 +4,7 @@
 use ottla_core::Broker;
 use ottla_core::ids::{Index, LogId, Offset, Term};
 use ottla_core::log::ProducerTable;
-use ottla_core::raft::Role;
+use ottla_core::raft::{GroupRevision, Role};
 use ottla_core::random::keyed;
 
 /// One log as its broker sees it.
@@ -37,25 +37,65 @@ pub(crate) struct LogSeen {
     pub(crate) producers: u64,
 }
 
-/// Reads the claims of a broker about all its logs. Takes the digest from `seen`, its last claims, for logs without a new commit.
-pub(crate) fn look(broker: &Broker, seen: &[LogSeen], into: &mut Vec<LogSeen>) {
-    into.clear();
-    for view in broker.log_views() {
-        let known = seen.get(into.len()).filter(|known| (known.log_id, known.commit) == (view.log_id, view.commit));
-        into.push(LogSeen {
-            log_id: view.log_id,
-            members_epoch: view.members_epoch,
-            term: view.term,
-            is_leader: view.role == Role::Leader,
-            commit: view.commit,
-            commit_chain: view.commit_chain,
-            persisted: view.persisted,
-            last_index: view.last_index,
-            high_watermark: view.high_watermark,
-            log_end: view.log_end,
-            log_start: view.log_start,
-            producers: known.map_or_else(|| producers(broker, view.log_id), |known| known.producers),
-        });
+/// The claims of one life of a broker about all its logs.
+#[derive(Debug, Default)]
+pub(crate) struct Views {
+    /// The claims, ascending by log.
+    pub(crate) logs: Vec<LogSeen>,
+    /// For each claim, the revision of the replica that made it.
+    revisions: Vec<GroupRevision>,
+}
+
+impl Views {
+    /// Reads all claims of a broker.
+    pub(crate) fn of(broker: &Broker) -> Views {
+        let mut views = Views::default();
+        views.look(broker);
+        views
+    }
+
+    /// Makes the next look read everything.
+    pub(crate) fn clear(&mut self) {
+        self.logs.clear();
+        self.revisions.clear();
+    }
+
+    /// Reads the claims of the replicas that may have changed. Keeps the digest of a log without a new commit.
+    pub(crate) fn look(&mut self, broker: &Broker) {
+        let mut count = 0;
+        for (revision, raft) in broker.revised_replicas() {
+            if self.revisions.get(count) != Some(&revision) {
+                let Some(view) = raft.view_if_open() else { continue };
+                let known = self.logs.get(count).filter(|known| (known.log_id, known.commit) == (view.log_id, view.commit));
+                let seen = LogSeen {
+                    log_id: view.log_id,
+                    members_epoch: view.members_epoch,
+                    term: view.term,
+                    is_leader: view.role == Role::Leader,
+                    commit: view.commit,
+                    commit_chain: view.commit_chain,
+                    persisted: view.persisted,
+                    last_index: view.last_index,
+                    high_watermark: view.high_watermark,
+                    log_end: view.log_end,
+                    log_start: view.log_start,
+                    producers: known.map_or_else(|| producers(broker, view.log_id), |known| known.producers),
+                };
+                put(&mut self.logs, count, seen);
+                put(&mut self.revisions, count, revision);
+            }
+            count += 1;
+        }
+        self.logs.truncate(count);
+        self.revisions.truncate(count);
+    }
+}
+
+/// Replaces the element at `place`, or adds it at the end.
+pub(crate) fn put<T>(list: &mut Vec<T>, place: usize, element: T) {
+    match list.get_mut(place) {
+        Some(known) => *known = element,
+        None => list.push(element),
     }
 }
 

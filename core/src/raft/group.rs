@@ -503,4 +503,10 @@ impl RaftGroup {
             high_watermark: self.high_watermark,
         }
     }
+
+    /// The view of a group that takes part in raft.
+    #[must_use]
+    pub fn view_if_open(&self) -> Option<LogView> {
+        (self.is_open() && !self.is_installing()).then(|| self.view())
+    }
 }

@@ -46,7 +46,7 @@ pub use group::{Goal, LogEvent, LogView, NextChange, Proposal, ProposeError, Pro
 pub use message_kind::MessageKind;
 pub use quorum::{Quorum, Voter, quorum_of};
 pub use recovery::{RecoveryStep, ReplicasRecovery};
-pub use replicas::{ControlMessage, Dropped, NewReplica, ReadDone, Recalling, Renewal, Replicas};
+pub use replicas::{ControlMessage, Dropped, GroupRevision, NewReplica, ReadDone, Recalling, Renewal, Replicas};
 pub use settings::{RaftSettings, ReplicasConfig};
 pub use term_repair::{RepairedTerm, RepairedTerms, TermRepair};
 pub use throttle::Rates;

@@ -47,6 +47,7 @@ use crate::output::Outputs;
 use crate::raft::MessageKind;
 use crate::random::keyed;
 use crate::time::{Instant, Now};
+use crate::tracked::Tracked;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -84,13 +85,24 @@ pub struct Dropped {
     pub refused: u64,
 }
 
+/// Names one state of one group. A group with the same revision has not changed, so a checker can skip it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GroupRevision {
+    log_id: LogId,
+    /// Tells a group from an earlier one with the same id.
+    added: u64,
+    borrows: u64,
+}
+
 /// All groups of this broker.
 #[derive(Debug)]
 pub struct Replicas {
     config: ReplicasConfig,
     logger: slog::Logger,
     /// Boxed, because a map keeps half of its places empty.
-    groups: BTreeMap<LogId, Box<RaftGroup>>,
+    groups: BTreeMap<LogId, Tracked<Box<RaftGroup>>>,
+    /// How many groups the engine has added.
+    added: u64,
     sleepers: Sleepers,
     offline: BTreeMap<LogId, Offline>,
     removing: BTreeMap<LogId, Removing>,
@@ -137,6 +149,7 @@ impl Replicas {
             config,
             logger: slog::Logger::root(slog::Discard, slog::o!()),
             groups: BTreeMap::new(),
+            added: 0,
             offline: BTreeMap::new(),
             removing: BTreeMap::new(),
             covered: None,
@@ -163,7 +176,8 @@ impl Replicas {
         self.waiting.push_back((start.round, id));
         let group = RaftGroup::new(id, &self.config, &self.logger, self.folder(), start);
         self.begin_recall(&group);
-        let before = self.groups.insert(id, Box::new(group));
+        let before = self.groups.insert(id, Tracked::new(Box::new(group)));
+        self.added += 1;
         self.sleepers.awake.insert(id);
         assert!(before.is_none(), "a group is added once: {id}");
         self.touch(id);
@@ -201,12 +215,18 @@ impl Replicas {
     /// The group with this id, if this broker has a replica.
     #[must_use]
     pub fn group(&self, log_id: LogId) -> Option<&RaftGroup> {
-        self.groups.get(&log_id).map(Box::as_ref)
+        self.groups.get(&log_id).map(|group| &***group)
     }
 
     /// All groups, ascending by id.
     pub fn groups(&self) -> impl Iterator<Item = &RaftGroup> {
-        self.groups.values().map(Box::as_ref)
+        self.groups.values().map(|group| &***group)
+    }
+
+    /// All groups with their revisions, ascending by id, for checkers.
+    pub fn revised_groups(&self) -> impl Iterator<Item = (GroupRevision, &RaftGroup)> {
+        let added = self.added;
+        self.groups.iter().map(move |(id, group)| (GroupRevision { log_id: *id, added, borrows: group.revision() }, &***group))
     }
 
     /// How many groups this broker copies from their leaders at the moment (snapshots).
@@ -494,7 +514,7 @@ impl Replicas {
 
     /// All groups that take part in raft, ascending by id, for the simulator's checks.
     pub fn views(&self) -> impl Iterator<Item = LogView> {
-        self.groups().filter(|group| group.is_open() && !group.is_installing()).map(RaftGroup::view)
+        self.groups().filter_map(RaftGroup::view_if_open)
     }
 }
 

@@ -6,7 +6,7 @@ use super::breach::{Breach, breach};
 use super::elections::Candidacy;
 use super::log_mirror::{LogMirror, NodeMirror};
 use super::watch::{Watch, same, slot};
-use crate::views::LogSeen;
+use crate::views::{LogSeen, put};
 use ottla_core::ids::{Index, LogId, Offset, Term};
 
 /// The last claims of a running broker about one log.
@@ -31,13 +31,14 @@ impl Watch {
     /// Takes the claims of a broker after a round. Skips the logs whose claims did not change.
     pub(crate) fn said(&mut self, node: usize, views: &[LogSeen]) -> Result<(), Breach> {
         self.advanced.clear();
-        if self.nodes[node].seen == views {
-            return Ok(());
-        }
         let mut seen = std::mem::take(&mut self.nodes[node].seen);
         let mut is_proved = true;
         for (place, view) in views.iter().enumerate() {
-            if seen.get(place) == Some(view) || self.is_superseded(node, view)? {
+            if seen.get(place) == Some(view) {
+                continue;
+            }
+            put(&mut seen, place, *view);
+            if self.is_superseded(node, view)? {
                 continue;
             }
             let before = self.nodes[node].said.get(&view.log_id).copied().unwrap_or_default();
@@ -118,10 +119,7 @@ impl Watch {
             is_proved &= now.unproved.is_none();
             self.nodes[node].said.insert(view.log_id, now);
         }
-        seen.clear();
-        if is_proved {
-            seen.extend_from_slice(views);
-        }
+        seen.truncate(if is_proved { views.len() } else { 0 });
         self.nodes[node].seen = seen;
         Ok(())
     }

@@ -133,7 +133,9 @@ impl MetaMirror {
         let checkpoint = u64::from(u32::from_le_bytes(data[24..28].try_into().expect("four bytes")));
         let start = self.parsed.get(&file).copied().unwrap_or(Parsed { at: HEADER, frames: 0 });
         let mut next = start;
+        let mut records = Vec::new();
         while let Some(record) = frame_at(salt, data, next) {
+            records.push(record);
             next = Parsed { at: next.at + FRAME + record.len(), frames: next.frames + 1 };
         }
         // An incomplete checkpoint (after a full disk or a power cut) promises nothing: a broker starts from the file before.
@@ -144,13 +146,11 @@ impl MetaMirror {
         // A checkpoint repeats the installs that are still open, and thereby ends the others. A torn file has no frames.
         let has_checkpoint = is_newest && start.frames == 0 && next.frames > 0;
         let mut ended: Vec<LogId> = self.logs.keys().copied().filter(|_| has_checkpoint).collect();
-        let mut at = start;
-        while let Some(record) = frame_at(salt, data, at) {
+        for record in records {
             if matches!(record[0], 8 | 16) {
                 ended.retain(|log_id| record.get(1..9) != Some(&log_id.0.to_le_bytes()));
             }
             self.fold(record, is_newest);
-            at = Parsed { at: at.at + FRAME + record.len(), frames: at.frames + 1 };
         }
         for log_id in ended {
             self.logs.entry(log_id).and_modify(|promised| promised.install = None);

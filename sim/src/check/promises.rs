@@ -84,7 +84,7 @@ pub(crate) enum Note {
 
 /// I18, I20 and I21, when an answer leaves a broker.
 pub(crate) fn check_told(watch: &mut Watch, node: usize, disk: &SimDisk, note: &Note, frame: Bytes) -> Result<(), Breach> {
-    let log_id = |label: &String| disk.inventory().logs.into_iter().find(|log_id| disk.label(*log_id) == Some(label));
+    let log_id = |label: &String| disk.logs_called(label).next();
     match note {
         Note::Latest { version, label } => match (log_id(label), wire::list_offsets_answer(frame, *version)) {
             (Some(log_id), Ok(Some(told))) if told.error == 0 && told.epoch >= 0 => {

@@ -59,6 +59,7 @@ impl Cluster {
         this.stop_down_us = None;
         this.timer_at = u64::MAX;
         this.checked = Checked::default();
+        this.views.clear();
         this.clock.boot(self.now, this.life);
         let life = this.life;
         let inventory = this.disk.start();
@@ -187,7 +188,7 @@ impl Cluster {
         let disk = &self.nodes[node].disk;
         let found = disk.found();
         let files = found.iter().map(|(name, data, durable)| (*name, data.as_ref(), *durable));
-        let verdict = self.watch.looked(node, disk.inventory().logs.into_iter(), files);
+        let verdict = self.watch.looked(node, disk.logs(), files);
         self.judge(verdict);
     }
 

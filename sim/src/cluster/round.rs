@@ -8,7 +8,6 @@ use crate::dice::{Stream, draw};
 use crate::disk::CrashKind;
 use crate::panics::catch;
 use crate::report::FailureKind;
-use crate::views;
 use ottla_core::Broker;
 use ottla_core::disk::{DiskAction, FileName};
 use ottla_core::ids::RequestNumber;
@@ -66,8 +65,10 @@ impl Cluster {
         let Some(broker) = this.broker.as_mut() else { return };
         let checked = &mut this.checked;
         let outputs = &mut self.outputs;
-        let views = &mut self.views;
-        let seen = self.watch.seen(node);
+        let views = &mut this.views;
+        if self.watch.seen(node).is_empty() {
+            views.clear();
+        }
         if let Some(recorder) = &mut self.trace.recorder {
             recorder.round_begins(node);
         }
@@ -84,7 +85,7 @@ impl Cluster {
             }
             broker.end_round(now, outputs);
             checked.check_round(broker);
-            views::look(broker, seen, views);
+            views.look(broker);
         });
         self.counters.sleeps += broker.sleeps() - sleeps;
         if let Err(what) = result {
@@ -98,10 +99,9 @@ impl Cluster {
             recorder.round_ended(node, broker);
         }
         this.inbox = inputs;
-        let views = std::mem::take(&mut self.views);
-        let decided = self.nodes[node].broker.as_ref().map_or(Ok(()), |broker| self.watch.decided(&views, broker.cluster()));
-        let verdict = decided.and_then(|()| self.watch.said(node, &views)).and_then(|()| self.counts(node));
-        self.views = views;
+        let views = &this.views.logs;
+        let verdict = self.watch.decided(views, broker.cluster()).and_then(|()| self.watch.said(node, views));
+        let verdict = verdict.and_then(|()| self.counts(node));
         self.judge(verdict);
         self.perform(node);
         if self.nodes[node].broker.is_some() {
@@ -143,7 +143,8 @@ impl Cluster {
         if self.outputs.is_empty() {
             return;
         }
-        let mut list: Vec<Output> = self.outputs.drain().collect();
+        let mut list = std::mem::take(&mut self.shuffled);
+        list.extend(self.outputs.drain());
         let (life, rounds) = (self.nodes[node].life, self.nodes[node].rounds);
         let mut dice = draw(self.seed, Stream::Schedule, &[n64(node), life, rounds, 1]);
         self.shuffler.shuffle(&mut list, &mut dice);
@@ -159,11 +160,12 @@ impl Cluster {
                 crash_before = Some(list.iter().filter(|output| !matches!(output, Output::Disk(_))).count());
             }
         }
-        self.perform_in_order(node, list, crash_before);
+        self.perform_in_order(node, list.drain(..), crash_before);
+        self.shuffled = list;
     }
 
     /// Performs outputs until a crash or an aimed pause comes between two of them.
-    pub(super) fn perform_in_order(&mut self, node: usize, list: Vec<Output>, crash_before: Option<usize>) {
+    pub(super) fn perform_in_order(&mut self, node: usize, list: impl IntoIterator<Item = Output>, crash_before: Option<usize>) {
         let mut outputs = list.into_iter().enumerate();
         while let Some((done, output)) = outputs.next() {
             if crash_before == Some(done) {

@@ -18,7 +18,7 @@ pub(super) fn archive_difference(disks: &[&SimDisk]) -> Option<String> {
     let logs: BTreeSet<LogId> = disks.iter().flat_map(|disk| disk.files().filter_map(archived)).collect();
     for log_id in logs {
         let mut first: Option<(usize, Records)> = None;
-        for (node, disk) in disks.iter().enumerate().filter(|(_, disk)| disk.inventory().logs.contains(&log_id)) {
+        for (node, disk) in disks.iter().enumerate().filter(|(_, disk)| disk.label(log_id).is_some()) {
             let records = match records(disk, log_id) {
                 Ok(records) => records,
                 Err(what) => return Some(format!("broker {node} still compacts log {log_id}: {what}")),

@@ -9,6 +9,7 @@ use crate::disk::SimDisk;
 use crate::report::{FailureKind, Report};
 use ottla_core::disk::FileName;
 use ottla_core::ids::{Index, LogId};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 impl Run {
@@ -30,7 +31,7 @@ impl Run {
         (0..self.cluster.shape.brokers).find_map(|node| {
             let cluster = self.cluster.broker(node)?.cluster();
             let is_left = |log_id: &LogId| *log_id != LogId::CONTROLLER && cluster.partition_of(*log_id).is_none();
-            let log_id = self.cluster.disk(node).inventory().logs.into_iter().find(is_left)?;
+            let log_id = self.cluster.disk(node).logs().find(is_left)?;
             Some(format!("broker {node} still has log {log_id} of a deleted topic"))
         })
     }
@@ -93,7 +94,7 @@ impl Run {
 pub(crate) fn log_difference(disks: &[&SimDisk]) -> Option<String> {
     let mut labels: BTreeMap<&str, (LogId, usize)> = BTreeMap::new();
     for (node, disk) in disks.iter().enumerate() {
-        for log_id in disk.inventory().logs {
+        for log_id in disk.logs() {
             let label = disk.label(log_id).unwrap_or_default();
             let (other, place) = *labels.entry(label).or_insert((log_id, node));
             if other != log_id {
@@ -101,43 +102,105 @@ pub(crate) fn log_difference(disks: &[&SimDisk]) -> Option<String> {
             }
         }
     }
-    let mut logs: BTreeMap<LogId, (usize, (Index, Vec<u8>))> = BTreeMap::new();
+    let mut logs: BTreeMap<LogId, (usize, Segments<'_>)> = BTreeMap::new();
     for (node, disk) in disks.iter().enumerate() {
-        let mut mine: BTreeMap<LogId, (Index, Vec<u8>)> = BTreeMap::new();
-        for log_id in disk.inventory().logs {
-            mine.entry(log_id).or_default();
-        }
+        let mut mine: BTreeMap<LogId, Segments<'_>> = disk.logs().map(|log_id| (log_id, Segments::default())).collect();
         for file in disk.files() {
             if let FileName::Segment { log_id, base_index, .. } = file
                 && let Some((data, _)) = disk.content(file)
             {
-                let (first, log) = mine.entry(log_id).or_default();
-                if log.is_empty() {
-                    *first = base_index;
+                let log = mine.entry(log_id).or_default();
+                if log.length == 0 {
+                    log.first = base_index;
                 }
-                log.extend_from_slice(data);
+                log.length += data.len();
+                log.files.push(data);
             }
         }
-        for (log_id, bytes) in mine {
+        for (log_id, ours) in mine {
             match logs.get(&log_id) {
                 None => {
-                    logs.insert(log_id, (node, bytes));
+                    logs.insert(log_id, (node, ours));
                 }
-                // Each replica deletes its old segments by itself, so one may have more at its start.
-                Some((_, theirs)) if theirs.0 < bytes.0 && theirs.1.ends_with(&bytes.1) => {}
-                Some((_, theirs)) if bytes.0 < theirs.0 && bytes.1.ends_with(&theirs.1) => {}
-                Some((other, theirs)) if *theirs != bytes => {
-                    let (theirs, bytes) = (&theirs.1, &bytes.1);
-                    let at = theirs.iter().zip(bytes).take_while(|(a, b)| a == b).count();
+                Some((_, theirs)) if theirs.agrees_with(&ours) => {}
+                Some((other, theirs)) => {
+                    let (theirs, ours) = (theirs.files.concat(), ours.files.concat());
+                    let at = theirs.iter().zip(&ours).take_while(|(a, b)| a == b).count();
                     return Some(format!(
                         "log {log_id} has {} bytes on broker {other} and {} on broker {node}, equal up to byte {at}",
                         theirs.len(),
-                        bytes.len()
+                        ours.len()
                     ));
                 }
-                Some(_) => {}
             }
         }
     }
     None
+}
+
+/// The segments of one replica, in order.
+#[derive(Default)]
+struct Segments<'a> {
+    /// The index of the first entry.
+    first: Index,
+    /// The bytes of all files.
+    length: usize,
+    files: Vec<&'a [u8]>,
+}
+
+impl Segments<'_> {
+    /// Each replica deletes its old segments by itself, so one may have more at its start.
+    fn agrees_with(&self, other: &Segments<'_>) -> bool {
+        match self.first.cmp(&other.first) {
+            Ordering::Less => self.ends_with(other),
+            Ordering::Equal => self.length == other.length && self.ends_with(other),
+            Ordering::Greater => other.ends_with(self),
+        }
+    }
+
+    /// Compares the bytes, wherever the files begin and end.
+    fn ends_with(&self, end: &Segments<'_>) -> bool {
+        let (mut files, mut ours): (_, &[u8]) = (self.files.iter().rev(), &[]);
+        for mut theirs in end.files.iter().rev().copied() {
+            while !theirs.is_empty() {
+                if ours.is_empty() {
+                    let Some(file) = files.next() else { return false };
+                    ours = file;
+                }
+                let common = ours.len().min(theirs.len());
+                let (our_rest, our_end) = ours.split_at(ours.len() - common);
+                let (their_rest, their_end) = theirs.split_at(theirs.len() - common);
+                if our_end != their_end {
+                    return false;
+                }
+                (ours, theirs) = (our_rest, their_rest);
+            }
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn segments(first: u64, files: &[&'static str]) -> Segments<'static> {
+        Segments { first: Index(first), length: files.concat().len(), files: files.iter().map(|file| file.as_bytes()).collect() }
+    }
+
+    #[test]
+    fn replicas_agree_on_bytes_whatever_their_files() {
+        let whole = segments(2, &["ab", "", "cde"]);
+        for (other, agrees) in [
+            (segments(2, &["a", "bcd", "e", ""]), true),
+            (segments(4, &["d", "e"]), true),
+            (segments(7, &[]), true),
+            (segments(2, &["bcde"]), false),
+            (segments(2, &["xb", "cde"]), false),
+            (segments(4, &["cd"]), false),
+            (segments(4, &["aabcde"]), false),
+        ] {
+            assert_eq!((whole.agrees_with(&other), other.agrees_with(&whole)), (agrees, agrees), "{:?}", other.files);
+        }
+    }
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 impl Replicas {
     /// The groups that periodic checks have to see: those that are awake, and those that have just gone to sleep.
     pub fn watched_groups(&self) -> impl Iterator<Item = &RaftGroup> {
-        self.sleepers.awake.iter().chain(self.sleepers.newcomers.keys()).map(|log_id| &*self.groups[log_id])
+        self.sleepers.awake.iter().chain(self.sleepers.newcomers.keys()).map(|log_id| &**self.groups[log_id])
     }
 
     /// How often a replica has gone to sleep since the start.
