@@ -36,6 +36,7 @@ pub(crate) struct Prepared {
     pub(crate) heal_at: u64,
     pub(crate) asks_fresh_leaders: bool,
     pub(crate) awaits_leaders: bool,
+    pub(crate) fails_over: bool,
     /// The broker whose disk loses entries after the healing, and the microseconds until it restarts.
     pub(crate) forgetting: Option<(usize, u64)>,
 }
@@ -65,6 +66,7 @@ impl Prepared {
             heal_at: plan.heal_at,
             asks_fresh_leaders: plan.is(Setting::AsksFreshLeaders),
             awaits_leaders: plan.is(Setting::AwaitsLeaders),
+            fails_over: plan.is(Setting::FailsOver),
             forgetting: (plan.is(Setting::Forgets) && shape.brokers > 1).then_some(forgetting),
             shape,
         })

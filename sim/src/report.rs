@@ -194,6 +194,8 @@ counters! {
     recovery_points,
     /// Replicas of idle partitions that went to sleep.
     sleeps,
+    /// Sleeping partitions that replaced a dead or hanging leader at the end of a run.
+    sleepers_failed_over,
     /// DeleteRecords answered.
     records_deleted,
     /// Consumers that restarted from the log start because their offset was out of range.

@@ -1,13 +1,15 @@
 //! Runs one simulation from its plan (the list of its settings, faults and client operations) up to the verdict.
 //!
-//! A simulation has four phases:
+//! A simulation has up to five phases:
 //! 1. Faults and clients run until the test's `heal` time, at which all faults end.
 //! 2. All replicas must become equal while no client writes (`run/quiet.rs`).
 //! 3. Within [`RECOVERY_US`] of simulated time, every partition must accept a record with acks=all, and consumers must read every
 //!    partition to its end. All replicas must be byte-equal, and every acknowledged record must be there (`run/verdict.rs`).
 //! 4. A waiting consumer must get one more record in time ([`Hearing`]).
+//! 5. If the plan asks for it, sleeping partitions must replace a dead leader (`run/failover.rs`).
 
 mod archives;
+mod failover;
 mod faults;
 mod leaders;
 mod operator;
@@ -86,6 +88,7 @@ struct Run {
     volleys: Vec<(usize, usize, Bytes)>,
     asks_fresh_leaders: bool,
     awaits_leaders: bool,
+    fails_over: bool,
     /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
     forgetting: Option<(usize, u64)>,
     /// The run ends at this time, even if its checks are not complete.
@@ -187,6 +190,7 @@ impl Run {
             operator: Operator::new(plan.cast.operator(seed)),
             asks_fresh_leaders: plan.asks_fresh_leaders,
             awaits_leaders: plan.awaits_leaders,
+            fails_over: plan.fails_over,
             forgetting: plan.forgetting,
             until_us: u64::MAX,
             hearing: None,
@@ -249,6 +253,7 @@ impl Run {
                 Happening::Wake { token: HEARING_TOKEN } => {
                     if self.hear() {
                         self.finish();
+                        self.fail_over();
                         return;
                     }
                 }

@@ -20,6 +20,9 @@ use super::{SECOND, faults, operations, topics};
 use crate::dice::{Stream, draw};
 use ottla_plan::{FaultKind, Plan, Setting};
 
+/// A sleep that outlasts the run.
+const LONG_SLEEP_TICKS: u64 = 6_000;
+
 /// The rare combinations of settings and faults that a seed aims at.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Theme {
@@ -41,6 +44,18 @@ impl Theme {
 /// The plan of a seed.
 #[must_use]
 pub fn draw_plan(seed: u64) -> Plan {
+    let mut plan = drill_or_ordinary(seed);
+    // Followers sleep only with pre-vote and check-quorum. After a short sleep, they would wake even with a bug.
+    let sleeps_long = plan.is(Setting::RaftPreVote)
+        && plan.is(Setting::RaftCheckQuorum)
+        && plan.get(Setting::RaftSleepTicks) == LONG_SLEEP_TICKS;
+    if sleeps_long && plan.brokers() >= 3 {
+        plan.set(Setting::FailsOver, 1);
+    }
+    plan
+}
+
+fn drill_or_ordinary(seed: u64) -> Plan {
     if let Some(mut drill) = super::drills::of(seed) {
         // Some clients can only be judged in a plan without faults.
         if !drill.faults.is_empty() {
@@ -194,7 +209,7 @@ fn raft(plan: &mut Plan, theme: Theme) {
         // The simulated network also loses frames without breaking the connection. Then only the end of the sleep helps.
         let is_lossy =
             [Setting::NetLossPpm, Setting::NetFlipPpm, Setting::NetReplayPpm].into_iter().any(|rate| plan.get(rate) > 0);
-        plan.set(Setting::RaftSleepTicks, if is_lossy { dice.between(3, 10) } else { 6_000 });
+        plan.set(Setting::RaftSleepTicks, if is_lossy { dice.between(3, 10) } else { LONG_SLEEP_TICKS });
     }
 }
 
