@@ -1,6 +1,6 @@
-//! The simulated Kafka clients: plain clients, idempotent and transactional producers, members of consumer groups, and
-//! `read_committed` consumers. One more client, the *inspector*, reads the cluster's data for the final checks. The clients do no
-//! I/O: the simulator sends their requests.
+//! The simulated Kafka clients: plain clients, idempotent and transactional producers, members of consumer groups,
+//! `read_committed` consumers, and schema registries. One more client, the *inspector*, reads the cluster's data for the final
+//! checks. The clients do no I/O: the simulator sends their requests.
 
 use crate::action::{Action, Outcome};
 use crate::agenda::Agenda;
@@ -11,6 +11,7 @@ use crate::committed::Committed;
 use crate::idempotent::Idempotent;
 use crate::member::{self, Member};
 use crate::plan::Prepared;
+use crate::registry::Registrar;
 use crate::transactional::{self, Transactional};
 use ottla_plan::ClientKind;
 
@@ -22,6 +23,7 @@ pub(crate) enum Actor {
     Member(Box<Member>),
     Transactional(Box<Transactional>),
     Committed(Box<Committed>),
+    Registry(Box<Registrar>),
     /// The plain client of the final checks, and the consumer of committed records that follows it.
     Inspector(Box<Client>, Box<Committed>),
 }
@@ -69,6 +71,10 @@ impl Actor {
                 Actor::Transactional(Box::new(Transactional::new(id, brokers, options, agenda)))
             }
             ClientKind::ReadCommitted {} => Actor::Committed(Box::new(Committed::new(id, brokers, agenda))),
+            ClientKind::Registry { timeout_us } => {
+                let topic = plan.cast.schemas_topic.clone();
+                Actor::Registry(Box::new(Registrar::new(id, brokers, timeout_us, topic, agenda)))
+            }
             ClientKind::Admin {} | ClientKind::Tally {} => return None,
         })
     }
@@ -81,6 +87,7 @@ impl Actor {
             Actor::Member(member) => member.next(shared, outcome),
             Actor::Transactional(producer) => producer.next(shared, outcome),
             Actor::Committed(consumer) => consumer.next(shared, outcome),
+            Actor::Registry(registry) => registry.next(shared, outcome),
             Actor::Inspector(_, consumer) if shared.is_read => consumer.next(shared, outcome),
             Actor::Inspector(client, consumer) => {
                 let action = client.next(shared, outcome)?;
@@ -98,6 +105,7 @@ impl Actor {
             Actor::Member(member) => member.trouble(),
             Actor::Transactional(producer) => producer.trouble(),
             Actor::Committed(consumer) => consumer.trouble(),
+            Actor::Registry(registry) => registry.trouble(),
         }
     }
 

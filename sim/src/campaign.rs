@@ -8,7 +8,7 @@
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::{Options, draw_around, draw_plan, run_plan, run_plan_on_madsim};
 use ottla_core::mutant::Mutant;
-use ottla_plan::Plan;
+use ottla_plan::{ClientKind, Plan, Statement};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -177,6 +177,33 @@ pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary 
 /// # Panics
 /// As for [`run`].
 pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn(&Report) + Sync) -> Summary {
+    let plan = |n| {
+        let seed = campaign.base.wrapping_add(n);
+        given.map_or_else(|| draw_plan(seed), |given| draw_around(given, seed))
+    };
+    run_plans(campaign, &plan, &on_failure)
+}
+
+/// The same, but only the seeds whose plan has a client of this kind run and count.
+///
+/// # Errors
+/// Plans have no such kind of client.
+///
+/// # Panics
+/// As for [`run`].
+pub fn run_with_client(campaign: &Campaign, kind: &str) -> Result<Summary, String> {
+    let kinds: Vec<&str> = ClientKind::blanks().iter().map(|kind| kind.row().name).collect();
+    if !kinds.contains(&kind) {
+        return Err(format!("there is no kind of client {kind}; choose one of {}", kinds.join(", ")));
+    }
+    let has_it = |seed: &u64| draw_plan(*seed).clients.iter().any(|client| client.kind.row().name == kind);
+    let all = (0..).map(|n| campaign.base.wrapping_add(n));
+    let seeds: BTreeMap<u64, u64> = (0..campaign.seeds).zip(all.filter(has_it)).collect();
+    Ok(run_plans(campaign, &|n| draw_plan(seeds[&n]), &|_| ()))
+}
+
+/// Runs the plans with the numbers from 0 on.
+fn run_plans(campaign: &Campaign, plan: &(dyn Fn(u64) -> Plan + Sync), on_failure: &(dyn Fn(&Report) + Sync)) -> Summary {
     let (next, failed) = (AtomicU64::new(0), AtomicUsize::new(0));
     let done: Mutex<BTreeMap<u64, Done>> = Mutex::new(BTreeMap::new());
     std::thread::scope(|scope| {
@@ -187,9 +214,8 @@ pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn
                     if n >= campaign.seeds {
                         return;
                     }
-                    let seed = campaign.base.wrapping_add(n);
                     let start = Instant::now();
-                    let plan = given.map_or_else(|| draw_plan(seed), |given| draw_around(given, seed));
+                    let plan = plan(n);
                     let mut report = campaign.run_one(&plan);
                     let wall_us = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
                     let is_mismatch = campaign.is_checked_twice && campaign.differs(&plan, &mut report);

@@ -7,6 +7,7 @@
 
 use crate::agenda::Agenda;
 use crate::workload::TopicPlan;
+use ottla_core::security::SCHEMAS_TOPIC;
 use ottla_plan::time::{self, SECOND};
 use ottla_plan::{ClientKind, Error, Fate, Operation, OperationKind, Setting, Sharing};
 
@@ -30,6 +31,7 @@ const SETTINGS: [(&str, &str); 9] = [
     ("transaction.state.log.num.partitions", "1"),
 ];
 const CONSUMER_SESSION: &str = "group.consumer.session.timeout.ms";
+const ONLY_REGISTRIES: &str = "Only a client that is `registry` reads and writes `_schemas`. Use another topic.";
 
 /// One client and its operations, in their order.
 #[derive(Clone, Debug)]
@@ -43,6 +45,8 @@ pub(crate) struct Role {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cast {
     pub(crate) roles: Vec<Role>,
+    /// The topic of the schema registries. The other clients and their checks don't know it, because its values are no numbers.
+    pub(crate) schemas_topic: Option<TopicPlan>,
 }
 
 impl Role {
@@ -61,9 +65,10 @@ impl Role {
 
 impl Cast {
     /// The clients of a checked plan. Marks the topics that their operations change, and adds the settings that they need.
+    /// Takes `_schemas` out of the topics.
     pub(crate) fn of(
         plan: &ottla_plan::Plan,
-        topics: &mut [TopicPlan],
+        topics: &mut Vec<TopicPlan>,
         settings: &mut Vec<(String, String)>,
     ) -> Result<Cast, Error> {
         for operation in &plan.operations {
@@ -74,7 +79,8 @@ impl Cast {
                 topic.is_shortened |= matches!(&operation.kind, OperationKind::DeleteRecords { topic: name, .. } if is_it(name));
             }
         }
-        let mut cast = Cast::default();
+        let schemas_topic = topics.iter().position(|topic| topic.name == SCHEMAS_TOPIC).map(|place| topics.remove(place));
+        let mut cast = Cast { roles: Vec::new(), schemas_topic };
         for client in &plan.clients {
             let operations = plan.operations.iter().filter(|operation| operation.client == client.id).cloned().collect();
             let role = Role { id: client.id, kind: client.kind.clone(), operations };
@@ -97,6 +103,7 @@ impl Cast {
             ClientKind::Plain { timeout_us: us, .. }
             | ClientKind::Idempotent { timeout_us: us, .. }
             | ClientKind::Transactional { timeout_us: us, .. }
+            | ClientKind::Registry { timeout_us: us }
             | ClientKind::Member { rebalance_us: us, .. } => *us,
             ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Tally {} => 0,
         };
@@ -112,8 +119,23 @@ impl Cast {
                 .into())
         } else if self.roles.iter().any(clashes) {
             Err("A group and a transactional id need different names.".into())
+        } else if let ClientKind::Registry { .. } = role.kind {
+            self.check_schemas_topic()
+        } else if matches!(&role.kind, ClientKind::Member { topics, .. } if topics.iter().any(|name| name == SCHEMAS_TOPIC)) {
+            Err(ONLY_REGISTRIES.into())
         } else {
             Ok(())
+        }
+    }
+
+    /// The topic must keep its records and its tombstones, as the real one does.
+    fn check_schemas_topic(&self) -> Result<(), String> {
+        match &self.schemas_topic {
+            Some(topic) if topic.is_frail => Err("The topic `_schemas` may lose its only replica. Give it two replicas.".into()),
+            Some(topic) if topic.has_retention() || topic.configs.iter().any(|(name, _)| name == "delete.retention.ms") => {
+                Err("A registry must see all changes. Remove retention.bytes and delete.retention.ms from `_schemas`.".into())
+            }
+            Some(_) | None => Ok(()),
         }
     }
 
@@ -153,7 +175,12 @@ impl Cast {
         let writes = |role: &&Role| {
             matches!(role.kind, ClientKind::Plain { .. } | ClientKind::Idempotent { .. } | ClientKind::Transactional { .. })
         };
-        self.roles.iter().filter(writes).count()
+        self.roles.iter().filter(writes).count() + self.registries()
+    }
+
+    /// Number of schema registries.
+    pub(crate) fn registries(&self) -> usize {
+        self.roles.iter().filter(|role| matches!(role.kind, ClientKind::Registry { .. })).count()
     }
 
     /// Number of consumer groups.
@@ -195,6 +222,9 @@ pub(crate) fn has_late_requests(plan: &ottla_plan::Plan) -> bool {
 
 /// Whether the checks can judge an operation of this client on its topic.
 fn check_topic(client: &ClientKind, operation: &OperationKind, topics: &[TopicPlan]) -> Result<(), String> {
+    if *client != (ClientKind::Admin {}) && operation.place().is_some_and(|(name, _)| name == SCHEMAS_TOPIC) {
+        return Err(ONLY_REGISTRIES.into());
+    }
     let is_idempotent = matches!(client, ClientKind::Idempotent { .. });
     let is_numbered = is_idempotent || matches!(client, ClientKind::Transactional { .. });
     let is_by_name = is_numbered || matches!(operation, OperationKind::DeleteRecords { .. } | OperationKind::Consume { .. });

@@ -17,6 +17,7 @@ use crate::check::breach::{Breach, breach};
 use crate::check::group_log::GroupHistory;
 use crate::check::history::{History, Key};
 use crate::check::promises::{Asked, Note};
+use crate::check::schemas::Schemas;
 use crate::check::transactions::Transactions;
 use crate::leaders::Leaders;
 use crate::lives::Lives;
@@ -53,6 +54,8 @@ pub(crate) struct Shared {
     pub(crate) transactions: Transactions,
     /// The requests of members of consumer groups, and the answers that they got.
     pub(crate) groups: GroupHistory,
+    /// The writes and answers of schema registries.
+    pub(crate) schemas: Schemas,
     /// Whether the inspector has read everything. No client writes after that.
     pub(crate) is_read: bool,
     /// Number of groups whose last member has not read everything.
@@ -81,6 +84,7 @@ impl Shared {
             counters: Counters::default(),
             transactions: Transactions::default(),
             groups: GroupHistory::new(&plan.shape.settings),
+            schemas: Schemas::new(plan.cast.registries()),
             is_read: false,
             readers: plan.cast.groups(),
             now: 0,

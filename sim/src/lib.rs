@@ -41,6 +41,7 @@ mod member;
 mod network;
 mod panics;
 mod plan;
+mod registry;
 pub mod report;
 mod run;
 pub mod shape;

@@ -144,6 +144,28 @@ counters! {
     tallied,
     /// Requests that it refused: it was elsewhere, or was loading its log.
     tally_refused,
+    /// Conditional appends that the leader acknowledged.
+    conditions_met,
+    /// Conditional appends that it refused because the log ended elsewhere.
+    conditions_failed,
+    /// Conditional appends without a known outcome.
+    conditions_unknown,
+    /// Writes of schema registries that got no acknowledgement, and that the registry then found in the log.
+    schema_writes_found,
+    /// Writes whose offset another registry took, so that the registry decided again.
+    schema_writes_overtaken,
+    /// Registrations of schemas that got an id.
+    schemas_registered,
+    /// Soft deletions of versions and subjects.
+    schemas_deleted,
+    /// Permanent ones.
+    schemas_deleted_permanently,
+    /// Registries that lost their state and read `_schemas` again.
+    schema_rereads,
+    /// The ones among them that found it compacted.
+    schema_rereads_compacted,
+    /// Final states of registries that the checks saw.
+    registries_compared,
     /// Brokers that the check I14 rebuilt from their disks.
     rebuilt,
     /// Producer states that it compared.

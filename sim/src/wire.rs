@@ -4,6 +4,7 @@
 //! this module, so that different runs test different versions.
 
 pub(crate) mod groups;
+pub(crate) mod schemas;
 pub(crate) mod transactions;
 
 use crate::batch::{self, RecordRead};
@@ -53,6 +54,8 @@ pub(crate) mod error {
     pub(crate) const PRODUCER_FENCED: i16 = 90;
     pub(crate) const UNKNOWN_TOPIC_ID: i16 = 100;
     pub(crate) const TRANSACTION_ABORTABLE: i16 = 120;
+    /// The log does not end where a conditional batch expects it.
+    pub(crate) const CONDITION_FAILED: i16 = OFFSET_OUT_OF_RANGE;
 }
 
 pub(crate) fn frame<R: Request>(request: &R, version: i16, correlation: i32) -> Bytes {

@@ -9,6 +9,7 @@ mod looking;
 mod madsim_seeds;
 mod operations;
 mod plans;
+mod registries;
 mod shrink;
 mod timeline;
 

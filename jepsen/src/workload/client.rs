@@ -215,6 +215,10 @@ impl<'a> Client<'a> {
             | OperationKind::Upgrade { .. }
             | OperationKind::Finalize {} => skip(NO_TOOL),
             OperationKind::Count { .. } => skip("only the simulator has the tally"),
+            OperationKind::Register { .. }
+            | OperationKind::DeleteVersion { .. }
+            | OperationKind::DeleteSubject { .. }
+            | OperationKind::Reread {} => skip("only the simulator plays a schema registry"),
         }
     }
 

@@ -21,7 +21,9 @@ const NAME_BYTES_MAX: usize = 200;
 /// `earlier` are the clients before this one.
 pub(crate) fn check_client(kind: &ClientKind, earlier: &[Client]) -> Result<(), String> {
     match kind {
-        ClientKind::Plain { timeout_us, .. } => at_least("timeout", *timeout_us, TIMEOUT_US_MIN),
+        ClientKind::Plain { timeout_us, .. } | ClientKind::Registry { timeout_us } => {
+            at_least("timeout", *timeout_us, TIMEOUT_US_MIN)
+        }
         ClientKind::Idempotent { timeout_us, sequence } => {
             within("sequence", *sequence, 0, i32::MAX.unsigned_abs().into())?;
             at_least("timeout", *timeout_us, TIMEOUT_US_MIN)
@@ -72,6 +74,15 @@ pub(crate) fn check_operation(Operation { client: id, kind, .. }: &Operation, cl
         within("back", *back, 0, 1_000)
     } else if let OperationKind::DeleteRecords { percent, .. } = kind {
         within("percent", *percent, 0, 200)
+    } else if let OperationKind::Register { subject, .. }
+    | OperationKind::DeleteVersion { subject, .. }
+    | OperationKind::DeleteSubject { subject, .. } = kind
+    {
+        // Other signs could name a context, which has ids of its own.
+        if !subject.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            return Err(format!("The subject is `{subject}`, but may have only letters and digits here."));
+        }
+        name("subject", subject)
     } else if let OperationKind::Move { to, .. } | OperationKind::MoveCoordinator { to, .. } = kind
         && to.is_empty()
     {

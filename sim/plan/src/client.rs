@@ -70,6 +70,11 @@ statements! {
         Admin "admin" "an operator who changes the cluster" {}
         /// Only the simulator has the tally.
         Tally "tally" "a client of the tally, a small coordinator for tests" {}
+        /// It creates the topic `_schemas`, which no other client may use. Only the simulator has this client.
+        Registry "registry" "the schema registry of one broker" {
+            /// It waits so long for an acknowledgement.
+            timeout_us: u64 as Time "timeout" = "1s",
+        }
     }
 }
 

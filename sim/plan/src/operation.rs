@@ -235,6 +235,24 @@ statements! {
         Count "count" "asks the tally ({how})" {
             how: Counting as Choice "how" = "add",
         }
+        Register "register" "registers schema {schema} under the subject {subject}" {
+            subject: String as Word "subject",
+            /// Each number stands for one small Avro schema. All of them are compatible.
+            schema: u64 as Number "schema" = "0",
+        }
+        DeleteVersion "delete-version" "deletes a version of the subject {subject}" {
+            subject: String as Word "subject",
+            /// 0 is the latest version.
+            version: u64 as Number "version" = "0",
+            /// It removes a version that is soft-deleted already.
+            is_permanent: bool as Flag "permanent" = "no",
+        }
+        DeleteSubject "delete-subject" "deletes the subject {subject}" {
+            subject: String as Word "subject",
+            /// It removes a subject that is soft-deleted already.
+            is_permanent: bool as Flag "permanent" = "no",
+        }
+        Reread "reread" "loses its state, and reads `_schemas` from its start" {}
     }
 }
 
@@ -271,6 +289,7 @@ impl OperationKind {
             | Self::Upgrade { .. }
             | Self::Finalize {} => &["admin"],
             Self::Count { .. } => &["tally"],
+            Self::Register { .. } | Self::DeleteVersion { .. } | Self::DeleteSubject { .. } | Self::Reread {} => &["registry"],
         }
     }
 

@@ -16,6 +16,7 @@
 //! - Installing a snapshot gives the same state as replaying the log (I17): `claims`, `installs`.
 //! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
 //! - Votes and leader epochs stay safe after the loss of a disk (I19, I22): `wiped`.
+//! - Conditional appends, and the ids and states of schema registries: `schemas`.
 
 pub(crate) mod atomicity;
 pub(crate) mod breach;
@@ -41,6 +42,7 @@ pub(crate) mod meta_mirror;
 pub(crate) mod once;
 mod pending;
 pub(crate) mod promises;
+pub(crate) mod schemas;
 pub(crate) mod sequences;
 pub(crate) mod starts;
 pub(crate) mod told;

@@ -108,6 +108,7 @@ mod tests {
             "run --seeds many",
             "run --seed 5",
             "run --workers 0",
+            "run --with registry --plan a.plan",
             "replay",
             "replay 1 2",
             "replay a.plan --plan b.plan",

@@ -17,6 +17,7 @@ Usage: cargo sim run [OPTIONS]
   --seeds N              number of seeds (default 1000)
   --base SEED            first seed (default 0)
   --plan FILE            keep the faults of this plan and all else that it states; each seed draws the rest anew
+  --with KIND            run and count only the seeds that have a client of this kind, such as registry
   --workers N            number of threads (default: one per processor)
   --keep-going           do not stop after 10 failures
   --check-determinism    run each seed twice and compare the runs
@@ -28,7 +29,8 @@ Usage: cargo sim run [OPTIONS]
 Exit code: 0 all promises kept, 1 wrong options, 2 a broken safety promise, 3 no progress, 4 two runs of a seed differ.
 
 Example:
-  cargo sim run --seeds 10000";
+  cargo sim run --seeds 10000
+  cargo sim run --with registry";
 
 /// Fewer seeds are not meant to hit every pair of steps, so only `--aim` reports on them.
 const AIM_SEEDS_MIN: u64 = 1_000;
@@ -45,20 +47,33 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         failures_max: if words.flag("--keep-going") { usize::MAX } else { 10 },
         is_madsim: words.flag("--madsim"),
     };
+    let kind = words.value("--with", "a kind of client")?;
+    if kind.is_some() && source.file.is_some() {
+        return Err("--with chooses among ordinary seeds, so it takes no --plan".into());
+    }
     let prints_hash = words.flag("--print-hash");
     let aim: Option<fn(&Coverage) -> String> = match (words.flag("--aim"), campaign.seeds) {
         (true, _) => Some(Coverage::tables),
         (false, AIM_SEEDS_MIN..) => Some(Coverage::summary),
         (false, _) => None,
     };
-    Ok(Box::new(move || run(campaign, &source, prints_hash, aim)))
+    Ok(Box::new(move || run(campaign, &source, kind.as_deref(), prints_hash, aim)))
 }
 
-fn run(mut campaign: Campaign, source: &Source, prints_hash: bool, aim: Option<fn(&Coverage) -> String>) -> Result<u8, String> {
+fn run(
+    mut campaign: Campaign,
+    source: &Source,
+    kind: Option<&str>,
+    prints_hash: bool,
+    aim: Option<fn(&Coverage) -> String>,
+) -> Result<u8, String> {
     let source_of = |seed| Source { seed: Some(seed), ..source.clone() };
     campaign.options.mutant = source_of(campaign.base).load()?.1;
     let given = source.read()?;
-    let summary = campaign::run_around(&campaign, given.as_ref(), |_| ());
+    let summary = match kind {
+        Some(kind) => campaign::run_with_client(&campaign, kind)?,
+        None => campaign::run_around(&campaign, given.as_ref(), |_| ()),
+    };
     for report in &summary.failures {
         say(report);
         super::replay::print_commands(&source_of(report.seed), report, campaign.is_madsim);

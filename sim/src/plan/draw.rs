@@ -18,6 +18,7 @@
 
 use super::{SECOND, faults, operations, topics};
 use crate::dice::{Stream, draw};
+use ottla_core::security::SCHEMAS_TOPIC;
 use ottla_plan::{FaultKind, Plan, Setting};
 
 /// A sleep that outlasts the run.
@@ -84,6 +85,7 @@ fn drill_or_ordinary(seed: u64) -> Plan {
     if dice.below(4) != 0 {
         warm_up(&mut plan);
     }
+    operations::add_registries(&mut plan);
     plan
 }
 
@@ -119,12 +121,10 @@ fn complete(mut plan: Plan, given: &Plan, theme: Theme) -> Plan {
     if draw(plan.seed, Stream::Swarm, &[10]).below(3) == 0 {
         plan.configs.insert("min.insync.replicas".into(), "2".into());
     }
-    let changes = if given.topics.is_empty() {
-        topics::add(&mut plan, theme.is_stale.then_some(5))
-    } else {
-        plan.topics.clone_from(&given.topics);
-        topics::Changes::default()
-    };
+    // The clients that a seed draws must not use the topic of the schema registries.
+    plan.topics = given.topics.iter().filter(|it| it.name != SCHEMAS_TOPIC || !given.operations.is_empty()).cloned().collect();
+    let changes =
+        if plan.topics.is_empty() { topics::add(&mut plan, theme.is_stale.then_some(5)) } else { topics::Changes::default() };
     plan.configs.extend(given.configs.clone());
     elastic(&mut plan);
     let mut dice = draw(plan.seed, Stream::Swarm, &[6]);

@@ -7,6 +7,7 @@
 mod groups;
 mod operator;
 mod producers;
+mod registries;
 
 use super::SECOND;
 use super::topics::Changes;
@@ -30,9 +31,7 @@ pub(super) fn first_clients(seed: u64) -> usize {
 
 /// Adds all clients to a plan that has its settings, topics and faults.
 pub(super) fn add(plan: &mut Plan, changes: &Changes) {
-    let election_us = 1_000 * plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
-    let ready_at = (SECOND / 5 + election_us).min(plan.heal_at / 3);
-    let mut author = Author { plan, ready_at, taken: BTreeSet::new() };
+    let mut author = Author::of(plan);
     author.producers(changes);
     author.groups();
     author.transactions();
@@ -40,7 +39,20 @@ pub(super) fn add(plan: &mut Plan, changes: &Changes) {
     author.operator();
 }
 
+/// Adds schema registries to a complete plan, in some seeds.
+pub(super) fn add_registries(plan: &mut Plan) {
+    Author::of(plan).registries();
+    plan.sort();
+}
+
 impl Author<'_> {
+    fn of(plan: &mut Plan) -> Author<'_> {
+        let election_us = 1_000 * plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
+        let ready_at = (SECOND / 5 + election_us).min(plan.heal_at / 3);
+        let taken = plan.operations.iter().map(|operation| operation.dice).collect();
+        Author { plan, ready_at, taken }
+    }
+
     /// The dice of one part of the workload.
     fn dice(&self, part: u64) -> Draw {
         draw(self.plan.seed, Stream::Workload, &[part])
