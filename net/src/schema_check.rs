@@ -14,7 +14,7 @@ use crate::limits::SCHEMA_IDS_PER_REQUEST_MAX;
 use futures_channel::oneshot;
 use ottla_core::api::{ClientRequest, ToValidate};
 use ottla_core::record::{RecordError, SchemaVerdict, SubjectNaming, each_record};
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Bytes of the magic byte and the schema id.
 pub const SCHEMA_PREFIX_BYTES: usize = 5;
@@ -134,10 +134,10 @@ impl Found {
                  Use a serializer for the schema registry."
             )
         })?;
-        if !self.ids.contains_key(&(part, naming, id)) {
+        if let Entry::Vacant(entry) = self.ids.entry((part, naming, id)) {
             let too_many = || format!("The batches of one request may have at most {SCHEMA_IDS_PER_REQUEST_MAX} schema ids.");
             *room = room.checked_sub(1).ok_or_else(too_many)?;
-            self.ids.insert((part, naming, id), record);
+            entry.insert(record);
         }
         Ok(())
     }
