@@ -222,6 +222,12 @@ catalogue! {
     OfflineTakenForLost = 143,
     /// The broker does not answer the requests that wait for a replica that goes offline.
     OfflineKeepsWaiters = 144,
+    /// The leader appends a conditional batch wherever its log ends.
+    ConditionIgnored = 145,
+    /// The leader checks the condition of a batch without counting the earlier batches of the same round.
+    ConditionBeforeRound = 146,
+    /// The leader compares the condition of a batch with the high watermark, and not with the end of its log.
+    ConditionAtHighWatermark = 147,
     /// An append that waited for the disk leaves with the entries of another leadership.
     StaleEntriesSent = 150,
     /// The leader adds entries to an empty append that they do not continue.

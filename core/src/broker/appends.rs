@@ -61,7 +61,13 @@ impl Broker {
             }
             return;
         };
-        let term = self.local.replicas.group(log_id).expect("it has a next place").term();
+        let raft = self.local.replicas.group(log_id).expect("it has a next place");
+        let term = raft.term();
+        if self.config.mutant.is(Mutant::ConditionAtHighWatermark) {
+            for pending in &mut taken {
+                pending.batch.log_end_expected.take_if(|expected| *expected == raft.high_watermark());
+            }
+        }
         let Round { new, repeated, refused } = partition.judge(taken, place, term, self.config.mutant);
         // Consumers that have read everything wait for these records, and see them when they are committed.
         let has_readers = !partition.fetchers.is_empty();

@@ -45,8 +45,11 @@ impl Round {
             round.new = taken;
             return round;
         }
+        let first = place;
         for pending in taken {
-            if pending.batch.log_end_expected.is_some_and(|expected| expected != place.base_offset) {
+            let log_end = if mutant.is(Mutant::ConditionBeforeRound) { first.base_offset } else { place.base_offset };
+            if pending.batch.log_end_expected.is_some_and(|expected| expected != log_end) && !mutant.is(Mutant::ConditionIgnored)
+            {
                 round.refused.push((pending.asker, CONDITION_FAILED));
                 continue;
             }
