@@ -21,7 +21,6 @@ mod appends;
 mod balancer;
 pub(crate) mod before_registration;
 mod changes;
-mod codecs;
 mod compaction;
 mod config;
 #[cfg(test)]
@@ -35,6 +34,7 @@ mod events;
 pub(crate) mod first_leaders;
 mod folders;
 mod group_lag;
+mod intakes;
 mod joining;
 #[cfg(test)]
 mod kafka_segments_tests;
@@ -100,8 +100,8 @@ use crate::raft::{GroupRevision, RaftGroup, ReadDone};
 use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use before_registration::BeforeRegistration;
-use codecs::CodecNews;
 use first_leaders::FirstLeaders;
+use intakes::IntakeNews;
 use local::Local;
 use parking::Parking;
 use std::collections::{BTreeMap, BTreeSet};
@@ -133,7 +133,7 @@ pub struct Broker {
     /// DeleteRecords requests that wait for a log start to move.
     deleting: BTreeSet<u64>,
     /// Topics that set `compression.type`, as the connections know them.
-    codecs: CodecNews,
+    intakes: IntakeNews,
     compactions: compaction::Compactions,
     /// When to check retention next.
     retention_at: Instant,
@@ -217,7 +217,7 @@ impl Broker {
         self.run_timers(now, out);
         go_through(|| self.pass(now, out));
         self.tell_security(now, out);
-        self.codecs.tell(out);
+        self.intakes.tell(out);
         self.tell_peers(out);
         self.finish_stop(now, out);
     }

@@ -10,7 +10,7 @@ use crate::disk::{DiskOp, FolderOrder};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, ConnectionId, RequestNumber};
 use crate::log::{Compaction, TimeSearch};
-use crate::record::TopicCodec;
+use crate::record::TopicIntake;
 use crate::security::SecurityNews;
 use bytes::Bytes;
 
@@ -79,8 +79,8 @@ pub enum Output {
     /// A compaction that the host continues beside the core with [`Compaction::work`]. It answers with
     /// [`crate::input::Input::Computed`].
     Compact(Box<Compaction>),
-    /// Topics whose codec has changed, for [`crate::record::Codecs`]. At most one per round.
-    Codecs(Vec<TopicCodec>),
+    /// Topics whose codec or schema rule has changed, for [`crate::record::Intakes`]. At most one per round.
+    Intakes(Vec<TopicIntake>),
     /// The birth number of this broker's cluster. A broker with another number belongs to another cluster. After a restart,
     /// [`crate::Broker::cluster_birth`] returns the one of the data folder.
     ClusterBegun(ClusterBirth),

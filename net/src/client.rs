@@ -44,7 +44,7 @@ use core::task::Poll;
 use ottla_core::ids::{ConnectionId, ListenerId, RequestNumber};
 use ottla_core::input::Input;
 use ottla_core::log::{Compaction, TimeSearch};
-use ottla_core::record::{Codecs, TopicCodec};
+use ottla_core::record::{Intakes, TopicIntake};
 use ottla_core::time::Instant;
 use reader::read;
 use shards::Neighbours;
@@ -81,7 +81,7 @@ struct Registry {
     complaints: Cell<u64>,
     counters: ClientCounters,
     /// The topics with `compression.type`.
-    codecs: RefCell<Codecs>,
+    intakes: RefCell<Intakes>,
     open: RefCell<BTreeMap<ConnectionId, Rc<Client>>>,
 }
 
@@ -123,7 +123,7 @@ impl Clients {
             queued_bytes: Cell::new(0),
             complaints: Cell::new(0),
             counters: ClientCounters::default(),
-            codecs: RefCell::default(),
+            intakes: RefCell::default(),
             open: RefCell::default(),
         }))
     }
@@ -176,8 +176,8 @@ impl Clients {
     }
 
     /// Takes over changes of `compression.type`.
-    fn learn_codecs(&self, news: Vec<TopicCodec>) {
-        self.0.codecs.borrow_mut().learn(news);
+    fn learn_intakes(&self, news: Vec<TopicIntake>) {
+        self.0.intakes.borrow_mut().learn(news);
     }
 
     /// Runs the search of a ListOffsets request by timestamp, in parallel to the core.

@@ -147,7 +147,7 @@ impl<H: Host> Node<H> {
                 Output::Security(SecurityNews::Pause { connection, ms }) => {
                     self.clients.address(&self.host, connection, Order::Pause { connection, ms }, now)
                 }
-                Output::Codecs(news) => self.clients.broadcast(&self.host, || Order::Codecs(news.clone()), now),
+                Output::Intakes(news) => self.clients.broadcast(&self.host, || Order::Intakes(news.clone()), now),
                 Output::ClusterBegun(birth) => self.peers.belong(birth),
                 Output::Peers(news) => self.peers.learn(&self.host, &news),
                 Output::Halt(fatal) => ended = Some(Ended::Halted(fatal)),

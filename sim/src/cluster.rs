@@ -46,7 +46,7 @@ use ottla_core::ids::{BrokerId, ConnectionId, LogId};
 use ottla_core::input::Input;
 use ottla_core::invariants::Checked;
 use ottla_core::output::{Output, Outputs};
-use ottla_core::record::Codecs;
+use ottla_core::record::Intakes;
 use ottla_core::time::Instant;
 use shuffle::Shuffler;
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ struct Node {
     life: u64,
     rounds: u64,
     /// The topics whose batches the connections recompress, as the broker announced them.
-    codecs: Codecs,
+    intakes: Intakes,
     inbox: Vec<Input>,
     /// Requests of the tally's clients. The broker gets them after the inputs of the round.
     tally_inbox: Vec<(ConnectionId, tally::Ask)>,
@@ -158,7 +158,7 @@ impl Cluster {
                 clock: Clock::new(seed, n64(n), shape.has_exact_clocks),
                 life: 0,
                 rounds: 0,
-                codecs: Codecs::default(),
+                intakes: Intakes::default(),
                 inbox: Vec::new(),
                 tally_inbox: Vec::new(),
                 is_round_due: false,

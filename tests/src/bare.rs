@@ -186,7 +186,7 @@ impl Bare {
                     compaction.work();
                     self.inputs[at].push_back(Input::Computed(compaction));
                 }
-                Output::Codecs(_) | Output::Security(_) | Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
+                Output::Intakes(_) | Output::Security(_) | Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                 Output::Close { reason, .. } => panic!("{from} closes a connection: {reason}"),
                 Output::Halt(fatal) => panic!("{from} halts: {fatal}"),
                 Output::Stopped => panic!("{from} stopped"),

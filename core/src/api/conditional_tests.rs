@@ -48,7 +48,7 @@ fn a_topic_that_validates_schemas_takes_only_batches_with_a_good_verdict_for_its
     let mut rig = Rig::new();
     rig.topic("log", 1, &[("confluent.value.schema.validation", "true")]);
     let rule = SchemaRule { key: None, value: Some(SubjectNaming::Topic) };
-    assert_eq!(rig.codecs.by_name("log").map(|topic| topic.schemas), Some(rule), "the connections know the rule");
+    assert_eq!(rig.intakes.by_name("log").map(|topic| topic.schemas), Some(rule), "the connections know the rule");
     let unknown = vec![RecordError { batch_index: 0, message: "unknown".into() }];
     let outdated = SchemaRule { value: Some(SubjectNaming::Record), ..rule };
     for (verdict, expected) in [

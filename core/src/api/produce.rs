@@ -314,7 +314,7 @@ impl ProduceJob {
                 error: Some(ErrorCode::NotEnoughReplicasAfterAppend),
                 ..Outcome::appended(base_offset, repeated_ms.unwrap_or(stamped), log_start)
             },
-            AppendEnd::OutOfSequence(error) => Outcome { log_start: log_start.0, ..Outcome::failed(error) },
+            AppendEnd::Refused(error) => Outcome { log_start: log_start.0, ..Outcome::failed(error) },
             AppendEnd::Lost(error) => Outcome::failed(error),
         });
         self.unsettled -= 1;

@@ -72,7 +72,7 @@ impl Broker {
         // Consumers that have read everything wait for these records, and see them when they are committed.
         let has_readers = !partition.fetchers.is_empty();
         for (asker, error) in refused {
-            self.told(now, asker, Told::Append(log_id, AppendEnd::OutOfSequence(error)), out);
+            self.told(now, asker, Told::Append(log_id, AppendEnd::Refused(error)), out);
         }
         if !new.is_empty() {
             let mut traffic = Traffic::default();

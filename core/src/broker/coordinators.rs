@@ -294,7 +294,7 @@ impl Broker {
         match what {
             Told::Append(_, end) => {
                 let effects = C::of_kind(&mut self.coordinators).runtime.appended(log_id, number, end);
-                if matches!(end, AppendEnd::Lost(_) | AppendEnd::OutOfSequence(_)) {
+                if matches!(end, AppendEnd::Lost(_) | AppendEnd::Refused(_)) {
                     self.withdraw::<C>(log_id);
                 }
                 self.perform::<C>(now, log_id, effects, out);

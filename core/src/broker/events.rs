@@ -245,7 +245,7 @@ impl Broker {
                 let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, *settings, rules));
                 partition.factor = factor;
                 let rules = *partition.rules();
-                self.note_codec(topic, &rules);
+                self.note_intake(topic, &rules);
             }
             ClusterChange::ReplicaRemoved { log_id } => {
                 self.remove_replica(now, log_id, out);
@@ -283,7 +283,7 @@ impl Broker {
             }
             ClusterChange::ProfilesChanged => self.joining.has_news = true,
             ClusterChange::TopicDeleted { topic, logs } => {
-                self.codecs.forget(topic);
+                self.intakes.forget(topic);
                 for log_id in logs {
                     self.local.leaders.remove(log_id);
                     if self.members(log_id).is_none() {
@@ -298,7 +298,7 @@ impl Broker {
                 let segment_ms = settings.segment_ms;
                 partition.set_settings(*settings);
                 let (topic, rules) = (partition.topic, *partition.rules());
-                self.note_codec(topic, &rules);
+                self.note_intake(topic, &rules);
                 self.local.replicas.set_segment_bytes(log_id, segment_bytes);
                 self.local.replicas.set_segment_ms(log_id, segment_ms);
                 // With a lower min.insync.replicas, waiting batches may be acknowledged.

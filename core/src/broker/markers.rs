@@ -302,7 +302,7 @@ impl Broker {
 pub(super) fn error_of(end: AppendEnd) -> ErrorCode {
     match end {
         AppendEnd::Done { .. } | AppendEnd::TooFewInSync { .. } => ErrorCode::None,
-        AppendEnd::OutOfSequence(error) | AppendEnd::Lost(error) => error,
+        AppendEnd::Refused(error) | AppendEnd::Lost(error) => error,
     }
 }
 

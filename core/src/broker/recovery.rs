@@ -5,8 +5,8 @@
 //! cluster's metadata from the controller's log. It applies the last snapshot and the committed records after it while it reads
 //! them. It applies the remaining records when it learns that they are committed.
 
-use super::codecs::CodecNews;
 use super::events::controller_segment_bytes;
+use super::intakes::IntakeNews;
 use super::local::Local;
 use super::retention::first_look;
 use super::stopping::Stopping;
@@ -168,7 +168,7 @@ impl Recovery {
             read_next: 0,
             woken: BTreeSet::new(),
             deleting: BTreeSet::new(),
-            codecs: CodecNews::default(),
+            intakes: IntakeNews::default(),
             compactions,
             retention_at,
             spread_at: now.monotonic,

@@ -17,7 +17,7 @@ use crate::output::{Output, Outputs};
 use crate::partition::Asker;
 use crate::protocol::{Request, decode_response, encode_request};
 use crate::raft::RaftSettings;
-use crate::record::{Codecs, EndMarker};
+use crate::record::{EndMarker, Intakes};
 use crate::security::{SecurityNews, SecuritySettings};
 use crate::time::{Instant, Now, WallTime};
 use bytes::{Bytes, BytesMut};
@@ -62,7 +62,7 @@ pub(crate) struct Rig {
     /// Requests whose connection was closed.
     pub(crate) closed: BTreeSet<u64>,
     /// What the broker told of topics that want a codec of their own.
-    pub(crate) codecs: Codecs,
+    pub(crate) intakes: Intakes,
     /// The news about credentials and quotas so far.
     pub(crate) security: Vec<SecurityNews>,
 }
@@ -111,7 +111,7 @@ impl Rig {
             number: 0,
             answers: BTreeMap::new(),
             closed: BTreeSet::new(),
-            codecs: Codecs::default(),
+            intakes: Intakes::default(),
             security: Vec::new(),
             is_stopped: false,
         };
@@ -155,7 +155,7 @@ impl Rig {
             }
         }
         let mut out = Outputs::default();
-        rig.codecs = Codecs::default();
+        rig.intakes = Intakes::default();
         rig.searches.clear();
         rig.broker = recovery.finish(rig.now, &mut out);
         rig.perform(out);
@@ -197,7 +197,7 @@ impl Rig {
             frame.extend_from_slice(&slice);
         }
         let mut request = api::decode(frame).unwrap_or_else(|refusal| panic!("{} v{version}: {refusal:?}", R::KEY));
-        if let Some(plan) = request.recode_plan(&self.codecs) {
+        if let Some(plan) = request.recode_plan(&self.intakes) {
             request.recode(&plan);
         }
         add(&mut request);
@@ -387,7 +387,7 @@ impl Rig {
                         computed.push(compaction);
                     }
                     Output::Security(news) => self.security.push(news),
-                    Output::Codecs(news) => self.codecs.learn(news),
+                    Output::Intakes(news) => self.intakes.learn(news),
                     Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("halted: {why}"),

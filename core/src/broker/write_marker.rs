@@ -74,7 +74,7 @@ impl Broker {
                 Err(AppendEnd::Done { base_offset: first.base_offset, repeated_ms: Some(first.timestamp_ms) })
             }
             (Verdict::Repeated(_), _) => Ok(asker),
-            (Verdict::Refused(error), _) => Err(AppendEnd::OutOfSequence(error)),
+            (Verdict::Refused(error), _) => Err(AppendEnd::Refused(error)),
         }
     }
 }

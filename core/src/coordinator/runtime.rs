@@ -335,8 +335,8 @@ impl<C: Coordinator> Runtime<C> {
             AppendEnd::Done { .. } => None,
             // The batch is committed, so the state stands; the client asks again.
             AppendEnd::TooFewInSync { .. } => Some(ErrorCode::CoordinatorNotAvailable),
-            AppendEnd::OutOfSequence(_) | AppendEnd::Lost(_) if self.mutant.is(Mutant::CoordinatorKeepsLostState) => None,
-            AppendEnd::OutOfSequence(_) | AppendEnd::Lost(_) => return self.resign(log_id),
+            AppendEnd::Refused(_) | AppendEnd::Lost(_) if self.mutant.is(Mutant::CoordinatorKeepsLostState) => None,
+            AppendEnd::Refused(_) | AppendEnd::Lost(_) => return self.resign(log_id),
         };
         active.writes.drain(..=at);
         let mut effects = Vec::new();

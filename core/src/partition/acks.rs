@@ -48,7 +48,7 @@ pub enum AppendEnd {
         repeated_ms: Option<i64>,
     },
     /// The batch does not follow the last one of its producer, or its condition has failed. It is not in the log.
-    OutOfSequence(ErrorCode),
+    Refused(ErrorCode),
     /// This broker can't append any more, or does not know whether the batch stays in the log.
     Lost(ErrorCode),
 }

@@ -9,6 +9,7 @@
 //! | `rules` | the checks that depend on topic settings |
 //! | `recoding` | recompresses batches for topics that set `compression.type` |
 //! | `schema_rule` | a topic's demand for registered schema ids, which connections check |
+//! | `intake` | the topics for which connections recompress batches or check schema ids |
 //! | `rewriting` | removes records from a batch, for compaction |
 //! | `marker` | the control batch that ends a transaction |
 //! | `private` | Ottla's own batches, which take a raft index but no Kafka offset |
@@ -21,6 +22,7 @@ mod batch;
 mod builder;
 mod check;
 mod compression;
+mod intake;
 mod marker;
 mod private;
 mod recoding;
@@ -37,9 +39,10 @@ pub use batch::{
 pub use builder::{BatchBuilder, Draft};
 pub use check::{BatchFault, CheckLimits, CheckedBatch, Recoded, RecordError, RecordFacts, check};
 pub use compression::{CompressionFault, compress, compress_at, decompress, decompress_body};
+pub use intake::{Intakes, TopicIntake};
 pub use marker::EndMarker;
 pub use private::{PrivateFault, PrivateKind, decode_private, encode_private, private_length};
-pub use recoding::{CodecRule, Codecs, TopicCodec};
+pub use recoding::CodecRule;
 pub use rewriting::{Rewritten, each_record, rewrite};
 pub use rules::{TimestampKind, TopicRules};
 pub use scan::{Continuity, ScanFault, verify_batch};

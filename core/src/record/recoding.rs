@@ -2,14 +2,11 @@
 //!
 //! Recompressing a produced batch is slow, so the client connection's task does it ([`CheckedBatch::recode`]), and the broker's
 //! main loop need not wait. The broker's state machine tells the network layer which topics set `compression.type`
-//! ([`crate::output::Output::Codecs`]). The network layer's list ([`Codecs`]) may be out of date, so the leader checks the
+//! ([`crate::output::Output::Intakes`]). The network layer's list ([`super::Intakes`]) may be out of date, so the leader checks the
 //! topic's current setting again before it appends ([`CheckedBatch::apply_topic_rules`]).
 
 use super::batch::Codec;
 use super::check::{CheckedBatch, Recoded};
-use super::schema_rule::SchemaRule;
-use crate::ids::TopicId;
-use std::collections::BTreeMap;
 
 /// How a topic wants its batches compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,62 +17,6 @@ pub struct CodecRule {
     pub level: Option<i32>,
     /// `max.message.bytes`. The broker refuses larger batches, so it need not recompress them.
     pub message_bytes_max: usize,
-}
-
-/// A topic whose codec or schema rule has changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicCodec {
-    /// Its id.
-    pub topic: TopicId,
-    /// Its name.
-    pub name: String,
-    /// `None` if the broker stores batches as the producer sent them, or if the topic was deleted.
-    pub rule: Option<CodecRule>,
-    /// The topic's check of schema ids; off if the topic was deleted.
-    pub schemas: SchemaRule,
-}
-
-/// The topics that set a codec or validate schema ids. Most clusters have none.
-#[derive(Debug, Clone, Default)]
-pub struct Codecs {
-    topics: BTreeMap<TopicId, TopicCodec>,
-    names: BTreeMap<String, TopicId>,
-}
-
-impl Codecs {
-    /// Applies changes from the core. The order of changes to different topics does not matter, even if one topic has the name of
-    /// a deleted one.
-    pub fn learn(&mut self, news: Vec<TopicCodec>) {
-        for news in news {
-            if news.rule.is_some() || news.schemas.is_on() {
-                self.names.insert(news.name.clone(), news.topic);
-                self.topics.insert(news.topic, news);
-            } else {
-                self.topics.remove(&news.topic);
-                if self.names.get(&news.name) == Some(&news.topic) {
-                    self.names.remove(&news.name);
-                }
-            }
-        }
-    }
-
-    /// Whether no topic sets a codec or validates schema ids.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.topics.is_empty()
-    }
-
-    /// The topic with this id.
-    #[must_use]
-    pub fn by_id(&self, topic: TopicId) -> Option<&TopicCodec> {
-        self.topics.get(&topic)
-    }
-
-    /// The topic with this name.
-    #[must_use]
-    pub fn by_name(&self, name: &str) -> Option<&TopicCodec> {
-        self.by_id(*self.names.get(name)?)
-    }
 }
 
 impl CheckedBatch {
@@ -182,22 +123,5 @@ mod tests {
         assert!(bomb.recoded.is_some_and(|recoded| recoded.bytes > 100_000));
         assert!(!bomb.needs(&rule(Codec::None)), "once is enough");
         assert_eq!(apply_rules(bomb, &rules(Some(Codec::None), 10_000)).err(), Some(BatchFault::MessageTooLarge));
-    }
-
-    #[test]
-    fn topics_are_known_by_id_and_by_name() {
-        let told = |id, rule| TopicCodec { topic: TopicId(id), name: "orders".to_string(), rule, schemas: SchemaRule::default() };
-        let rules = |codecs: &Codecs| [codecs.by_id(TopicId(1)), codecs.by_name("orders")].map(|topic| topic?.rule);
-        let mut codecs = Codecs::default();
-        codecs.learn(vec![told(1, Some(rule(Codec::Zstd)))]);
-        assert_eq!(rules(&codecs), [Some(rule(Codec::Zstd)); 2]);
-        // The topic was deleted and created again. Both changes arrive at once, in either order.
-        for news in [[told(1, None), told(2, Some(rule(Codec::Lz4)))], [told(2, Some(rule(Codec::Lz4))), told(1, None)]] {
-            let mut codecs = codecs.clone();
-            codecs.learn(news.to_vec());
-            assert_eq!(rules(&codecs), [None, Some(rule(Codec::Lz4))]);
-            codecs.learn(vec![told(2, None)]);
-            assert!(codecs.is_empty() && codecs.by_name("orders").is_none());
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! [`SchemaRule`]: a topic's demand that its keys or values name a registered schema. [`SchemaVerdict`] is the result for a batch.
 //!
-//! The core knows no schemas. It tells the connections which topics have a rule, as it does for codecs (`recoding`). The connection
+//! The core knows no schemas. It tells the connections which topics have a rule (`intake`). The connection
 //! asks the registry, and attaches the verdict to the batch. The leader appends a batch only with a good verdict for the topic's
 //! present rule.
 //!

@@ -162,9 +162,9 @@ pub(super) fn hand_over(clients: &Clients, client: &Client) -> Result<Option<Hea
                 }
                 client.frame.set(None);
                 clients.0.counters.asks(&mut client.asked.borrow_mut(), &request, client.heard.get());
-                let codecs = clients.0.codecs.borrow();
-                if !codecs.is_empty() {
-                    let (plan, to_validate) = (request.recode_plan(&codecs), request.to_validate(&codecs));
+                let intakes = clients.0.intakes.borrow();
+                if !intakes.is_empty() {
+                    let (plan, to_validate) = (request.recode_plan(&intakes), request.to_validate(&intakes));
                     if plan.is_some() || !to_validate.is_empty() {
                         return Ok(Some(Heavy { number, request, plan, to_validate }));
                     }

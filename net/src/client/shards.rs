@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_channel::{mpsc, oneshot};
 use futures_util::future::{join, join_all};
 use ottla_core::ids::{ConnectionId, ListenerId, RequestNumber};
-use ottla_core::record::TopicCodec;
+use ottla_core::record::TopicIntake;
 use ottla_core::time::Instant;
 use slog::Logger;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) enum Order {
     /// Take no request from a connection for so many milliseconds.
     Pause { connection: ConnectionId, ms: u64 },
     /// Take over changes of `compression.type`.
-    Codecs(Vec<TopicCodec>),
+    Intakes(Vec<TopicIntake>),
     /// Close a stranger whose seat a connection of another shard has taken.
     Evict(ConnectionId),
     /// Read again: the queued bytes are below their bound.
@@ -182,7 +182,7 @@ impl Clients {
             Order::Reply { connection, number, frame } => self.reply(connection, number, frame, now),
             Order::Close { connection, number, reason } => self.close(connection, number, reason),
             Order::Pause { connection, ms } => self.pause(connection, now.plus_ms(ms)),
-            Order::Codecs(news) => self.learn_codecs(news),
+            Order::Intakes(news) => self.learn_intakes(news),
             Order::Evict(connection) => self.with(connection, |client| self.leave(client, EVICTED)),
             Order::Resume => self.resume(),
             Order::Look(reader) => _ = reader.send(self.metrics(now)),

@@ -86,7 +86,7 @@ impl Cluster {
                 self.schedule(self.now + us, Event::Computed { node, life, compaction });
             }
             Output::Security(_) => {}
-            Output::Codecs(news) => self.nodes[node].codecs.learn(news),
+            Output::Intakes(news) => self.nodes[node].intakes.learn(news),
             Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
             Output::Halt(Fatal::Unregistered) => self.replace(node),
             Output::Halt(Fatal::Unusable(what)) => {

@@ -13,7 +13,7 @@ use ottla_core::ids::ConnectionId;
 use ottla_core::input::Input;
 use ottla_core::invariants::Checked;
 use ottla_core::output::Outputs;
-use ottla_core::record::Codecs;
+use ottla_core::record::Intakes;
 use ottla_core::{Broker, BrokerConfig, Recovery, RecoveryStep};
 
 /// After the faults end, no broker is slower than this to handle its inputs, in microseconds.
@@ -49,7 +49,7 @@ impl Cluster {
         let this = &mut self.nodes[node];
         this.life += 1;
         this.rounds = 0;
-        this.codecs = Codecs::default();
+        this.intakes = Intakes::default();
         this.inbox.clear();
         this.tally_inbox.clear();
         this.is_round_due = false;

@@ -30,7 +30,7 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
         | Output::Close { .. }
         | Output::Search { .. }
         | Output::Compact(_)
-        | Output::Codecs(_)
+        | Output::Intakes(_)
         | Output::Security(_)
         | Output::ClusterBegun(_)
         | Output::Peers(_)

@@ -18,7 +18,7 @@ pub(super) fn step_of(output: &Output) -> Option<Step> {
         Output::Reply { connection, frame, .. } => (frame.is_some() && connection.0 < CONNECTIONS).then_some(Step::Reply),
         Output::Close { .. } => Some(Step::Reply),
         Output::Search { .. } | Output::Compact(_) => Some(Step::Read),
-        Output::Codecs(_)
+        Output::Intakes(_)
         | Output::Security(_)
         | Output::ClusterBegun(_)
         | Output::Peers(_)

@@ -190,7 +190,7 @@ impl Cluster {
             let taken = catch(|| link.connection.next_request());
             match taken {
                 Ok(Ok(Some((number, mut request)))) => {
-                    if let Some(plan) = request.recode_plan(&self.nodes[node].codecs) {
+                    if let Some(plan) = request.recode_plan(&self.nodes[node].intakes) {
                         request.recode(&plan);
                         self.counters.recoded += 1;
                     }

@@ -9,7 +9,7 @@ use ottla_core::invariants::check_invariants;
 use ottla_core::output::{Output, Outputs};
 use ottla_core::protocol::messages::create_topics::{CreateTopicsRequest, request};
 use ottla_core::protocol::{ApiKey, Reader, ResponseBody, ResponseHeader, Text, encode_request};
-use ottla_core::record::Codecs;
+use ottla_core::record::Intakes;
 use ottla_core::time::{Instant, Now, WallTime};
 use ottla_core::{Broker, Recovery, RecoveryStep};
 use ottla_net::Connection;
@@ -51,7 +51,7 @@ pub struct World {
     pending: BTreeMap<ConnectionId, Pending>,
     ended: BTreeMap<ConnectionId, Outcome>,
     next: u64,
-    codecs: Codecs,
+    intakes: Intakes,
 }
 
 impl World {
@@ -69,7 +69,7 @@ impl World {
             pending: BTreeMap::new(),
             ended: BTreeMap::new(),
             next: 1,
-            codecs: Codecs::default(),
+            intakes: Intakes::default(),
         };
         world.perform(out);
         world.pass(5_000);
@@ -117,7 +117,7 @@ impl World {
             self.step(Input::Closed { connection: id });
             return Outcome::Refused;
         };
-        if let Some(plan) = request.recode_plan(&self.codecs) {
+        if let Some(plan) = request.recode_plan(&self.intakes) {
             request.recode(&plan);
         }
         let header = &request.header;
@@ -185,7 +185,7 @@ impl World {
                         searched.push(Input::Computed(compaction));
                     }
                     Output::Security(_) => {}
-                    Output::Codecs(news) => self.codecs.learn(news),
+                    Output::Intakes(news) => self.intakes.learn(news),
                     Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("a client halts the broker: {why}"),

@@ -57,7 +57,7 @@ fn take(alone: &mut Alone, mut out: Outputs) {
             | Output::Close { .. }
             | Output::Search { .. }
             | Output::Compact(_)
-            | Output::Codecs(_)
+            | Output::Intakes(_)
             | Output::Security(_)
             | Output::ClusterBegun(_)
             | Output::Peers(_)

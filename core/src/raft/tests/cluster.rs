@@ -284,7 +284,7 @@ impl Cluster {
                 | Output::Close { .. }
                 | Output::Search { .. }
                 | Output::Compact(_)
-                | Output::Codecs(_)
+                | Output::Intakes(_)
                 | Output::Security(_)
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)

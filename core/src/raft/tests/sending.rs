@@ -108,7 +108,7 @@ impl Alone {
                 | Output::Close { .. }
                 | Output::Search { .. }
                 | Output::Compact(_)
-                | Output::Codecs(_)
+                | Output::Intakes(_)
                 | Output::Security(_)
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)

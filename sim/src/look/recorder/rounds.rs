@@ -210,7 +210,7 @@ impl Recorder {
             }
             Output::Reply { frame: None, .. }
             | Output::Folders(_)
-            | Output::Codecs(_)
+            | Output::Intakes(_)
             | Output::ClusterBegun(_)
             | Output::Peers(_)
             | Output::Security(_) => return,

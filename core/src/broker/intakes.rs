@@ -4,54 +4,54 @@
 use super::Broker;
 use crate::ids::TopicId;
 use crate::output::{Output, Outputs};
-use crate::record::{SchemaRule, TopicCodec, TopicRules};
+use crate::record::{SchemaRule, TopicIntake, TopicRules};
 use std::collections::BTreeMap;
 
-/// Topics with a codec of their own, and the changes that the shell does not know yet.
+/// Topics with a codec or a schema rule, and the changes that the shell does not know yet.
 #[derive(Debug, Default)]
-pub(crate) struct CodecNews {
-    /// Topics with a codec of their own.
-    known: BTreeMap<TopicId, TopicCodec>,
-    news: BTreeMap<TopicId, TopicCodec>,
+pub(crate) struct IntakeNews {
+    /// Topics with a codec or a schema rule.
+    known: BTreeMap<TopicId, TopicIntake>,
+    news: BTreeMap<TopicId, TopicIntake>,
 }
 
-impl CodecNews {
+impl IntakeNews {
     /// Notes the codec and the schema rule in the settings of a topic.
     pub(crate) fn note(&mut self, topic: TopicId, name: &str, rules: &TopicRules) {
         let (rule, schemas) = (rules.codec_rule(), rules.schemas);
         if self.known.get(&topic).map(|known| (known.rule, known.schemas)).unwrap_or_default() == (rule, schemas) {
             return;
         }
-        let codec = TopicCodec { topic, name: name.to_owned(), rule, schemas };
+        let intake = TopicIntake { topic, name: name.to_owned(), rule, schemas };
         if rule.is_some() || schemas.is_on() {
-            self.known.insert(topic, codec.clone());
+            self.known.insert(topic, intake.clone());
         } else {
             self.known.remove(&topic);
         }
-        self.news.insert(topic, codec);
+        self.news.insert(topic, intake);
     }
 
     /// A topic was deleted.
     pub(crate) fn forget(&mut self, topic: TopicId) {
         if let Some(known) = self.known.remove(&topic) {
-            self.news.insert(topic, TopicCodec { rule: None, schemas: SchemaRule::default(), ..known });
+            self.news.insert(topic, TopicIntake { rule: None, schemas: SchemaRule::default(), ..known });
         }
     }
 
     /// Sends the changes to the shell.
     pub(crate) fn tell(&mut self, out: &mut Outputs) {
         if !self.news.is_empty() {
-            out.push(Output::Codecs(std::mem::take(&mut self.news).into_values().collect()));
+            out.push(Output::Intakes(std::mem::take(&mut self.news).into_values().collect()));
         }
     }
 }
 
 impl Broker {
     /// This broker created a replica of the topic, or the topic's settings changed.
-    pub(super) fn note_codec(&mut self, topic: TopicId, rules: &TopicRules) {
+    pub(super) fn note_intake(&mut self, topic: TopicId, rules: &TopicRules) {
         // A deleted topic is forgotten in the same round.
         if let Some(topic) = self.local.controller.state().topic_by_id(topic) {
-            self.codecs.note(topic.id, &topic.name, rules);
+            self.intakes.note(topic.id, &topic.name, rules);
         }
     }
 }
@@ -78,18 +78,18 @@ mod tests {
     }
 
     fn codec(rig: &Rig, id: TopicId, name: &str) -> Option<Codec> {
-        assert_eq!(rig.codecs.by_id(id), rig.codecs.by_name(name));
-        rig.codecs.by_id(id)?.rule.map(|rule| rule.codec)
+        assert_eq!(rig.intakes.by_id(id), rig.intakes.by_name(name));
+        rig.intakes.by_id(id)?.rule.map(|rule| rule.codec)
     }
 
     #[test]
     fn the_shell_is_told_what_topics_want() {
         let mut rig = Rig::new();
         let plain = rig.topic("plain", 1, &[]);
-        assert!(rig.codecs.is_empty(), "nothing to know");
+        assert!(rig.intakes.is_empty(), "nothing to know");
         let packed = rig.topic("packed", 2, &[("compression.type", "zstd"), ("compression.zstd.level", "5")]);
         assert_eq!((codec(&rig, plain, "plain"), codec(&rig, packed, "packed")), (None, Some(Codec::Zstd)));
-        assert_eq!(rig.codecs.by_id(packed).and_then(|topic| topic.rule?.level), Some(5));
+        assert_eq!(rig.intakes.by_id(packed).and_then(|topic| topic.rule?.level), Some(5));
         set(&mut rig, 2, "packed", Some("lz4"));
         assert_eq!(codec(&rig, packed, "packed"), Some(Codec::Lz4));
         // Of all topics that say nothing.
@@ -101,7 +101,7 @@ mod tests {
         let topics = vec![delete_topics::request::Topics { name: None, topic_id: Uuid(packed.0) }];
         rig.send(&DeleteTopicsRequest { topics, timeout_ms: 1000, ..Default::default() }, 6);
         rig.advance(100);
-        assert!(rig.codecs.is_empty(), "nothing is left: {:?}", rig.codecs);
+        assert!(rig.intakes.is_empty(), "nothing is left: {:?}", rig.intakes);
     }
 
     #[test]
@@ -117,9 +117,9 @@ mod tests {
             request.topic_data.insert(0, elsewhere);
             let frame = BytesMut::from(&encode_request::<ProduceRequest>(&request, version, 7, "test").concat()[..]);
             let mut decoded = api::decode(frame).expect("served");
-            let plan = decoded.recode_plan(&rig.codecs).expect("there is something to do");
+            let plan = decoded.recode_plan(&rig.intakes).expect("there is something to do");
             decoded.recode(&plan);
-            assert_eq!(decoded.recode_plan(&rig.codecs), None, "done");
+            assert_eq!(decoded.recode_plan(&rig.intakes), None, "done");
             let codecs: Vec<Option<Codec>> = batches(&decoded);
             let (own, lz4) = (Some(Codec::None), Some(Codec::Lz4));
             assert_eq!(codecs, [own, None, own, lz4, None, lz4], "v{version}");

@@ -6,7 +6,7 @@
 
 use super::{Ask, ClientRequest};
 use crate::ids::TopicId;
-use crate::record::{CheckedBatch, CodecRule, Codecs, SchemaRule, TopicCodec};
+use crate::record::{CheckedBatch, CodecRule, Intakes, SchemaRule, TopicIntake};
 
 /// The batches of a request that need another codec, by number.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,9 +26,9 @@ pub struct ToValidate {
 impl ClientRequest {
     /// The batches that need another codec; `None` for most requests. Cheap.
     #[must_use]
-    pub fn recode_plan(&self, codecs: &Codecs) -> Option<RecodePlan> {
+    pub fn recode_plan(&self, intakes: &Intakes) -> Option<RecodePlan> {
         let wanted =
-            self.batches_of(codecs)?.filter_map(|(at, topic, batch)| Some((at, topic.rule.filter(|rule| batch.needs(rule))?)));
+            self.batches_of(intakes)?.filter_map(|(at, topic, batch)| Some((at, topic.rule.filter(|rule| batch.needs(rule))?)));
         let plan: Vec<(usize, CodecRule)> = wanted.collect();
         (!plan.is_empty()).then_some(RecodePlan(plan))
     }
@@ -43,8 +43,8 @@ impl ClientRequest {
 
     /// The batches whose schema ids the connection must check; none for most requests. Cheap.
     #[must_use]
-    pub fn to_validate(&self, codecs: &Codecs) -> Vec<ToValidate> {
-        let Some(batches) = self.batches_of(codecs) else { return Vec::new() };
+    pub fn to_validate(&self, intakes: &Intakes) -> Vec<ToValidate> {
+        let Some(batches) = self.batches_of(intakes) else { return Vec::new() };
         let validated = batches.filter(|(_, topic, _)| topic.schemas.is_on());
         validated.map(|(batch, topic, _)| ToValidate { batch, topic: topic.name.clone(), rule: topic.schemas }).collect()
     }
@@ -55,16 +55,19 @@ impl ClientRequest {
         batches.get_mut(number)?.as_mut().ok()
     }
 
-    /// The valid batches for the topics in `codecs`, with their numbers.
+    /// The valid batches for the topics in `intakes`, with their numbers.
     #[inline]
-    fn batches_of<'a>(&'a self, codecs: &'a Codecs) -> Option<impl Iterator<Item = (usize, &'a TopicCodec, &'a CheckedBatch)>> {
+    fn batches_of<'a>(
+        &'a self,
+        intakes: &'a Intakes,
+    ) -> Option<impl Iterator<Item = (usize, &'a TopicIntake, &'a CheckedBatch)>> {
         let Ask::Produce { request, batches } = &self.ask else { return None };
-        if codecs.is_empty() {
+        if intakes.is_empty() {
             return None;
         }
         let is_by_id = self.header.api_version >= 13;
         let topics = request.topic_data.iter().flat_map(move |topic| {
-            let known = if is_by_id { codecs.by_id(TopicId(topic.topic_id.0)) } else { codecs.by_name(&topic.name) };
+            let known = if is_by_id { intakes.by_id(TopicId(topic.topic_id.0)) } else { intakes.by_name(&topic.name) };
             topic.partition_data.iter().map(move |_| known)
         });
         Some(topics.zip(batches).enumerate().filter_map(|(at, (topic, batch))| Some((at, topic?, batch.as_ref().ok()?))))
