@@ -1,14 +1,14 @@
 //! Plays the schema registry of one broker, with the real package `ottla-registry`.
 //!
 //! For each operation, the registry reads `_schemas` to its end, decides, and appends on the condition that the log still ends
-//! there. It then reads on and asks for the write's [`Fate`]. It sends an open write again, and decides again if another registry
-//! was faster. The operation `reread` drops its state, as a restart of its broker does. Like [`crate::client::Client`], the
-//! registry leaves all I/O to the simulator.
+//! there. It then reads on and asks its [`Pending`] write for the next step, as the binary does. It decides again if another
+//! registry was faster. The operation `reread` drops its state, as a restart of its broker does. Like [`crate::client::Client`],
+//! the registry leaves all I/O to the simulator.
 //!
 //! After the faults end, each registry registers one more schema. No earlier write can reach the log after that one. Then each
 //! shows its state to the checks, and the last one also reads the compacted topic from its start.
 //!
-//! The model is `bin/src/registry/store.rs`. That file needs threads and a clock, so the simulator does not run it.
+//! This file takes the place of `bin/src/registry/store.rs`, which has the binary's threads, clock and connections.
 
 mod rest;
 mod topic;
@@ -23,8 +23,9 @@ use crate::client::Shared;
 use crate::wire::schemas::Fetched;
 use crate::wire::{ProduceAnswer, error};
 use crate::workload::TopicPlan;
+use ottla_core::api::conditional::REFUSALS;
 use ottla_plan::OperationKind;
-use ottla_registry::{Fate, Registry, Write};
+use ottla_registry::{Attempt, Pending, Registry, Step};
 
 /// A registry gives up a write that is still open after so many microseconds. The write may reach the log later.
 const PATIENCE_US: u64 = 2_000_000;
@@ -32,8 +33,6 @@ const PATIENCE_US: u64 = 2_000_000;
 const PAUSE_US: u64 = 20_000;
 /// The last schema of a registry has this number plus that of its client.
 const LAST_SCHEMAS: u64 = 1_000_000;
-/// The errors with which the leader has certainly not appended a batch.
-const REFUSALS: [i16; 3] = [error::CONDITION_FAILED, error::LEADER_NOT_AVAILABLE, error::NOT_ENOUGH_REPLICAS];
 
 /// How far the registry has to read before its next step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,20 +59,19 @@ enum Stage {
 struct Task {
     operation: OperationKind,
     give_up_at: u64,
-    pending: Option<Pending>,
+    writing: Option<Writing>,
 }
 
 /// A write whose fate is open.
 #[derive(Debug)]
-struct Pending {
-    write: Write,
+struct Writing {
+    pending: Pending,
     change: Change,
     /// The number of its latest append in the checks' list.
     append: usize,
     /// Number of its appends that have ended.
     attempts: u64,
     must_pause: bool,
-    may_be_written: bool,
     is_acked: bool,
 }
 
@@ -197,7 +195,7 @@ impl Registrar {
     }
 
     fn start(&mut self, operation: OperationKind, give_up_at: u64) {
-        (self.task, self.reading) = (Some(Task { operation, give_up_at, pending: None }), Reading::ToEnd);
+        (self.task, self.reading) = (Some(Task { operation, give_up_at, writing: None }), Reading::ToEnd);
     }
 
     fn forget(&mut self, reading: Reading) {
@@ -207,41 +205,40 @@ impl Registrar {
     /// Continues the present operation, after the registry has read the log to its end.
     fn work(&mut self, shared: &mut Shared, leader: Leader) -> Result<Option<Action>, Breach> {
         let Some(mut task) = self.task.take() else { return Ok(None) };
-        let Some(pending) = &mut task.pending else {
+        let Some(writing) = &mut task.writing else {
             let Some(Decided { change, write }) = rest::perform(&self.registry, &task.operation) else { return Ok(None) };
             let Some(write) = write else { return self.answer(shared, self.registry.offset_end(), change).map(|()| None) };
-            task.pending = Some(Pending {
-                write,
+            task.writing = Some(Writing {
+                pending: Pending::new(write),
                 change,
                 append: 0,
                 attempts: 0,
                 must_pause: false,
-                may_be_written: false,
                 is_acked: false,
             });
             self.task = Some(task);
             return Ok(None);
         };
         let mut action = None;
-        match pending.write.fate(&self.registry) {
-            Fate::Written if pending.may_be_written => {
-                shared.counters.schema_writes_found += u64::from(!pending.is_acked);
-                return self.answer(shared, pending.write.offset, pending.change.clone()).map(|()| None);
+        match writing.pending.next(&self.registry) {
+            Step::Answer => {
+                shared.counters.schema_writes_found += u64::from(!writing.is_acked);
+                return self.answer(shared, writing.pending.write().offset, writing.change.clone()).map(|()| None);
             }
             // The user gets a timeout.
-            Fate::Unknown if pending.may_be_written => return Ok(None),
-            Fate::Open if shared.now > task.give_up_at => return Ok(None),
-            Fate::Written | Fate::Unknown | Fate::Overtaken => {
+            Step::GiveUp => return Ok(None),
+            Step::Send if shared.now > task.give_up_at => return Ok(None),
+            Step::DecideAgain => {
                 shared.counters.schema_writes_overtaken += 1;
-                task.pending = None;
+                task.writing = None;
             }
-            Fate::Open if pending.must_pause => {
-                pending.must_pause = false;
-                action = Some(Action::Sleep { us: PAUSE_US * pending.attempts.min(5) });
+            Step::Send if writing.must_pause => {
+                writing.must_pause = false;
+                action = Some(Action::Sleep { us: PAUSE_US * writing.attempts.min(5) });
             }
-            Fate::Open => {
-                pending.append = shared.schemas.sending(self.who, &pending.write, &pending.change);
-                action = Some(self.topic.append(leader, &pending.write));
+            Step::Send => {
+                writing.append = shared.schemas.sending(self.who, writing.pending.write(), &writing.change);
+                action = Some(self.topic.append(leader, writing.pending.write()));
             }
         }
         self.task = Some(task);
@@ -286,23 +283,22 @@ impl Registrar {
     }
 
     fn appended(&mut self, shared: &mut Shared, answer: Option<ProduceAnswer>) -> Result<(), Breach> {
-        let Some(Task { pending: Some(pending), .. }) = &mut self.task else { return without_request() };
-        (self.reading, pending.must_pause) = (Reading::ToEnd, true);
-        pending.attempts += 1;
+        let Some(Task { writing: Some(writing), .. }) = &mut self.task else { return without_request() };
+        (self.reading, writing.must_pause) = (Reading::ToEnd, true);
+        writing.attempts += 1;
+        let is_refused = answer.as_ref().is_some_and(|answer| REFUSALS.iter().any(|code| code.code() == answer.error));
+        writing.pending.note(if is_refused { Attempt::Refused } else { Attempt::NotRefused });
         match answer {
             Some(answer) if answer.error == error::NONE => {
-                (pending.may_be_written, pending.is_acked) = (true, true);
+                writing.is_acked = true;
                 shared.counters.conditions_met += 1;
-                shared.schemas.acked(pending.append, answer.base_offset)?;
+                shared.schemas.acked(writing.append, answer.base_offset)?;
             }
-            Some(answer) if REFUSALS.contains(&answer.error) => {
+            Some(answer) if is_refused => {
                 shared.counters.conditions_failed += u64::from(answer.error == error::CONDITION_FAILED);
-                shared.schemas.refused(pending.append);
+                shared.schemas.refused(writing.append);
             }
-            Some(_) | None => {
-                pending.may_be_written = true;
-                shared.counters.conditions_unknown += 1;
-            }
+            Some(_) | None => shared.counters.conditions_unknown += 1,
         }
         Ok(())
     }

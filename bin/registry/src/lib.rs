@@ -47,4 +47,4 @@ pub use registry::Registry;
 pub use rights::{Everything, Right, Rights};
 pub use schema::{Reference, Schema};
 pub use subject::Subject;
-pub use write::{Fate, Write};
+pub use write::{Attempt, Pending, Step, Write};

@@ -2,7 +2,8 @@
 
 use crate::limits::RECENT_RECORDS_MAX;
 use crate::rig::{Rig, record, request};
-use crate::{Everything, Fate, decide};
+use crate::write::Fate;
+use crate::{Attempt, Everything, Pending, Step, decide};
 use serde_json::{Value, json};
 
 #[test]
@@ -78,8 +79,13 @@ fn a_writer_learns_from_the_log_whether_its_write_has_won() {
     assert_eq!((&won.records[0], won.fate(&rig.registry)), (&lost.records[0], Fate::Open));
     rig.append(&won);
     assert_eq!([won.fate(&rig.registry), lost.fate(&rig.registry)], [Fate::Written, Fate::Overtaken]);
+    let mut pending = Pending::new(won.clone());
+    pending.note(Attempt::Refused);
+    assert_eq!(pending.next(&rig.registry), Step::DecideAgain, "the equal write is that of another request");
+    [Attempt::NotRefused, Attempt::Refused].into_iter().for_each(|attempt| pending.note(attempt));
+    assert_eq!(pending.next(&rig.registry), Step::Answer, "the retry was refused because of the first attempt");
     (0..RECENT_RECORDS_MAX).for_each(|_| rig.foreign(&json!({ "keytype": "NOOP" }), &Value::Null));
-    assert_eq!(won.fate(&rig.registry), Fate::Unknown);
+    assert_eq!((won.fate(&rig.registry), pending.next(&rig.registry)), (Fate::Unknown, Step::GiveUp));
 }
 
 #[test]

@@ -10,9 +10,9 @@ use super::limits::{PAUSE, REQUEST_MAX};
 use super::topic::Topic;
 use crate::client::Failure;
 use crate::http::Gateway;
-use ottla_core::api::conditional::CONDITION_FAILED;
+use ottla_core::api::conditional::{CONDITION_FAILED, REFUSALS};
 use ottla_core::protocol::Uuid;
-use ottla_registry::{Answer, Code, Decision, Error, Fate, Record, Registry, Write};
+use ottla_registry::{Answer, Attempt, Code, Decision, Error, Pending, Record, Registry, Step};
 use slog::{Logger, warn};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -84,11 +84,13 @@ impl Store {
         let end = Instant::now() + REQUEST_MAX;
         let mut topic = locked(&self.writer);
         loop {
-            let Some(write) = &decision.write else { return Ok((decision.answer, false)) };
+            let Some(write) = decision.write else { return Ok((decision.answer, false)) };
             if Instant::now() > end {
                 return Err(unwritable("too many changes wait for it"));
             }
-            let Some(newer) = self.settle(&mut topic, write, topic_id, end)? else { return Ok((decision.answer, true)) };
+            let Some(newer) = self.settle(&mut topic, Pending::new(write), topic_id, end)? else {
+                return Ok((decision.answer, true));
+            };
             (topic_id, decision) = (newer.topic_id, decide(&newer.registry)?);
         }
     }
@@ -97,40 +99,41 @@ impl Store {
     fn settle(
         &self,
         topic: &mut Topic,
-        write: &Write,
+        mut pending: Pending,
         mut topic_id: Option<Uuid>,
         end: Instant,
     ) -> Result<Option<Snapshot>, Error> {
-        let (mut may_be_written, mut reason) = (false, String::new());
+        let mut reason = String::new();
         let mut snapshot = self.latest().map_or_else(|| self.catch_up(end), Ok)?;
         for attempt in 0_u32.. {
             topic_id = topic_id.or(snapshot.topic_id);
-            match write.fate(&snapshot.registry) {
-                _ if snapshot.topic_id != topic_id || snapshot.registry.offset_end() < write.offset => break,
-                Fate::Written if may_be_written => return Ok(None),
-                Fate::Unknown if may_be_written => return Err(unknown(&reason)),
-                // An equal write of another request does not count. Two requests to delete the latest version must delete two.
-                Fate::Written | Fate::Unknown | Fate::Overtaken => break,
-                Fate::Open if Instant::now() > end => {
-                    return Err(if may_be_written { unknown(&reason) } else { unwritable(&reason) });
+            match pending.next(&snapshot.registry) {
+                _ if snapshot.topic_id != topic_id || snapshot.registry.offset_end() < pending.write().offset => break,
+                Step::DecideAgain => break,
+                Step::Answer => return Ok(None),
+                Step::GiveUp => return Err(unknown(&reason)),
+                Step::Send if Instant::now() > end => {
+                    return Err(if pending.may_be_written() { unknown(&reason) } else { unwritable(&reason) });
                 }
-                Fate::Open => std::thread::sleep(PAUSE * attempt.min(5)),
+                Step::Send => std::thread::sleep(PAUSE * attempt.min(5)),
             }
             // Otherwise the catch-up would have to copy the state.
             drop(snapshot);
             let mut append = |topic: &mut Topic| {
-                let appended = topic.append(write);
-                may_be_written |= !appended.as_ref().is_err_and(is_refusal);
+                let appended = topic.append(pending.write());
+                let is_refused = appended.as_ref().is_err_and(|failure| REFUSALS.into_iter().any(|code| failure.is(code)));
+                pending.note(if is_refused { Attempt::Refused } else { Attempt::NotRefused });
                 appended
             };
             let sent = if topic_id.is_some() { topic.check_policy().and_then(|()| append(topic)) } else { topic.create() };
             if let Err(failure) = sent {
                 reason = failure.to_string();
-                if !failure.may_pass() && !failure.is(CONDITION_FAILED) && !may_be_written {
+                if !failure.may_pass() && !failure.is(CONDITION_FAILED) && !pending.may_be_written() {
                     return Err(unwritable(&reason));
                 }
             }
-            snapshot = self.catch_up(end).map_err(|error| if may_be_written { unknown(&error.message) } else { error })?;
+            snapshot =
+                self.catch_up(end).map_err(|error| if pending.may_be_written() { unknown(&error.message) } else { error })?;
         }
         Ok(Some(snapshot))
     }
@@ -156,8 +159,10 @@ impl Store {
         let as_of = Instant::now();
         let extent = tail.topic.extent()?;
         let (topic_id, offset_end) = (extent.map(|extent| extent.id), extent.map_or(0, |extent| extent.offset_end));
-        let place =
-            || Some(locked(&self.latest)).map(|latest| (latest.topic_id, latest.registry.offset_end())).unwrap_or_default();
+        let place = || {
+            let latest = locked(&self.latest);
+            (latest.topic_id, latest.registry.offset_end())
+        };
         let (known_id, known_end) = place();
         // A deposed leader reports an old end for a moment. If it stays so, an unclean election has lost records.
         let is_shorter = known_id == topic_id && offset_end < known_end;
@@ -176,7 +181,8 @@ impl Store {
             }
             self.change(|snapshot| *snapshot = Snapshot { topic_id, ..Snapshot::default() });
         }
-        while let Some(from) = Some(place().1).filter(|from| *from < offset_end) {
+        while place().1 < offset_end {
+            let from = place().1;
             let (records, next) = tail.topic.read(from)?;
             if next == from {
                 return Err(Failure::Nonsense(format!(
@@ -190,7 +196,7 @@ impl Store {
         Ok(latest.clone())
     }
 
-    /// Changes the state outside the lock, for which connections wait. The caller has the tail.
+    /// Changes the state without holding `latest`, because connections wait for that lock. The caller must hold `tail`.
     fn change(&self, change: impl FnOnce(&mut Snapshot)) {
         let mut snapshot = std::mem::take(&mut *locked(&self.latest));
         change(&mut snapshot);
@@ -206,14 +212,6 @@ impl Store {
                 "records" => registry.skipped() - before, "before_offset" => next);
         }
     }
-}
-
-/// Whether the leader has certainly not appended the batch.
-fn is_refusal(failure: &Failure) -> bool {
-    use ottla_core::protocol::ErrorCode::{InvalidRecord, LeaderNotAvailable, MessageTooLarge, NotEnoughReplicas};
-    [CONDITION_FAILED, InvalidRecord, LeaderNotAvailable, MessageTooLarge, NotEnoughReplicas]
-        .into_iter()
-        .any(|code| failure.is(code))
 }
 
 fn unwritable(reason: &str) -> Error {

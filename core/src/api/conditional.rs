@@ -21,6 +21,15 @@ pub const CONDITIONAL_CLIENT_ID: &str = "__conditional_producer";
 /// The error of a batch whose log ends at another offset. No other Produce request gets it.
 pub const CONDITION_FAILED: ErrorCode = crate::partition::CONDITION_FAILED;
 
+/// After one of these errors, the batch is certainly not in the log.
+pub const REFUSALS: [ErrorCode; 5] = [
+    CONDITION_FAILED,
+    ErrorCode::InvalidRecord,
+    ErrorCode::LeaderNotAvailable,
+    ErrorCode::MessageTooLarge,
+    ErrorCode::NotEnoughReplicas,
+];
+
 /// Writes into a built batch that the log must end at `log_end`, which is at least 0.
 pub fn expect_log_end(batch: &mut [u8], log_end: Offset) {
     if let Some(field) = batch.first_chunk_mut() {
