@@ -179,3 +179,18 @@ fn a_version_stays_while_another_one_refers_to_it() {
     rig.bare("DELETE subjects/user?permanent=true");
     assert_eq!(rig.bare("DELETE subjects/S?permanent=true"), json!([1]));
 }
+
+#[test]
+fn a_path_needs_the_same_state_in_every_context_and_for_every_subject() {
+    use crate::Freshness::{ById, Known, Latest};
+    for (line, freshness) in [
+        ("GET /schemas/ids/1", ById),
+        ("GET /contexts/.test/schemas/ids/1/schema", ById),
+        ("GET /schemas/ids/1/versions", Known),
+        ("GET /subjects/compatibility/versions/1", Known),
+        ("POST /compatibility/subjects/a/versions", Latest),
+        ("DELETE /subjects/a", Latest),
+    ] {
+        assert_eq!(crate::rig::request(line, Value::Null).freshness(), freshness, "{line}");
+    }
+}

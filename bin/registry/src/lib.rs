@@ -39,7 +39,7 @@ mod log_tests;
 #[cfg(test)]
 mod rig;
 
-pub use api::{Answer, Decision, Request, decide};
+pub use api::{Answer, Decision, Freshness, Request, decide};
 pub use entry::Record;
 pub use error::{Code, Error};
 pub use references::{Lookup, parse_with_references};

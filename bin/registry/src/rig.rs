@@ -47,10 +47,7 @@ impl Rig {
     pub(crate) fn ask_as(&mut self, rights: &dyn Rights, line: &str, body: Value) -> Result<Value, Error> {
         let Decision { answer, write } = decide(&self.registry, &request(line, body), rights)?;
         write.iter().for_each(|write| self.append(write));
-        Ok(match answer {
-            Answer::Json(value) => value,
-            Answer::Text(text) => text.into(),
-        })
+        Ok(answer.into())
     }
 
     #[track_caller]

@@ -136,10 +136,7 @@ pub fn delete_version(call: &mut Call) -> Result<Reply, Refusal> {
 
 /// Sends a request to the registry as the caller, and returns the answer as JSON.
 fn ask(call: &Call, request: &Request) -> Result<Value, Error> {
-    Ok(match call.ask_registry(request)? {
-        Answer::Json(value) => value,
-        Answer::Text(text) => text.into(),
-    })
+    call.ask_registry(request).map(Value::from)
 }
 
 fn get(call: &Call, path: &[&str]) -> Result<Value, Error> {

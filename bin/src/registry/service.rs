@@ -13,7 +13,7 @@ use crate::http::{Caller, Gateway};
 use ottla_core::protocol::Uuid;
 use ottla_core::security::Authorizer;
 use ottla_net::Lookout;
-use ottla_registry::{Answer, Code, Decision, Error, Registry, Request, decide};
+use ottla_registry::{Answer, Code, Decision, Error, Freshness, Registry, Request, decide};
 use serde_json::json;
 use slog::Logger;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,7 +26,7 @@ pub struct Service {
     pub(super) store: Store,
     /// The last copy of the ACLs.
     authorizer: Mutex<Option<Arc<Authorizer>>>,
-    /// The end of the last wait for the topic that was in vain.
+    /// The time at which the last catch-up failed.
     gave_up: Mutex<Option<Instant>>,
     lookout: Lookout,
     runtime: Handle,
@@ -80,16 +80,12 @@ impl Service {
     ) -> Result<(Option<Uuid>, Decision), Error> {
         let on = |snapshot: Snapshot| decide(&snapshot.registry).map(|decision| (snapshot.topic_id, decision));
         let began = Instant::now();
-        let is_by_id =
-            request.method == "GET" && matches!(&request.path[..], [schemas, ids, _] if schemas == "schemas" && ids == "ids");
+        let freshness = request.freshness();
         let gave_up = || self.gave_up.lock().unwrap_or_else(PoisonError::into_inner);
         let is_down = gave_up().is_some_and(|at| at.elapsed() < STALE_AFTER);
-        let is_good = |snapshot: &Snapshot| is_down || (is_by_id && snapshot.is_younger_than(ID_FRESH));
+        let is_good = |snapshot: &Snapshot| is_down || (freshness == Freshness::ById && snapshot.is_younger_than(ID_FRESH));
         let from_memory = |snapshot: Option<Snapshot>| {
-            // A change, or a verdict on compatibility, needs the latest versions.
-            let is_about_known =
-                request.method != "DELETE" && request.method != "PUT" && !request.path.iter().any(|it| it == "compatibility");
-            on(snapshot.filter(|_| is_about_known)?).ok().filter(|(_, decision)| decision.write.is_none())
+            on(snapshot.filter(|_| freshness != Freshness::Latest)?).ok().filter(|(_, decision)| decision.write.is_none())
         };
         if let Some(decided) = from_memory(self.store.latest().filter(is_good)) {
             return Ok(decided);
@@ -129,7 +125,7 @@ impl Service {
 
     /// The paths under `/v1/metadata`, which need no state.
     fn about_cluster(&self, request: &Request) -> Option<Answer> {
-        let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
+        let path: Vec<&str> = request.split_path().1.iter().map(String::as_str).collect();
         let clusters = json!({ "kafka-cluster": self.cluster_id, "schema-registry-cluster": "schema-registry" });
         match (request.method.as_str(), &path[..]) {
             ("GET", ["v1", "metadata", "id"]) => Some(json!({ "scope": { "path": [], "clusters": clusters }, "id": "" }).into()),

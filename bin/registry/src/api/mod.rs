@@ -15,6 +15,7 @@ mod subjects;
 use crate::entry::Entry;
 use crate::limits::{RECORD_BYTES_MAX, STATE_BYTES_MAX};
 use crate::{Code, Error, Record, Registry, Rights, Write};
+use Freshness::{ById, Known, Latest};
 use call::Call;
 use serde_json::Value;
 
@@ -49,46 +50,57 @@ pub struct Decision {
     pub write: Option<Write>,
 }
 
+/// How new the state must be on which a broker answers a request. An error or a write always needs the latest state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Freshness {
+    /// An id keeps its schema, so a recent state is as good as the latest one.
+    ById,
+    /// An older state will do while the broker can't read `_schemas`.
+    Known,
+    /// Only the latest state will do.
+    Latest,
+}
+
 /// A handler.
 type Handle = fn(&mut Call<'_>) -> Result<Answer, Error>;
 
-/// The method, the path and the handler. `{subject}` and other names in braces match any segment.
-const ROUTES: &[(&str, &str, Handle)] = &[
-    ("GET", "", |_| Ok(serde_json::json!({}).into())),
-    ("GET", "subjects", subjects::list),
-    ("GET", "subjects/{subject}/versions", subjects::versions),
-    ("GET", "subjects/{subject}/versions/{version}", subjects::version),
-    ("GET", "subjects/{subject}/versions/{version}/schema", subjects::text),
-    ("GET", "subjects/{subject}/versions/{version}/referencedby", subjects::referrers),
-    ("GET", "subjects/{subject}/metadata", subjects::with_metadata),
-    ("GET", "schemas", subjects::schemas),
-    ("POST", "subjects/{subject}", registration::look_up),
-    ("POST", "subjects/{subject}/versions", registration::register),
-    ("POST", "compatibility/subjects/{subject}/versions", registration::check),
-    ("POST", "compatibility/subjects/{subject}/versions/{version}", registration::check),
-    ("DELETE", "subjects/{subject}", deletions::subject),
-    ("DELETE", "subjects/{subject}/versions/{version}", deletions::version),
-    ("GET", "schemas/types", ids::types),
-    ("GET", "schemas/ids/{id}", ids::schema),
-    ("GET", "schemas/ids/{id}/schema", ids::text),
-    ("GET", "schemas/ids/{id}/subjects", ids::subjects),
-    ("GET", "schemas/ids/{id}/versions", ids::versions),
-    ("GET", "schemas/guids/{guid}", ids::by_guid),
-    ("GET", "schemas/guids/{guid}/ids", ids::of_guid),
-    ("GET", "config", settings::config),
-    ("PUT", "config", settings::set_config),
-    ("DELETE", "config", settings::delete_config),
-    ("GET", "config/{subject}", settings::config),
-    ("PUT", "config/{subject}", settings::set_config),
-    ("DELETE", "config/{subject}", settings::delete_config),
-    ("GET", "mode", settings::mode),
-    ("PUT", "mode", settings::set_mode),
-    ("DELETE", "mode", settings::delete_mode),
-    ("GET", "mode/{subject}", settings::mode),
-    ("PUT", "mode/{subject}", settings::set_mode),
-    ("DELETE", "mode/{subject}", settings::delete_mode),
-    ("GET", "contexts", contexts::list),
-    ("DELETE", "contexts/{context}", contexts::delete),
+/// The method, the path, the state that it needs, and the handler. `{subject}` and other names in braces match any segment.
+const ROUTES: &[(&str, &str, Freshness, Handle)] = &[
+    ("GET", "", Known, |_| Ok(serde_json::json!({}).into())),
+    ("GET", "subjects", Known, subjects::list),
+    ("GET", "subjects/{subject}/versions", Known, subjects::versions),
+    ("GET", "subjects/{subject}/versions/{version}", Known, subjects::version),
+    ("GET", "subjects/{subject}/versions/{version}/schema", Known, subjects::text),
+    ("GET", "subjects/{subject}/versions/{version}/referencedby", Known, subjects::referrers),
+    ("GET", "subjects/{subject}/metadata", Known, subjects::with_metadata),
+    ("GET", "schemas", Known, subjects::schemas),
+    ("POST", "subjects/{subject}", Known, registration::look_up),
+    ("POST", "subjects/{subject}/versions", Known, registration::register),
+    ("POST", "compatibility/subjects/{subject}/versions", Latest, registration::check),
+    ("POST", "compatibility/subjects/{subject}/versions/{version}", Latest, registration::check),
+    ("DELETE", "subjects/{subject}", Latest, deletions::subject),
+    ("DELETE", "subjects/{subject}/versions/{version}", Latest, deletions::version),
+    ("GET", "schemas/types", Known, ids::types),
+    ("GET", "schemas/ids/{id}", ById, ids::schema),
+    ("GET", "schemas/ids/{id}/schema", ById, ids::text),
+    ("GET", "schemas/ids/{id}/subjects", Known, ids::subjects),
+    ("GET", "schemas/ids/{id}/versions", Known, ids::versions),
+    ("GET", "schemas/guids/{guid}", ById, ids::by_guid),
+    ("GET", "schemas/guids/{guid}/ids", Known, ids::of_guid),
+    ("GET", "config", Known, settings::config),
+    ("PUT", "config", Latest, settings::set_config),
+    ("DELETE", "config", Latest, settings::delete_config),
+    ("GET", "config/{subject}", Known, settings::config),
+    ("PUT", "config/{subject}", Latest, settings::set_config),
+    ("DELETE", "config/{subject}", Latest, settings::delete_config),
+    ("GET", "mode", Known, settings::mode),
+    ("PUT", "mode", Latest, settings::set_mode),
+    ("DELETE", "mode", Latest, settings::delete_mode),
+    ("GET", "mode/{subject}", Known, settings::mode),
+    ("PUT", "mode/{subject}", Latest, settings::set_mode),
+    ("DELETE", "mode/{subject}", Latest, settings::delete_mode),
+    ("GET", "contexts", Known, contexts::list),
+    ("DELETE", "contexts/{context}", Latest, contexts::delete),
 ];
 
 /// Answers a request of a user with these rights.
@@ -96,14 +108,10 @@ const ROUTES: &[(&str, &str, Handle)] = &[
 /// # Errors
 /// The answer to a request that fails. Such a request changes nothing.
 pub fn decide(registry: &Registry, request: &Request, rights: &dyn Rights) -> Result<Decision, Error> {
-    let path = request.path.strip_suffix(&[String::new()]).unwrap_or(&request.path);
-    // Clients choose a context with the registry's URL, as in http://localhost:8081/contexts/.test.
-    let (context, path) = match path {
-        [first, context, rest @ ..] if first == "contexts" && !rest.is_empty() => (Some(contexts::named(context)), rest),
-        whole => (None, whole),
-    };
+    let (context, path) = request.split_path();
+    let context = context.map(contexts::named);
     let mut methods = Vec::new();
-    for (method, pattern, handle) in ROUTES {
+    for (method, pattern, _, handle) in ROUTES {
         let Some(parts) = parts(pattern, path) else { continue };
         if *method == request.method {
             let mut call = Call::new(registry, request, rights, context, parts);
@@ -128,11 +136,36 @@ impl Request {
             ..Request::default()
         }
     }
+
+    /// The context and the rest of the path. Clients choose a context with the registry's URL, which then ends in `/contexts/.test`.
+    #[must_use]
+    pub fn split_path(&self) -> (Option<&str>, &[String]) {
+        match self.path.strip_suffix(&[String::new()]).unwrap_or(&self.path) {
+            [first, context, rest @ ..] if first == "contexts" && !rest.is_empty() => (Some(context), rest),
+            whole => (None, whole),
+        }
+    }
+
+    /// The state that the request needs.
+    #[must_use]
+    pub fn freshness(&self) -> Freshness {
+        let is_meant = |method: &str, pattern| method == self.method && parts(pattern, self.split_path().1).is_some();
+        ROUTES.iter().find(|(method, pattern, ..)| is_meant(method, pattern)).map_or(Latest, |(_, _, freshness, _)| *freshness)
+    }
 }
 
 impl From<Value> for Answer {
     fn from(value: Value) -> Answer {
         Answer::Json(value)
+    }
+}
+
+impl From<Answer> for Value {
+    fn from(answer: Answer) -> Value {
+        match answer {
+            Answer::Json(value) => value,
+            Answer::Text(text) => text.into(),
+        }
     }
 }
 

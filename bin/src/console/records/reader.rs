@@ -58,10 +58,7 @@ impl Reader {
     fn decode<'a>(&mut self, decoder: Decoder, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> [Option<Decoded<'a>>; 2] {
         let mut ask = |request: &Request| {
             self.work += WORK_BETWEEN_LOOKS;
-            match (self.registry)(request).map_err(|error| error.message)? {
-                Answer::Json(value) => Ok(value),
-                Answer::Text(text) => Ok(text.into()),
-            }
+            (self.registry)(request).map(Into::into).map_err(|error| error.message)
         };
         let parts = decoder.decode_with(&mut self.schemas, &self.topic, &mut ask, key, value);
         // A decoding that fails may have done all the work that its bounds allow.
