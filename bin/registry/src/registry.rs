@@ -275,7 +275,7 @@ pub(crate) fn guid_of(digest: &Digest) -> String {
 }
 
 /// The subjects whose settings apply to a subject. The first one wins.
-fn layers(subject: &Subject) -> [Subject; 3] {
+pub(crate) fn layers(subject: &Subject) -> [Subject; 3] {
     [subject.clone(), Subject::whole(&subject.context), Subject::whole(GLOBAL_CONTEXT)]
 }
 

@@ -9,7 +9,7 @@
 use super::ClientFile;
 use super::encryption::Encryption;
 use super::login::Login;
-use crate::http::url::decode;
+use crate::http::url::{decode, encode};
 use crate::http_client::{Exchange, Url};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -196,12 +196,6 @@ impl Address {
         let url = Url::parse(has_tls, &format!("//{rest}")).ok().filter(|_| has_tls || scheme.eq_ignore_ascii_case("http"))?;
         Some(Address { url, user: own.or_else(|| user.map(str::to_owned)) })
     }
-}
-
-/// Percent-encodes a segment of a path, or a word of a query.
-fn encode(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    text.bytes().map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
 fn one_line(message: &str) -> String {

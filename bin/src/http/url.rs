@@ -1,4 +1,4 @@
-//! Decodes the path and the query of a URL.
+//! Encodes and decodes the path and the query of a URL.
 //!
 //! Source: RFC 3986 for percent-encoding, such as `%20`; WHATWG's URL standard for `+` as a space in a query.
 
@@ -18,6 +18,12 @@ pub fn decode(text: &str) -> String {
         }
     }
     String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Percent-encodes a segment of a path, or a word of a query.
+pub fn encode(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    text.bytes().map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
 /// The names and values of a query, in order.

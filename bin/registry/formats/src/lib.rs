@@ -1,8 +1,8 @@
 //! The three formats of the schema registry: Avro, Protobuf and JSON Schema. Each parses schemas, compares two of them, and decodes
 //! records to JSON.
 //!
-//! This package knows nothing of subjects, versions, ids, brokers or HTTP, and has no clock. Every function that reads a user's
-//! input takes a [`Budget`], so hostile input ends in an error.
+//! This package knows nothing of subjects, versions, ids, brokers or HTTP, and has no clock. Parsing, comparing and decoding count
+//! their work against a [`Budget`], so hostile input ends in an error.
 //!
 //! Reading order: `format` (the trait), `parsed` (the choice among the formats), then one folder for each format.
 
@@ -10,6 +10,7 @@
 
 mod avro;
 mod budget;
+mod excerpt;
 mod format;
 pub mod json;
 mod json_schema;

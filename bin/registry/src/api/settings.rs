@@ -6,7 +6,7 @@
 use super::{Answer, Call};
 use crate::config::{Config, Mode};
 use crate::entry::Entry;
-use crate::subject::GLOBAL_CONTEXT;
+use crate::registry::layers;
 use crate::{Code, Error, Right, Subject};
 use serde_json::{Value, json};
 
@@ -51,9 +51,7 @@ pub(super) fn set_mode(call: &mut Call<'_>) -> Result<Answer, Error> {
     let mode = call.request.body["mode"].as_str().and_then(Mode::named).ok_or_else(unknown)?;
     if mode == Mode::Import {
         call.rights.require_operator()?;
-        let covers =
-            |other: &Subject| [other, &Subject::whole(&other.context), &Subject::whole(GLOBAL_CONTEXT)].contains(&&subject);
-        let mut covered = call.registry.subjects().filter(|(other, _)| covers(other));
+        let mut covered = call.registry.subjects().filter(|(other, _)| layers(other).contains(&subject));
         if !call.flag("force")
             && call.registry.mode(&subject) != Mode::Import
             && covered.any(|(_, versions)| versions.values().any(|version| !version.is_deleted))

@@ -25,7 +25,7 @@ Examples:
 /// The settings of this context apply to all contexts. Registries don't list it.
 const ALL_CONTEXTS: &str = ":.__GLOBAL:";
 /// The code for an id or a version that means another schema.
-const ID_DIFFERS: u64 = 42207;
+const ID_DIFFERS: u64 = ottla_registry::Code::IdDiffers as u64;
 /// The command reports its progress after so many copied versions.
 const PROGRESS_VERSIONS: usize = 100;
 

@@ -4,10 +4,10 @@
 //! The stream carries keys and values as strings, even if they contain JSON. So the browser's JSON parser can't round their
 //! numbers or fail on their nesting.
 
+use super::decoding::Decoding;
 use super::hit::Hit;
 use super::limits::{SHOWN_BYTES_MAX, SHOWN_HEADERS_MAX};
 use super::output::{End, Output, Progress, TOO_OLD};
-use super::reader::Reader;
 use crate::decode::Decoded;
 use crate::http::{Gone, Sink};
 use serde_json::{Value, json};
@@ -18,8 +18,8 @@ pub struct Events<'a> {
 }
 
 impl Output for Events<'_> {
-    fn hit(&mut self, hit: Hit, reader: &mut Reader) -> Result<(), Gone> {
-        self.sink.event("record", &record(&hit, reader))
+    fn hit(&mut self, hit: Hit, decoding: &mut Decoding) -> Result<(), Gone> {
+        self.sink.event("record", &record(&hit, decoding))
     }
 
     fn progress(&mut self, progress: &Progress) -> Result<(), Gone> {
@@ -47,9 +47,9 @@ impl Output for Events<'_> {
 }
 
 /// A record as the API shows it.
-pub fn record(hit: &Hit, reader: &mut Reader) -> Value {
+pub fn record(hit: &Hit, decoding: &mut Decoding) -> Value {
     let record = hit.record();
-    let [key, value] = reader.shown(record.key, record.value);
+    let [key, value] = decoding.shown(record.key, record.value);
     let (header_count, mut room, mut headers) = (record.headers.left(), SHOWN_BYTES_MAX, Vec::new());
     for (name, bytes) in record.headers.take(SHOWN_HEADERS_MAX) {
         let Some(left) = room.checked_sub(name.len()) else { break };

@@ -5,9 +5,9 @@
 //! spreadsheets. If an export fails, the server has already sent the HTTP status. So the last line of the file says that it is
 //! incomplete.
 
+use super::decoding::Decoding;
 use super::hit::Hit;
 use super::output::{End, Output, Progress, TOO_OLD};
-use super::reader::Reader;
 use crate::decode::{Decoded, Format};
 use crate::http::limits::PIECE_BYTES_MAX;
 use crate::http::{Gone, Refusal, Sink};
@@ -75,7 +75,7 @@ impl<'a> Export<'a> {
         Export { file: BufWriter::with_capacity(PIECE_BYTES_MAX, Stream(sink)), table }
     }
 
-    fn line(&mut self, hit: &Hit, reader: &mut Reader) -> io::Result<()> {
+    fn line(&mut self, hit: &Hit, decoding: &mut Decoding) -> io::Result<()> {
         let (file, record) = (&mut self.file, hit.record());
         write!(file, r#"{{"partition":{},"offset":"{}","timestamp":{},"#, hit.partition, hit.offset, hit.timestamp)?;
         pair(file, record.key, record.value)?;
@@ -86,17 +86,17 @@ impl<'a> Export<'a> {
             file.write_all(b"}")?;
         }
         file.write_all(b"]")?;
-        if let Some(json) = reader.decoder.layout.and_then(|layout| layout.unpack(record.key, record.value)) {
+        if let Some(json) = decoding.decoder.layout.and_then(|layout| layout.unpack(record.key, record.value)) {
             write!(file, r#","decoded":{{"key":{},"value":{}}}"#, json.key, json.value.as_deref().unwrap_or("null"))?;
         }
-        by_schema(file, reader.by_schema(record.key, record.value))?;
+        by_schema(file, decoding.by_schema(record.key, record.value))?;
         file.write_all(b"}\n")
     }
 
-    fn row(&mut self, hit: &Hit, reader: &mut Reader) -> io::Result<()> {
+    fn row(&mut self, hit: &Hit, decoding: &mut Decoding) -> io::Result<()> {
         let (file, record) = (&mut self.file, hit.record());
         write!(file, "{},{},{},", hit.partition, hit.offset, hit.timestamp)?;
-        let parts = reader.shown(record.key, record.value);
+        let parts = decoding.shown(record.key, record.value);
         for part in &parts {
             if let Some(part) = part {
                 cell(file, &part.text(usize::MAX))?;
@@ -124,11 +124,11 @@ impl<'a> Export<'a> {
 }
 
 impl Output for Export<'_> {
-    fn hit(&mut self, hit: Hit, reader: &mut Reader) -> Result<(), Gone> {
+    fn hit(&mut self, hit: Hit, decoding: &mut Decoding) -> Result<(), Gone> {
         match (hit.marker, self.table) {
             (Some(_), _) => Ok(()),
-            (None, Table::JsonLines) => self.line(&hit, reader).map_err(|_| Gone),
-            (None, Table::Csv) => self.row(&hit, reader).map_err(|_| Gone),
+            (None, Table::JsonLines) => self.line(&hit, decoding).map_err(|_| Gone),
+            (None, Table::Csv) => self.row(&hit, decoding).map_err(|_| Gone),
         }
     }
 

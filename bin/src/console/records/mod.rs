@@ -8,7 +8,7 @@
 //! | `cursor` | reads one partition forwards, or backwards in ranges of offsets |
 //! | `source` | fetches from the nearest replica |
 //! | `scan`, `sieve`, `hit` | walks through batches, applies the filters, keeps the matches |
-//! | `reader` | decodes keys and values, with the registry's schemas |
+//! | `decoding` | decodes keys and values, with the registry's schemas |
 //! | `events`, `export` | send the results as server-sent events, or as a file |
 //! | `write` | produces records |
 //! | `pace` | slows a search down while producers write |
@@ -18,6 +18,7 @@
 //! browser.
 
 mod cursor;
+mod decoding;
 mod events;
 mod export;
 mod hit;
@@ -26,7 +27,6 @@ mod output;
 mod pace;
 mod plan;
 mod query;
-mod reader;
 mod scan;
 mod search;
 mod sieve;
@@ -37,13 +37,13 @@ mod write;
 pub use write::write;
 
 use crate::http::{Call, Gone, Refusal, Reply, Sink};
+use decoding::Decoding;
 use events::Events;
 use export::{Export, Table};
 use hit::Hit;
 use output::{End, Output, Progress};
 use pace::Pace;
 use query::Query;
-use reader::Reader;
 use search::Search;
 use slot::{LOOKUPS, SEARCHES};
 
@@ -69,8 +69,8 @@ pub fn search(call: &mut Call) -> Result<Reply, Refusal> {
 /// `GET /api/topics/{topic}/records/{partition}/{offset}`: one record, as in a search.
 pub fn record(call: &mut Call) -> Result<Reply, Refusal> {
     let (_slot, query) = (LOOKUPS.take()?, Query::of_record(call)?);
-    let mut reader = Reader::new(call, &query);
-    Ok(Reply::Json(events::record(&look_up(call, query)?, &mut reader)))
+    let mut decoding = Decoding::new(call, &query);
+    Ok(Reply::Json(events::record(&look_up(call, query)?, &mut decoding)))
 }
 
 /// `GET /api/topics/{topic}/records/{partition}/{offset}/{part}`: all bytes of the key or the value.
@@ -105,7 +105,7 @@ fn look_up(call: &mut Call, query: Query) -> Result<Hit, Refusal> {
 struct Only(Result<Hit, Refusal>);
 
 impl Output for Only {
-    fn hit(&mut self, hit: Hit, _: &mut Reader) -> Result<(), Gone> {
+    fn hit(&mut self, hit: Hit, _: &mut Decoding) -> Result<(), Gone> {
         self.0 = Ok(hit);
         Ok(())
     }

@@ -1,15 +1,15 @@
 //! [`Output`]: receives the matches of a search, its progress and its end.
 
+use super::decoding::Decoding;
 use super::hit::Hit;
 use super::limits::GAPS_MAX;
-use super::reader::Reader;
 use crate::client::Failure;
 use crate::http::{Gone, Refusal};
 
 /// The receiver of a search.
 pub trait Output {
     /// The next match. It may block while the reader is behind.
-    fn hit(&mut self, hit: Hit, reader: &mut Reader) -> Result<(), Gone>;
+    fn hit(&mut self, hit: Hit, decoding: &mut Decoding) -> Result<(), Gone>;
     /// The search is still running.
     fn progress(&mut self, progress: &Progress) -> Result<(), Gone>;
     /// The last call. `next` is the parameter `resume` that continues the search.

@@ -4,12 +4,12 @@
 //! the records that it reads, their decoding and the operations of its filter. Whenever that count has grown by
 //! [`WORK_BETWEEN_LOOKS`], the search checks the time and the browser's connection.
 
+use super::decoding::Decoding;
 use super::hit::{Hit, take_record};
 use super::limits::{DECOMPRESSED_BYTES_MAX, PROGRESS_EVERY, WINDOW_HIT_BYTES_MAX, WORK_BETWEEN_LOOKS};
 use super::output::{End, Output, Progress, Tally};
 use super::pace::Pace;
 use super::query::{Order, Query};
-use super::reader::Reader;
 use super::sieve::Doubt;
 use super::source::Fetched;
 use crate::cel::{Fault, Subject};
@@ -22,7 +22,7 @@ use std::time::Instant;
 /// The part of a running search that sees records.
 pub struct Scan<'a> {
     pub query: Query,
-    pub reader: Reader,
+    pub decoding: Decoding,
     pub progress: Progress,
     pub output: &'a mut dyn Output,
     pace: Pace,
@@ -67,8 +67,8 @@ impl Catch {
 
 impl<'a> Scan<'a> {
     /// A scan that has seen no record.
-    pub fn new(query: Query, reader: Reader, progress: Progress, pace: Pace, output: &'a mut dyn Output) -> Scan<'a> {
-        Scan { query, reader, progress, output, pace, reported: Instant::now(), work: 0 }
+    pub fn new(query: Query, decoding: Decoding, progress: Progress, pace: Pace, output: &'a mut dyn Output) -> Scan<'a> {
+        Scan { query, decoding, progress, output, pace, reported: Instant::now(), work: 0 }
     }
 
     /// Ends the search if its reader has left, and rests and reports the progress when these are due.
@@ -88,7 +88,7 @@ impl<'a> Scan<'a> {
     /// Sends a match.
     pub fn send(&mut self, hit: Hit) -> Result<(), End> {
         self.progress.matched += 1;
-        self.output.hit(hit, &mut self.reader)?;
+        self.output.hit(hit, &mut self.decoding)?;
         self.worked(0)
     }
 
@@ -170,7 +170,7 @@ impl<'a> Scan<'a> {
     }
 
     fn passes(&mut self, subject: &Subject<'_>) -> Result<bool, End> {
-        let (verdict, steps) = self.query.sieve.judge(subject, &mut self.reader);
+        let (verdict, steps) = self.query.sieve.judge(subject, &mut self.decoding);
         self.progress.tally.read += 1;
         self.worked(1 + steps)?;
         verdict.or_else(|doubt| {
@@ -187,7 +187,7 @@ impl<'a> Scan<'a> {
     }
 
     fn worked(&mut self, work: usize) -> Result<(), End> {
-        self.work += work + self.reader.take_work();
+        self.work += work + self.decoding.take_work();
         if self.work >= WORK_BETWEEN_LOOKS { self.look() } else { Ok(()) }
     }
 

@@ -5,13 +5,13 @@
 //! sends them sooner. It sends newly produced records as they arrive.
 
 use super::cursor::Cursor;
+use super::decoding::Decoding;
 use super::hit::Hit;
 use super::limits::{ANSWER_MAX, FETCH_BYTES_MAX, HELD_BYTES_MAX};
 use super::output::{End, Output, Progress};
 use super::pace::Pace;
 use super::plan::{self, Offsets};
 use super::query::{Order, Query};
-use super::reader::Reader;
 use super::scan::{Catch, Scan};
 use super::source::{Replica, Source};
 use crate::client::Client;
@@ -33,7 +33,7 @@ const LIVE_REFRESH: Duration = Duration::from_secs(1);
 /// A search that knows its offsets.
 pub struct Search {
     query: Query,
-    reader: Reader,
+    decoding: Decoding,
     source: Source,
     progress: Progress,
     cursors: Vec<Cursor>,
@@ -51,13 +51,13 @@ impl Search {
         let ends = ranges.iter().map(|(partition, range)| (*partition, range.end)).collect();
         let reach = 1 + query.limit.min(FIRST_REACH_MAX) / ranges.len().max(1) as u64;
         let cursors = ranges.into_iter().map(|(partition, range)| Cursor::new(partition, query.order, range, reach)).collect();
-        Ok(Search { reader: Reader::new(call, &query), query, source, progress, cursors, ends })
+        Ok(Search { decoding: Decoding::new(call, &query), query, source, progress, cursors, ends })
     }
 
     /// Runs it to its end.
     pub fn run(self, pace: Pace, client: &mut Client, output: &mut dyn Output) {
-        let Search { query, reader, mut source, progress, mut cursors, ends } = self;
-        let mut scan = Scan::new(query, reader, progress, pace, output);
+        let Search { query, decoding, mut source, progress, mut cursors, ends } = self;
+        let mut scan = Scan::new(query, decoding, progress, pace, output);
         let mut steps = || {
             scan.output.progress(&scan.progress)?;
             let end = merge(client, &mut source, &mut scan, &mut cursors)?;
@@ -114,7 +114,7 @@ fn follow(client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, mut pos
     let (mut round, mut is_behind) = (0usize, false);
     loop {
         scan.look()?;
-        scan.reader.retry_failures();
+        scan.decoding.retry_failures();
         if refreshed.elapsed() >= LIVE_REFRESH {
             if let Some(failure) =
                 source.refresh(client).err().filter(|failure| failure.is_unknown_topic() || !failure.may_pass())

@@ -5,7 +5,7 @@
 //! passes a record to the filters without decoding it. The word and the expression see JSON for a key or value with a schema id,
 //! and for a record of an internal topic, such as `__consumer_offsets`.
 
-use super::reader::Reader;
+use super::decoding::Decoding;
 use crate::cel::{Fault, Filter, Subject};
 use crate::decode::{Decoded, Format};
 use memchr::memmem::Finder;
@@ -49,16 +49,16 @@ impl Sieve {
     }
 
     /// Whether the record passes, and the steps that the expression took.
-    pub fn judge(&mut self, subject: &Subject<'_>, reader: &mut Reader) -> (Result<bool, Doubt>, usize) {
+    pub fn judge(&mut self, subject: &Subject<'_>, decoding: &mut Decoding) -> (Result<bool, Doubt>, usize) {
         let has_key = self.key.as_deref().is_none_or(|key| subject.key == Some(key));
         if !has_key || (self.word.is_none() && self.filter.is_none()) {
             return (Ok(has_key), 0);
         }
-        if let Some(json) = reader.decoder.layout.and_then(|layout| layout.unpack(subject.key, subject.value)) {
+        if let Some(json) = decoding.decoder.layout.and_then(|layout| layout.unpack(subject.key, subject.value)) {
             let (key, value) = (Some(json.key.as_bytes()), json.value.as_deref().map(str::as_bytes));
             return self.judge_content(&Subject { key, value, ..subject.clone() }, None);
         }
-        let parts = reader.by_schema(subject.key, subject.value);
+        let parts = decoding.by_schema(subject.key, subject.value);
         let [key, value] = parts.each_ref().map(|part| part.as_ref().filter(|part| part.fault.is_none()).map(unquoted));
         // Only values count, because many binary keys are numbers that begin like a schema id.
         let undecoded = parts[1].as_ref().filter(|part| part.format == Format::Hex).and_then(|part| part.fault.as_deref());

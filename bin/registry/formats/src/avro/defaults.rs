@@ -3,8 +3,9 @@
 //! The rules are those of Avro 1.12 in Java: a union accepts a value of any branch, and an enum or a fixed accepts any string.
 //! The check does not know logical types.
 
-use super::name::{excerpt, lookup_steps, shortened};
+use super::name::lookup_steps;
 use super::schema::{Body, Field, Primitive, Record, Schema, Type};
+use crate::excerpt::{clipped, shown};
 use crate::json::Json;
 use crate::{Budget, Invalid};
 use std::collections::BTreeMap;
@@ -19,9 +20,9 @@ pub fn check(schema: &Schema, budget: &mut Budget) -> Result<(), Invalid> {
             {
                 return Err(Invalid(format!(
                     "the default {} of the field {} in {} does not fit the type {}: change the default or the type",
-                    shortened(&default.to_string()),
-                    excerpt(&field.name),
-                    excerpt(named.name.simple()),
+                    clipped(&default.to_string()),
+                    shown(&field.name),
+                    shown(named.name.simple()),
                     schema.describe(&field.of),
                 )));
             }

@@ -4,8 +4,8 @@
 //! faults of a named type appear once, at its first use. This file does not decide compatibility. The kinds are those of Java's
 //! Avro.
 
-use super::name::excerpt;
 use super::resolution::{Finding, Problem, Resolution};
+use crate::excerpt::shown;
 use crate::{Budget, Comparison, FAULTS_MAX, Fault, Invalid};
 
 /// A longer path loses its start.
@@ -83,7 +83,7 @@ fn describe(resolution: &Resolution<'_>, problem: &Problem<'_>, comparison: Comp
             let fact = format!(
                 "The {} of the {reader} schema is {} in the {writer} schema",
                 reads.describe(),
-                excerpt(writes.name.full())
+                shown(writes.name.full())
             );
             ("NAME_MISMATCH", fact, repair("Keep the old name, or add it to the aliases", "Keep the old name"))
         }
@@ -93,7 +93,7 @@ fn describe(resolution: &Resolution<'_>, problem: &Problem<'_>, comparison: Comp
             ("FIXED_SIZE_MISMATCH", fact, "Keep the old size")
         }
         Problem::Symbols(named, symbols) => {
-            let mut list: Vec<String> = symbols.iter().take(SYMBOLS_MAX).map(|symbol| excerpt(symbol)).collect();
+            let mut list: Vec<String> = symbols.iter().take(SYMBOLS_MAX).map(|symbol| shown(symbol)).collect();
             list.extend((symbols.len() > SYMBOLS_MAX).then(|| format!("and {} more", symbols.len() - SYMBOLS_MAX)));
             let (named, list) = (named.describe(), list.join(", "));
             let fact = format!("The {writer} schema can write symbols that the {named} of the {reader} schema lacks: {list}");
@@ -101,13 +101,13 @@ fn describe(resolution: &Resolution<'_>, problem: &Problem<'_>, comparison: Comp
             ("MISSING_ENUM_SYMBOLS", fact, repair("Keep the symbols, or give the enum a default", forward))
         }
         Problem::NoDefault(field) => {
-            let name = excerpt(&field.name);
+            let name = shown(&field.name);
             let fact = format!("The field {name} has no default in the {reader} schema and is missing in the {writer} schema");
             let forward = "Keep the field, or first register a version that gives it a default";
             ("READER_FIELD_MISSING_DEFAULT_VALUE", fact, repair("Give the field a default", forward))
         }
         Problem::AmbiguousField(field) => {
-            let name = excerpt(&field.name);
+            let name = shown(&field.name);
             let fact =
                 format!("The field {name} of the {reader} schema and its aliases match several fields of the {writer} schema");
             ("NAME_MISMATCH", fact, repair("Remove an alias", "Keep only one of these fields"))

@@ -2,14 +2,11 @@
 //!
 //! This file does not know which names a schema defines. Source: "Names" in the Avro specification.
 
-use crate::json::quoted;
+use crate::excerpt::shown;
 use crate::{Budget, Invalid};
 
 /// Bytes in a full name, a field's name, a symbol or an alias. Every type repeats its namespace, so the namespace needs a limit.
 pub const NAME_BYTES_MAX: usize = 1024;
-
-/// Characters of the user's text that a message quotes in one place.
-const EXCERPT_CHARS_MAX: usize = 80;
 
 /// A namespace and a simple name. The namespace may be empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,7 +49,7 @@ pub fn lookup_steps(name: &str) -> usize {
 /// Refuses a name that is longer than [`NAME_BYTES_MAX`].
 pub fn check_length(name: &str) -> Result<(), Invalid> {
     if name.len() > NAME_BYTES_MAX {
-        return Err(Invalid(format!("the name {} has {} bytes: use at most {NAME_BYTES_MAX}", excerpt(name), name.len())));
+        return Err(Invalid(format!("the name {} has {} bytes: use at most {NAME_BYTES_MAX}", shown(name), name.len())));
     }
     Ok(())
 }
@@ -65,18 +62,5 @@ pub fn check_identifier(role: &str, name: &str) -> Result<(), Invalid> {
     if name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(|c| c.is_alphanumeric() || c == '_') {
         return Ok(());
     }
-    Err(Invalid(format!("the {role} {} is not valid: use letters, digits and _, and do not start with a digit", excerpt(name))))
-}
-
-/// The start of `text`, short enough for a message.
-pub fn shortened(text: &str) -> String {
-    match text.char_indices().nth(EXCERPT_CHARS_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-/// The start of `text` in quotes.
-pub fn excerpt(text: &str) -> String {
-    quoted(&shortened(text))
+    Err(Invalid(format!("the {role} {} is not valid: use letters, digits and _, and do not start with a digit", shown(name))))
 }

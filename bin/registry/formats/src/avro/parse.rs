@@ -5,8 +5,9 @@
 
 use super::comments::without_comments;
 use super::logical::{Logical, size_of};
-use super::name::{Name, check_identifier, check_length, excerpt, lookup_steps, shortened};
+use super::name::{Name, check_identifier, check_length, lookup_steps};
 use super::schema::{Body, Enum, Field, Named, Primitive, Properties, Record, Schema, Type};
+use crate::excerpt::{clipped, shown};
 use crate::json::{Json, Number};
 use crate::{Budget, Invalid, Source};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +23,7 @@ const FIELD_ATTRIBUTES: [&str; 6] = ["name", "type", "doc", "default", "order", 
 pub fn parse(text: &str, sources: &[Source<'_>], budget: &mut Budget) -> Result<Schema, Invalid> {
     let mut parser = Parser::default();
     for source in sources {
-        let in_source = |reason| Invalid(format!("in the reference {}, {reason}", excerpt(source.name)));
+        let in_source = |reason| Invalid(format!("in the reference {}, {reason}", shown(source.name)));
         parser.document(source.text, budget).map_err(in_source)?;
     }
     let imported = parser.slots.len();
@@ -49,7 +50,7 @@ impl Parser {
         self.defined_here.clear();
         let root = self.any(&Json::parse(&without_comments(text))?, "", budget)?;
         match self.undefined.first() {
-            Some(name) => Err(Invalid(format!("the type {} is unknown: define it or add a reference", excerpt(name.full())))),
+            Some(name) => Err(Invalid(format!("the type {} is unknown: define it or add a reference", shown(name.full())))),
             None => Ok(root),
         }
     }
@@ -107,7 +108,7 @@ impl Parser {
             if !seen.insert(key) {
                 let named = self.indexes.iter().find(|(_, index)| key == ("named", **index));
                 let name = named.map_or(key.0, |(name, _)| name.full());
-                return Err(Invalid(format!("a union has the type {} twice: remove one", excerpt(name))));
+                return Err(Invalid(format!("a union has the type {} twice: remove one", shown(name))));
             }
             branches.push(branch);
         }
@@ -136,14 +137,14 @@ impl Parser {
         let name = Name::new(name, text(json, "namespace").unwrap_or(namespace), budget)?;
         check_identifier("name", name.simple())?;
         if Primitive::of(name.full()).is_some() {
-            return Err(Invalid(format!("the name {} belongs to a primitive type: choose another name", excerpt(name.full()))));
+            return Err(Invalid(format!("the name {} belongs to a primitive type: choose another name", shown(name.full()))));
         }
         let index = self.slot(&name, budget)?;
         self.undefined.remove(&name);
         let is_first_here = self.defined_here.insert(index);
         // Java lets one text repeat an enum or a fixed, but not a record.
         if !is_first_here && (self.slots[index].is_none() || matches!(keyword, "record" | "error")) {
-            return Err(Invalid(format!("the type {} is defined twice: use its name the second time", excerpt(name.full()))));
+            return Err(Invalid(format!("the type {} is defined twice: use its name the second time", shown(name.full()))));
         }
         let mut properties = properties(json, &TYPE_ATTRIBUTES);
         let body = match keyword {
@@ -174,7 +175,7 @@ impl Parser {
         for item in items {
             let field = self.field(item, name.namespace(), budget)?;
             if record.positions.insert(field.name.clone(), record.fields.len()).is_some() {
-                let (record, field) = (excerpt(name.simple()), excerpt(&field.name));
+                let (record, field) = (shown(name.simple()), shown(&field.name));
                 return Err(Invalid(format!("the record {record} has the field {field} twice: rename one")));
             }
             record.fields.push(field);
@@ -204,7 +205,7 @@ fn check_repetition(earlier: &Named, later: &Named) -> Result<(), Invalid> {
     if earlier.body == later.body && earlier.properties == later.properties {
         return Ok(());
     }
-    Err(Invalid(format!("the type {} has two different definitions: rename or remove one", excerpt(later.name.full()))))
+    Err(Invalid(format!("the type {} has two different definitions: rename or remove one", shown(later.name.full()))))
 }
 
 fn enumeration(json: &Json, budget: &mut Budget) -> Result<Enum, Invalid> {
@@ -215,13 +216,13 @@ fn enumeration(json: &Json, budget: &mut Budget) -> Result<Enum, Invalid> {
         check_identifier("symbol", symbol)?;
         budget.spend(lookup_steps(symbol))?;
         if !seen.insert(symbol) {
-            return Err(Invalid(format!("an enum has the symbol {} twice: remove one", excerpt(symbol))));
+            return Err(Invalid(format!("an enum has the symbol {} twice: remove one", shown(symbol))));
         }
         symbols.push(symbol.to_owned());
     }
     let default = text(json, "default");
     if let Some(default) = default.filter(|default| !seen.contains(default)) {
-        return Err(Invalid(format!("the default {} of an enum is not one of its symbols: add it to them", excerpt(default))));
+        return Err(Invalid(format!("the default {} of an enum is not one of its symbols: add it to them", shown(default))));
     }
     Ok(Enum { symbols, default: default.map(str::to_owned) })
 }
@@ -265,6 +266,6 @@ fn text<'a>(json: &'a Json, key: &str) -> Option<&'a str> {
 }
 
 fn missing(role: &str, json: &Json, value: &str, key: &str) -> Invalid {
-    let owner = text(json, "name").map_or_else(|| shortened(&json.to_string()), excerpt);
+    let owner = text(json, "name").map_or_else(|| clipped(&json.to_string()), shown);
     Invalid(format!("{role} {owner} needs {value} as its attribute \"{key}\""))
 }

@@ -4,8 +4,9 @@
 //! that of Java's `Schema.toString`. This is not the specification's Parsing Canonical Form, which drops defaults and properties.
 
 use super::logical::Logical;
-use super::name::{Name, excerpt};
+use super::name::Name;
 use super::schema::{Body, Field, Named, Primitive, Properties, Schema, Type};
+use crate::excerpt::shown;
 use crate::json::{Json, Number, quoted};
 use crate::{Budget, Invalid};
 
@@ -78,7 +79,7 @@ impl Printer<'_> {
         if name.namespace().is_empty() && !namespace.is_empty() {
             let rival = Name::new(name.simple(), namespace, self.budget);
             if rival.ok().and_then(|rival| self.schema.indexes.get(&rival)).is_some_and(|index| self.is_defined[*index]) {
-                let name = excerpt(name.simple());
+                let name = shown(name.simple());
                 return Err(Invalid(format!("the name {name} means a type with a namespace and one without: rename one")));
             }
         }

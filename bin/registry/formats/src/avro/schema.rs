@@ -5,7 +5,8 @@
 //! specification.
 
 use super::logical::Logical;
-use super::name::{Name, excerpt};
+use super::name::Name;
+use crate::excerpt::shown;
 use crate::json::Json;
 use std::collections::BTreeMap;
 
@@ -128,7 +129,7 @@ pub struct Named {
 impl Named {
     /// The type in a message, such as `enum "shop.Level"`.
     pub fn describe(&self) -> String {
-        format!("{} {}", self.body.keyword(), excerpt(self.name.full()))
+        format!("{} {}", self.body.keyword(), shown(self.name.full()))
     }
 }
 

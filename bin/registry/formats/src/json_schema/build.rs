@@ -3,12 +3,12 @@
 //! A schema without `type` gets a shape for each type that its keywords restrict. Before draft 2019-09, `$ref` hides the keywords
 //! beside it. This module does not check keywords, and does not recurse.
 
-use super::excerpt::shown;
 use super::index::{Index, Place};
 use super::keyword::{Draft, Role};
 use super::pattern::Pattern;
 use super::scalar::BOUNDS;
 use super::shape::{Array, Combination, Graph, Id, Limits, Member, Node, Numeric, Object, Property, Rest, Rule, Shape};
+use crate::excerpt::shown;
 use crate::json::{Json, Number};
 use crate::{Budget, Invalid};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,9 +3,9 @@
 //! Compatible differences have no variant, because no answer lists them. The names are those of `Difference.Type` in Confluent 8.
 
 use super::compare::Pair;
-use super::excerpt::{clipped, shown};
 use super::shape::{Bound, Graph, Id, Property, Rule, Shape};
 use crate::Comparison;
+use crate::excerpt::{clipped, shown};
 use crate::json::Number;
 
 /// A description names at most so many members of a combination.

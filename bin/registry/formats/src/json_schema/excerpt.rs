@@ -2,26 +2,11 @@
 //!
 //! An excerpt has a bounded length, however long the user's text is. Paths are JSON pointers (RFC 6901).
 
-use crate::json::{Json, quoted};
-
-/// Characters of one name or value in a message.
-const CHARACTERS_MAX: usize = 80;
+use crate::excerpt::clipped;
+use crate::json::Json;
 
 /// A path grows no further after so many bytes.
 const PATH_BYTES_MAX: usize = 500;
-
-/// The start of `text`.
-pub fn clipped(text: &str) -> String {
-    match text.char_indices().nth(CHARACTERS_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-/// The start of `text`, in quotes.
-pub fn shown(text: &str) -> String {
-    quoted(&clipped(text))
-}
 
 /// The start of `value` as JSON.
 pub fn value(value: &Json) -> String {

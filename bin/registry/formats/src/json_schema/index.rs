@@ -2,11 +2,12 @@
 //!
 //! The index does not follow references. Source: JSON Schema Core 2020-12, sections 8.2 and 9.
 
-use super::excerpt::{self, Step, shown};
+use super::excerpt::{self, Step};
 use super::keyword::{self, Draft, Form, Role};
 use super::pattern::Pattern;
 use super::shape::Id;
 use super::uri;
+use crate::excerpt::shown;
 use crate::json::Json;
 use crate::{Budget, Invalid};
 use std::collections::BTreeMap;

@@ -3,11 +3,12 @@
 //! A source answers to its reference name, to that name relative to the `$id` of the referring document, and to its own `$id`.
 //! `$dynamicRef` and `$recursiveRef` count as `$ref`. Sources: JSON Schema Core 2020-12, section 8.2.3, and RFC 6901.
 
-use super::excerpt::{Step, shown};
+use super::excerpt::Step;
 use super::index::{Index, in_source};
 use super::keyword::{Draft, Role};
 use super::shape::Id;
 use super::uri;
+use crate::excerpt::shown;
 use crate::json::Json;
 use crate::{Budget, Invalid};
 use std::collections::BTreeMap;

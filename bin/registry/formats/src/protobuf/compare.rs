@@ -3,9 +3,9 @@
 //! Messages are matched by name and fields by number. Enums, options, extensions and services may change freely. This module
 //! knows nothing of compatibility levels. Source: the kinds of Confluent's `SchemaDiff`, whose "update" is the reader.
 
-use super::excerpt;
 use super::pool::{Field, Message, Pool};
 use super::scalar::keyword;
+use crate::excerpt::clipped;
 use crate::{Budget, Comparison, FAULTS_MAX, Fault, Invalid};
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -15,7 +15,7 @@ pub fn faults(reader: &Pool, writer: &Pool, names: Comparison, budget: &mut Budg
     let mut walk = Walk { reader, writer, names, budget, seen: BTreeSet::new(), waiting: VecDeque::new(), faults: Vec::new() };
     let (read, written) = (reader.full_name(reader.package, walk.budget)?, writer.full_name(writer.package, walk.budget)?);
     if read != written {
-        let (read, written) = (excerpt(&read), excerpt(&written));
+        let (read, written) = (clipped(&read), clipped(&written));
         let description = format!(
             "The package is '{read}' in the {} schema, but '{written}' in the {} schema. Keep the package, or \
              use another subject.",
@@ -85,7 +85,7 @@ impl Walk<'_> {
     /// Records a fault at `place` in the writer's `message`. `describe` gets the words for the reader's and the writer's schema.
     fn report(&mut self, kind: &'static str, message: &Message, place: &[&str], describe: impl FnOnce(&str, &str) -> String) {
         if self.faults.len() < FAULTS_MAX {
-            let parts: Vec<_> = local_name(self.writer, message).iter().chain(place).map(|part| excerpt(part)).collect();
+            let parts: Vec<_> = local_name(self.writer, message).iter().chain(place).map(|part| clipped(part)).collect();
             let description = describe(self.names.reader, self.names.writer);
             self.faults.push(Fault { kind, path: format!("#/{}", parts.join("/")), description });
         }
@@ -112,7 +112,7 @@ impl Walk<'_> {
             match by_name.get(name) {
                 Some(read) => self.enqueue(*read, *index),
                 None => self.report("MESSAGE_REMOVED", message, &[], |reader, writer| {
-                    let name = excerpt(name);
+                    let name = clipped(name);
                     format!("The {reader} schema lacks the message '{name}' of the {writer} schema. Keep the message in both.")
                 }),
             }
@@ -136,7 +136,7 @@ impl Walk<'_> {
             }
             if field.label == Some(Label::Required) && before.is_none_or(|before| before.oneof.is_some()) {
                 self.report("REQUIRED_FIELD_ADDED", written, &[&field.number.to_string()], |reads, writes| {
-                    let name = excerpt(reader.name(field.symbol));
+                    let name = clipped(reader.name(field.symbol));
                     format!(
                         "The {reads} schema requires the field '{name}', which records of the {writes} \
                         schema may lack. Make it optional."
@@ -147,7 +147,7 @@ impl Walk<'_> {
         for (oneof, (moved, kept)) in oneofs.into_iter().filter(|(_, (moved, kept))| *moved > 0 && moved + kept > 1) {
             let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };
             self.report(kind, written, &[reader.name(oneof)], |reads, writes| {
-                let (name, count) = (excerpt(reader.name(oneof)), moved + kept);
+                let (name, count) = (clipped(reader.name(oneof)), moved + kept);
                 format!(
                     "The oneof '{name}' of the {reads} schema joins {count} fields, and a record of the {writes} schema may \
                      set several of them. Move only one field, into a oneof of its own."
@@ -155,13 +155,13 @@ impl Walk<'_> {
             });
         }
         for field in declared(written) {
-            let (after, name) = (twin(read, field), || excerpt(writer.name(field.symbol)));
+            let (after, name) = (twin(read, field), || clipped(writer.name(field.symbol)));
             let oneof = field.oneof.map(|oneof| writer.name(oneof));
             let same_oneof = oneof.and_then(|name| reader.child(read.symbol, name)).filter(|symbol| kept_oneofs.contains(symbol));
             if same_oneof.is_some() && after.and_then(|after| after.oneof) != same_oneof {
                 let oneof = oneof.unwrap_or_default();
                 self.report("ONEOF_FIELD_REMOVED", written, &[oneof, &field.number.to_string()], |reads, writes| {
-                    let (name, oneof) = (name(), excerpt(oneof));
+                    let (name, oneof) = (name(), clipped(oneof));
                     format!(
                         "The oneof '{oneof}' has the field '{name}' in the {writes} schema, but not in the \
                         {reads} schema. Keep it in both."
@@ -224,7 +224,7 @@ impl Walk<'_> {
         };
         let place: Vec<_> = oneof.into_iter().chain([number.as_str()]).collect();
         self.report(kind, message, &place, |reads, writes| {
-            let (name, after, before) = (excerpt(reader.name(read.symbol)), spell(reader, read), spell(writer, written));
+            let (name, after, before) = (clipped(reader.name(read.symbol)), spell(reader, read), spell(writer, written));
             format!(
                 "The field '{name}' = {number} is '{after}' in the {reads} schema, but '{before}' in the {writes} schema. \
                  Keep the field as it was, and add a field with a new number."

@@ -5,6 +5,7 @@
 
 use super::link::MESSAGE_LEVELS_MAX;
 use super::wire::{self, Item};
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -33,7 +34,7 @@ pub fn parse(text: &str, budget: &mut Budget) -> Result<FileDescriptorProto, Inv
     let neither = |reason: &dyn std::fmt::Display| {
         Invalid::new(format!(
             "the schema is neither .proto text nor a base64 FileDescriptorProto: {}",
-            super::excerpt(&reason.to_string())
+            clipped(&reason.to_string())
         ))
     };
     budget.spend(32 + text.len() / 16)?;
@@ -51,7 +52,7 @@ pub fn parse(text: &str, budget: &mut Budget) -> Result<FileDescriptorProto, Inv
     match file.syntax() {
         "" | "proto2" | "proto3" => Ok(file),
         "editions" => Err(super::text::editions()),
-        other => Err(Invalid::new(format!("the syntax '{}' is unknown: use proto3 or proto2", super::excerpt(other)))),
+        other => Err(Invalid::new(format!("the syntax '{}' is unknown: use proto3 or proto2", clipped(other)))),
     }
 }
 

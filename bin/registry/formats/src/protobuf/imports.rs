@@ -4,7 +4,8 @@
 //! nothing of subjects.
 
 use super::pool::Pool;
-use super::{built_in, descriptor, excerpt, link, text};
+use super::{built_in, descriptor, link, text};
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid, Source};
 use protox::prost_reflect::prost_types::FileDescriptorProto;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +34,7 @@ fn parse(text: &str, budget: &mut Budget) -> Result<FileDescriptorProto, Invalid
 }
 
 fn within(name: Option<&str>, error: Invalid) -> Invalid {
-    name.map(|name| Invalid::new(format!("in the imported file '{}', {error}", excerpt(name)))).unwrap_or(error)
+    name.map(|name| Invalid::new(format!("in the imported file '{}', {error}", clipped(name)))).unwrap_or(error)
 }
 
 struct Loader<'a> {
@@ -74,7 +75,7 @@ impl Loader<'_> {
     }
 
     fn import(&mut self, name: &str, budget: &mut Budget) -> Result<BTreeSet<usize>, Invalid> {
-        let refuse = |reason: &str| Invalid::new(format!("the imported file '{}' {reason}", excerpt(name)));
+        let refuse = |reason: &str| Invalid::new(format!("the imported file '{}' {reason}", clipped(name)));
         if let Some(known) = self.exports.get(name) {
             return known.clone().ok_or_else(|| refuse("imports itself, directly or not: remove one import"));
         }

@@ -6,7 +6,8 @@
 use super::literal::{float_word, octal, unescape};
 use super::pool::{Enum, Field, Meaning, Message, Pool, ROOT, check_name};
 use super::wire::{self, NUMBER_MAX};
-use super::{descriptor, excerpt, scalar};
+use super::{descriptor, scalar};
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use protox::prost_reflect::prost_types::{
@@ -276,7 +277,7 @@ impl Linker<'_> {
         }
         if let Some(default) = &field.default_value {
             let Some(spelled) = self.spell_default(field.r#type(), target, default) else {
-                return self.refuse(symbol, &format!("has the default '{}', which does not fit its type", excerpt(default)));
+                return self.refuse(symbol, &format!("has the default '{}', which does not fit its type", clipped(default)));
             };
             field.default_value = Some(spelled);
         }
@@ -314,7 +315,7 @@ impl Linker<'_> {
         let written = name.as_deref().unwrap_or_default();
         let is_type = |meaning| matches!(meaning, Meaning::Message(_) | Meaning::Enum(_));
         let symbol = self.pool.resolve(scope, written, is_type, self.budget)?.ok_or_else(|| {
-            Invalid::new(format!("the type '{}' is not defined: declare it, or import the file that does", excerpt(written)))
+            Invalid::new(format!("the type '{}' is not defined: declare it, or import the file that does", clipped(written)))
         })?;
         *name = Some(format!(".{}", self.pool.full_name(symbol, self.budget)?));
         Ok(symbol)

@@ -3,6 +3,7 @@
 //! A literal knows nothing of the option's type. Source: <https://protobuf.dev/reference/protobuf/textformat-spec/>.
 
 use super::text::{is_word, token_length};
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
 use protox::prost_reflect::prost_types::UninterpretedOption;
 use std::fmt::Write;
@@ -171,7 +172,7 @@ impl<'a> Tokens<'a> {
     }
 
     fn unexpected(token: &str) -> Invalid {
-        Invalid::new(format!("the value of an option is not valid at '{}'", super::excerpt(token)))
+        Invalid::new(format!("the value of an option is not valid at '{}'", clipped(token)))
     }
 
     fn name(&mut self) -> Result<&'a str, Invalid> {

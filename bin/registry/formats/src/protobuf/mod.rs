@@ -95,8 +95,3 @@ impl Format for Protobuf {
         decode::decode(&self.pool, payload, budget)
     }
 }
-
-/// The start of a user's text, short enough for an error.
-fn excerpt(text: &str) -> String {
-    text.char_indices().nth(100).map_or_else(|| text.to_owned(), |(end, _)| format!("{}...", &text[..end]))
-}

@@ -5,11 +5,12 @@
 
 use super::content::Content;
 use super::descriptor::{carried, carrier};
+use super::imports;
 use super::literal::{LEVELS_MAX, Literal, float_word, too_deep};
 use super::pool::{Field, Meaning, Pool, ROOT};
 use super::scalar::{self, Scalar};
 use super::wire::Item;
-use super::{excerpt, imports};
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
 use protox::prost_reflect::prost_types::field_descriptor_proto::Type;
 use protox::prost_reflect::prost_types::{
@@ -219,7 +220,7 @@ fn read<'a>(
     }
     let content = Content::read(&pool.messages[message], pieces, budget)?;
     if let Some(number) = content.unknown.or(content.fields.get(&999).filter(|_| level == 0).map(|_| 999)) {
-        let owner = excerpt(pool.name(pool.messages[message].symbol));
+        let owner = clipped(pool.name(pool.messages[message].symbol));
         return Err(Invalid::new(format!(
             "an option sets the unknown field {number} of '{owner}': import the file that defines it"
         )));

@@ -3,8 +3,8 @@
 //! Names form a tree, so a long package is stored once. The pool knows neither options nor the order of declarations. Source of
 //! the scoping rules: <https://protobuf.com/docs/language-spec#reference-resolution>.
 
-use super::excerpt;
 use super::text::{WORD_BYTES_MAX, is_word};
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use std::collections::{BTreeMap, BTreeSet};
@@ -193,7 +193,7 @@ impl Pool {
 
     /// The full name for an error text.
     pub fn describe(&self, symbol: usize) -> String {
-        excerpt(&self.parts(symbol, ROOT).join("."))
+        clipped(&self.parts(symbol, ROOT).join("."))
     }
 
     /// The name of a type of the package `google.protobuf`, such as `Timestamp`.
@@ -265,5 +265,5 @@ pub fn check_name(name: &str) -> Result<(), Invalid> {
     if begins_well && name.len() <= WORD_BYTES_MAX && name.bytes().all(|byte| is_word(&byte)) {
         return Ok(());
     }
-    Err(Invalid::new(format!("the name '{}' is not valid: use letters, digits and '_', with no digit first", excerpt(name))))
+    Err(Invalid::new(format!("the name '{}' is not valid: use letters, digits and '_', with no digit first", clipped(name))))
 }

@@ -4,7 +4,7 @@
 //! budget and removes what the crate handles badly. This module knows nothing of imports. Source:
 //! <https://protobuf.dev/reference/protobuf/proto3-spec/>.
 
-use super::excerpt;
+use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
 use protox::prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 
@@ -25,7 +25,7 @@ pub fn parse(text: &str, budget: &mut Budget) -> Result<FileDescriptorProto, Inv
     let scanned = scan(text.trim_start_matches('\u{feff}'), budget)?;
     let parsed = protox::file::File::from_source("", &scanned).map_err(|error| {
         let reason = format!("{error:?}");
-        Invalid::new(format!("the text is not valid Protobuf: line {}", excerpt(reason.trim_start_matches(':'))))
+        Invalid::new(format!("the text is not valid Protobuf: line {}", clipped(reason.trim_start_matches(':'))))
     })?;
     let mut file = FileDescriptorProto::from(parsed);
     file.source_code_info = None;

@@ -1,6 +1,6 @@
-//! [`Reader`]: decodes the records of one search, with the schemas that its user may read.
+//! [`Decoding`]: decodes the records of one search, with the schemas that its user may read.
 //!
-//! The reader asks the schema registry only for a key or a value that begins with a schema id. It counts its work, because a
+//! It asks the schema registry only for a key or a value that begins with a schema id. It counts its work, because a
 //! small record can need a large schema, or become megabytes of JSON. It does not know where the records come from.
 
 use super::limits::{SCHEMA_FAILURE_MAX, WORK_BETWEEN_LOOKS};
@@ -12,7 +12,7 @@ use ottla_registry::{Answer, Error, Request};
 use std::time::Instant;
 
 /// The decoder of a search, and the schemas that it has needed.
-pub struct Reader {
+pub struct Decoding {
     pub decoder: Decoder,
     topic: String,
     schemas: Schemas,
@@ -22,11 +22,11 @@ pub struct Reader {
     work: usize,
 }
 
-impl Reader {
-    /// A reader that asks the registry as the caller.
-    pub fn new(call: &Call, query: &Query) -> Reader {
+impl Decoding {
+    /// A decoding that asks the registry as the caller.
+    pub fn new(call: &Call, query: &Query) -> Decoding {
         let (topic, registry) = (query.topic.to_string(), Box::new(call.registry()));
-        Reader { decoder: query.decoder, topic, schemas: Schemas::new(), registry, forgot: Instant::now(), work: 0 }
+        Decoding { decoder: query.decoder, topic, schemas: Schemas::new(), registry, forgot: Instant::now(), work: 0 }
     }
 
     /// The key and the value in the formats that the user has chosen.
