@@ -198,6 +198,27 @@ fn an_import_keeps_ids_references_deletions_and_settings() {
 }
 
 #[test]
+fn an_import_into_a_context_keeps_ids_that_the_default_context_has_used() {
+    let (source, target) = (Place::start("schema-context-source"), Place::start("schema-context-target"));
+    target.register("orders-value", &json!({ "schema": "\"long\"" }));
+    source.register("z", &json!({ "schemaType": "PROTOBUF", "schema": CUSTOMER }));
+    let references = json!([{ "name": "customer.proto", "subject": "z", "version": 1 }]);
+    source.register("orders-value", &json!({ "schemaType": "PROTOBUF", "schema": PAYMENT, "references": references }));
+    source.ok("level --set FULL");
+
+    for copied in [2, 0] {
+        let imported = target.json(&format!("import {} --registry {}/contexts/.old", source.url, target.url));
+        assert_eq!(imported["imported"][0]["versions_copied"], copied);
+    }
+    for path in ["/schemas/ids/1", "/schemas/ids/2"] {
+        assert_eq!(target.http.get(&format!("/contexts/.old{path}")).ok()["schema"], source.http.get(path).ok()["schema"]);
+    }
+    assert_eq!(target.http.get("/schemas/ids/1").ok()["schema"], "\"long\"");
+    let levels = ["/config", "/contexts/.old/config"].map(|path| target.http.get(path).ok()["compatibilityLevel"].clone());
+    assert_eq!(levels, ["BACKWARD", "FULL"]);
+}
+
+#[test]
 fn an_older_registry_works_and_can_not_write_to_the_terminal() {
     let place = Place::start("schema-older");
     let version = |id: i32, text: &str| json!({ "id": id, "version": 1, "schema": text });

@@ -1,4 +1,4 @@
-//! Checks the schema ids of produced records, for topics with `confluent.value.schema.validation` or its twin for keys.
+//! Checks the schema ids of produced records, for topics with `confluent.value.schema.validation` or `confluent.key.schema.validation`.
 //!
 //! A connection collects the different ids of a request, and asks the [`SchemaDirectory`] about them. Then it attaches a verdict to
 //! each batch, and the leader refuses batches with a bad one. Only this connection waits meanwhile. The check reads the first five

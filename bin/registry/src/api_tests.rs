@@ -13,7 +13,7 @@ impl Rights for User {
     }
 
     fn on_topic(&self, right: Right, topic: &str) -> bool {
-        self.0.iter().any(|own| *own == (right, topic))
+        self.0.contains(&(right, topic))
     }
 
     fn on_cluster(&self, right: Right) -> bool {
@@ -162,7 +162,7 @@ fn a_check_without_a_version_agrees_with_registering_and_says_why() {
     assert_eq!(rig.ok("POST compatibility/subjects/a/versions", new.clone()), json!({ "is_compatible": true }));
     rig.ok("PUT config/a", json!({ "compatibility": "BACKWARD_TRANSITIVE" }));
     let reasons = rig.ok("POST compatibility/subjects/a/versions?verbose=true", new.clone())["messages"].clone();
-    assert_eq!(reasons[0], "The new schema can't read records of version 1, as the level BACKWARD_TRANSITIVE demands.");
+    assert_eq!(reasons[0], "The new schema can't read records of version 1, but the level BACKWARD_TRANSITIVE requires that.");
     assert!(rig.error("POST subjects/a/versions", new).message.contains(reasons[1].as_str().expect("a reason")));
 }
 

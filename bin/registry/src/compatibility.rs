@@ -57,7 +57,7 @@ impl Registry {
                 let faults =
                     reader.faults(writer, Comparison { is_lenient, ..comparison }, budget).map_err(|it| failed(it.into()))?;
                 if !faults.is_empty() {
-                    reasons.push(format!("{verdict}, as the level {} demands.", level.name));
+                    reasons.push(format!("{verdict}, but the level {} requires that.", level.name));
                     reasons.extend(
                         faults.iter().map(|Fault { kind, path, description }| format!("{description} ({kind} at {path})")),
                     );

@@ -8,6 +8,7 @@
 //!
 //! Invariants:
 //! - An id never means two schemas. The registry gives no id out twice, even after a permanent deletion and a compaction.
+//!   Only an import can take a permanently deleted id again.
 //! - A version that another version refers to stays.
 //! - No record and no request makes the registry panic. It skips a record that it can't read.
 //!

@@ -8,7 +8,8 @@ pub const SUBJECT_BYTES_MAX: usize = 512;
 pub const REFERENCES_MAX: usize = 100;
 /// Bytes of a schema together with the schemas that it refers to: error 42201.
 pub const SOURCES_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Steps of parsing and comparing for one request, less than a second of one core: error 42201.
+/// Steps to parse a schema and compare it, about a second of one core: error 42201. The search for an equal version may take as
+/// many again, and so may the check of an imported id.
 pub const STEPS_MAX: u64 = 5_000_000;
 /// Versions of one subject, with the soft-deleted ones: error 42205.
 pub const VERSIONS_MAX: usize = 10_000;

@@ -1,6 +1,6 @@
 //! [`Rig`]: a registry with its log, for tests.
 
-use crate::{Answer, Decision, Error, Everything, Record, Registry, Request, Rights, Write, decide};
+use crate::{Decision, Error, Everything, Record, Registry, Request, Rights, Write, decide};
 use serde_json::{Value, json};
 
 /// A registry that applies its own writes at once.

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | read a subject, or a schema that it has | READ |
 //! | register a schema | WRITE, and READ or WRITE for the subjects that it refers to |
-//! | look up or check a schema that the user sends; read the level or mode | READ or WRITE |
+//! | look up or check a schema that the user sends | READ or WRITE |
+//! | read a subject's level or mode | READ, WRITE or DESCRIBE_CONFIGS |
 //! | delete a version or a subject | DELETE |
 //! | change a subject's level or mode | ALTER_CONFIGS |
 //! | change the level or mode of a context; set the mode IMPORT | ALTER_CONFIGS on the cluster |
@@ -39,7 +40,7 @@ pub trait Rights {
     fn on_cluster(&self, right: Right) -> bool;
 }
 
-/// The rights of every user in a cluster without ACLs.
+/// All rights, for tests and the simulator.
 #[derive(Clone, Copy, Debug)]
 pub struct Everything;
 

@@ -7,7 +7,7 @@
 use super::input::{Input, is_dry_run, needed, parameter};
 use super::listing::{Key, Listing};
 use crate::http::{Call, Refusal, Reply};
-use ottla_registry::{Answer, Code, Error, Request, Subject};
+use ottla_registry::{Code, Error, Request, Subject};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 

@@ -268,8 +268,10 @@ fn judge(
 /// Refuses a batch unless its connection has found all its schema ids in the registry.
 fn check_schema_verdict(batch: &CheckedBatch, rule: SchemaRule, log_start: Offset) -> Result<(), Outcome> {
     let Some(verdict) = batch.schema_verdict.as_ref().filter(|verdict| verdict.rule == rule) else {
-        // The registry can't be read, or the setting has just changed. All clients retry after this error.
-        let message = "The broker can't check the schema ids at the moment: it can't read the schema registry.".to_owned();
+        // All clients retry after this error.
+        let message = "The broker can't check the schema ids at the moment. It can't read the schema registry, or the topic's \
+                       settings have just changed."
+            .to_owned();
         return Err(Outcome { message: Some(message), ..Outcome::failed(ErrorCode::NotEnoughReplicas) });
     };
     let Some(first) = verdict.errors.first() else { return Ok(()) };

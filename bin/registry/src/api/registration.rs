@@ -139,7 +139,12 @@ fn check_import(call: &Call<'_>, subject: &Subject, candidate: &Candidate, id: i
         && (candidate.among(call.registry, subject, &[(*other, version)]).is_none()
             || !candidate.has_contract_of(&version.stored.schema))
     {
-        return Err(Error::new(Code::IdDiffers, format!("The id {id} belongs to another schema. Import into an empty context.")));
+        return Err(Error::new(
+            Code::IdDiffers,
+            format!(
+                "The id {id} belongs to another schema. Import into an empty context: add /contexts/.NAME to this registry's URL."
+            ),
+        ));
     }
     match call.registry.version(subject, number) {
         Some(version) if version.id != id => Err(Error::new(

@@ -11,12 +11,15 @@ use ottla_net::schema_id;
 use ottla_registry::{Answer, Error, Request};
 use std::time::Instant;
 
+/// Sends a request to the registry.
+type Ask = dyn Fn(&Request) -> Result<Answer, Error> + Send;
+
 /// The decoder of a search, and the schemas that it has needed.
 pub struct Decoding {
     pub decoder: Decoder,
     topic: String,
     schemas: Schemas,
-    registry: Box<dyn Fn(&Request) -> Result<Answer, Error> + Send>,
+    registry: Box<Ask>,
     /// The time at which it last forgot the ids that had failed.
     forgot: Instant,
     work: usize,
