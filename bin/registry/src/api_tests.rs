@@ -77,6 +77,26 @@ fn each_request_needs_its_right_on_the_topic_of_the_subject() {
 }
 
 #[test]
+fn an_answer_names_no_subject_that_the_user_may_not_read() {
+    let (mut rig, user) = (Rig::default(), User(&[(Right::Read, "S"), (Right::Delete, "S")]));
+    rig.register("S", record("S", &[]));
+    rig.register("secret-twin", record("S", &[]));
+    rig.register("secret-user", referring(record("U", &["s:S"]), &["S"]));
+    assert_eq!(rig.ask_as(&user, "GET schemas/ids/1/subjects", Value::Null), Ok(json!(["S"])));
+    let refusal = rig.ask_as(&user, "DELETE subjects/S", Value::Null).expect_err("a schema refers to it");
+    assert!(refusal.is(Code::Referenced) && !refusal.message.contains("secret"), "{refusal:?}");
+}
+
+#[test]
+fn deleting_a_level_needs_the_right_to_set_it() {
+    let (mut rig, user) = (Rig::default(), User(&[(Right::Read, "a"), (Right::Write, "a"), (Right::Delete, "a")]));
+    for path in ["config", "config/a"] {
+        rig.ok(&format!("PUT {path}"), json!({ "compatibility": "FULL" }));
+        assert!(rig.ask_as(&user, &format!("DELETE {path}"), Value::Null).is_err_and(|it| it.is(Code::Forbidden)), "{path}");
+    }
+}
+
+#[test]
 fn a_context_has_its_own_ids_references_and_level() {
     let mut rig = Rig::default();
     assert_eq!([rig.register("S", record("S", &["a"])), rig.register(":.test:S", record("S", &["b"]))], [1, 1]);

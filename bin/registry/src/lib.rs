@@ -34,6 +34,8 @@ mod write;
 #[cfg(test)]
 mod api_tests;
 #[cfg(test)]
+mod identity_tests;
+#[cfg(test)]
 mod limits_tests;
 #[cfg(test)]
 mod log_tests;
