@@ -203,6 +203,7 @@ fn hostile_schemas_get_an_error_and_take_little_memory() {
         ("deep", "JSON", nested(r#"{"not":"#, "{}", "}", 50_000), 42201),
         ("deep", "PROTOBUF", nested("message M{", "", "}", 50_000), 42201),
         ("deep", "PROTOBUF", format!("option (a) = {};", nested("{a:", "1", "}", 100_000)), 42201),
+        ("copies", "PROTOBUF", format!("extend {}{{{}}}", vec!["a".repeat(1000); 100].join("."), "A a=1;".repeat(5000)), 42201),
         ("recursive", "JSON", r##"{"$ref":"#"}"##.to_owned(), 42201),
         ("recursive", "PROTOBUF", r#"import "default"; message M {}"#.to_owned(), 42201),
         ("huge", "AVRO", format!(r#"{{"type":"int","doc":"{}"}}"#, "x".repeat(1_500_000)), 42209),

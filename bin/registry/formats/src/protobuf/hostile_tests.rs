@@ -37,6 +37,7 @@ fn a_hostile_schema_is_refused() {
         (format!("package {}a;", "a.".repeat(5000)), "more than 32 parts"),
         (format!("message {} {{}}", "M".repeat(500_000)), "longer than 1024"),
         (format!("message M {{ extensions {ranges} 9999 [{} a = 1]; }}", "a = 1,".repeat(5000)), "too complex"),
+        (format!("extend {long} {{ {} }}", "A a = 1;".repeat(5000)), "too complex"),
         (format!("package {long}; message M {{ {} }}", numbered(99, |n| format!("optional M f{n} = {n};"))), "when printed"),
         (STANDARD.encode(wrapped(wrapped(Vec::new(), 3, 5000), 4, 1)), "nested more than 32"),
         (STANDARD.encode(wrapped(b"\x0b".repeat(100_000), 8, 1)), "end in the middle"),

@@ -78,6 +78,9 @@ fn scan(text: &str, budget: &mut Budget) -> Result<String, Invalid> {
     let (mut open, mut earlier, mut previous) = (Vec::new(), "", "");
     // `protox` copies the options of an `extensions` statement for each of its ranges. This holds the depth and the copies.
     let mut ranges: Option<(usize, usize)> = None;
+    // It also copies the name after `extend` for each field of the block. These hold where that name begins, and the bytes of the
+    // name by the depth of each open block.
+    let (mut extendee, mut extendees) = (None, Vec::new());
     while !rest.is_empty() {
         let refuse = |reason: &str| {
             let line = text[..text.len() - rest.len()].matches('\n').count() + 1;
@@ -103,6 +106,14 @@ fn scan(text: &str, budget: &mut Budget) -> Result<String, Invalid> {
         if ends_ranges && matches!(earlier, "extensions" | ",") && previous.starts_with(|first: char| first.is_ascii_digit()) {
             // `protox` takes options after a range, but not after a single number.
             out.extend([" to ", previous]);
+        }
+        extendees.retain(|(depth, _)| *depth <= open.len());
+        match token {
+            "extend" if matches!(previous, "" | ";" | "{" | "}") => extendee = Some(before),
+            "{" => extendees.extend(extendee.take().map(|start| (open.len() + 1, before - start))),
+            ";" => extendee = None,
+            "=" => budget.spend(extendees.last().map_or(0, |(_, bytes)| bytes / 8))?,
+            _ => {}
         }
         match token {
             "edition" if previous.is_empty() => return Err(editions()),
