@@ -15,9 +15,11 @@
 //! forget that id. Karapace deletes a key with an empty value, so Ottla reads that like null.
 
 use crate::config::{Config, Mode};
+use crate::limits::RECORD_VALUES_MAX;
 use crate::schema::int;
 use crate::subject::DEFAULT_CONTEXT;
 use crate::{Schema, Subject};
+use ottla_formats::json::values_most;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -53,8 +55,23 @@ pub(crate) struct Registered {
 }
 
 impl Entry {
+    /// Whether the entry adds nothing to the state.
+    pub(crate) fn is_removal(&self) -> bool {
+        match self {
+            Entry::Version(_, _, registered) => registered.is_none(),
+            Entry::Config(_, config) => config.is_none(),
+            Entry::Mode(_, mode) => mode.is_none(),
+            Entry::Context { exists, .. } => !exists,
+            Entry::DeleteSubject(..) | Entry::ClearSubject(_) => true,
+            Entry::HighestIds(_) => false,
+        }
+    }
+
     /// `None` for a record that is malformed, or of a kind that Ottla does not know.
     pub(crate) fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Entry> {
+        if values_most(key).max(value.map_or(0, values_most)) > RECORD_VALUES_MAX {
+            return None;
+        }
         let key: Value = serde_json::from_slice(key).ok()?;
         let value: Option<Value> = value.filter(|value| !value.is_empty()).map(serde_json::from_slice).transpose().ok()?;
         let subject = Subject::parse(key["subject"].as_str().unwrap_or_default());

@@ -17,6 +17,11 @@ pub const VERSIONS_MAX: usize = 10_000;
 pub const CONTEXTS_MAX: usize = 1_000;
 /// Bytes of all schemas and settings, which every broker keeps in memory: error 42205. Deletions still work.
 pub const STATE_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Bytes of the state from which a broker applies only removals, and skips other records. Only a program that writes to `_schemas`
+/// itself gets that far.
+pub const APPLIED_BYTES_MAX: usize = STATE_BYTES_MAX + STATE_BYTES_MAX / 2;
+/// JSON values in a key or a value in `_schemas`, outside the text of the schema. A broker skips a record with more.
+pub const RECORD_VALUES_MAX: usize = 50_000;
 /// Bytes of the schemas in one listing: error 42205. The client must use `offset` and `limit`.
 pub const LISTING_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The registry remembers so many of the last records, to tell whether a write without an acknowledgement has succeeded.

@@ -104,3 +104,30 @@ fn a_full_registry_refuses_growth_and_large_listings_but_deletes() {
     }
     rig.register("a", record("B", &[]));
 }
+
+#[test]
+fn metadata_and_settings_count_with_the_memory_of_their_trees() {
+    let (mut rig, tree) = (Rig::default(), json!({ "list": vec![json!({ "": 0 }); 1_000] }));
+    rig.register("a", with(record("A", &[]), json!({ "metadata": tree })));
+    rig.register("a", record("A", &["inherits?"]));
+    let key = json!({ "keytype": "CONFIG", "subject": "a" });
+    rig.foreign(&key, &tree);
+    assert_eq!(rig.registry.bytes() / 700_000, 3, "each of the three trees takes about 700 KB");
+    rig.foreign(&key, &json!({}));
+    assert_eq!(rig.registry.bytes() / 700_000, 2);
+}
+
+#[test]
+fn records_that_another_program_writes_have_bounds_too() {
+    let mut rig = Rig::default();
+    plant(&mut rig, "wide", 1, with(record("A", &[]), json!({ "metadata": { "list": vec![0; RECORD_VALUES_MAX] } })));
+    assert_eq!((rig.registry.skipped(), rig.bare("GET subjects")), (1, json!([])));
+    let (subject, heavy) = (|number: usize| format!("{number:0>500}"), referring(record("A", &[]), &["x"; REFERENCES_MAX]));
+    while rig.registry.skipped() == 1 {
+        let name = subject(rig.log.len());
+        plant(&mut rig, &name, 1, heavy.clone());
+        assert!(rig.registry.bytes() < APPLIED_BYTES_MAX + 100_000);
+    }
+    ["", "?permanent=true"].into_iter().for_each(|how| drop(rig.bare(&format!("DELETE subjects/{}{how}", subject(1)))));
+    assert!(rig.registry.bytes() < APPLIED_BYTES_MAX, "a deletion still makes room");
+}

@@ -7,15 +7,20 @@
 
 use crate::config::{Config, Mode};
 use crate::entry::{Entry, Registered};
+use crate::limits::APPLIED_BYTES_MAX;
 use crate::schema::Digest;
 use crate::subject::{DEFAULT_CONTEXT, GLOBAL_CONTEXT};
 use crate::write::Recent;
 use crate::{Schema, Subject};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 /// About the bytes of a version or a setting beside its record, in all maps.
 const ENTRY_BYTES: usize = 1_024;
+/// About the bytes of a parsed JSON object with few members, and of any other parsed value, beside their texts.
+const OBJECT_BYTES: usize = 640;
+const VALUE_BYTES: usize = 128;
 
 /// A subject and one of its version numbers.
 pub(crate) type Place = (Subject, i32);
@@ -34,7 +39,7 @@ pub struct Registry {
     contexts: BTreeSet<String>,
     configs: BTreeMap<Subject, Config>,
     modes: BTreeMap<Subject, Mode>,
-    /// Of the versions.
+    /// Of the versions, and of the fields of the settings.
     bytes: usize,
     offset_end: i64,
     skipped: u64,
@@ -74,7 +79,8 @@ impl Registry {
         }
         self.offset_end = offset.saturating_add(1);
         self.recent.note(offset, key.unwrap_or_default(), value);
-        match key.and_then(|key| Entry::decode(key, value)) {
+        let has_room = self.bytes() < APPLIED_BYTES_MAX;
+        match key.and_then(|key| Entry::decode(key, value)).filter(|entry| has_room || entry.is_removal()) {
             Some(entry) => self.change(entry, value.map_or(0, <[u8]>::len)),
             None => self.skipped += 1,
         }
@@ -91,7 +97,7 @@ impl Registry {
         self.offset_end
     }
 
-    /// The number of records that the registry could not read.
+    /// The number of records that the registry could not read, or had no room for.
     #[must_use]
     pub fn skipped(&self) -> u64 {
         self.skipped
@@ -171,7 +177,7 @@ impl Registry {
 
     /// About the bytes of memory that the state takes.
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes + 2 * ENTRY_BYTES * (self.configs.len() + self.modes.len())
+        self.bytes + 2 * ENTRY_BYTES * (self.configs.len() + self.modes.len() + self.contexts.len() + self.highest_ids.len())
     }
 
     fn found<'a>(&'a self, places: Option<&'a BTreeSet<Place>>) -> impl Iterator<Item = (&'a Place, &'a Version)> {
@@ -199,8 +205,12 @@ impl Registry {
                 places.iter().for_each(|place| self.remove(place));
             }
             Entry::DeleteSubject(_, None) | Entry::ClearSubject(None) => {}
-            Entry::Config(subject, Some(config)) => drop(self.configs.insert(subject, config)),
-            Entry::Config(subject, None) => drop(self.configs.remove(&subject)),
+            Entry::Config(subject, config) => {
+                let bytes_of = |config: &Config| members_bytes(&config.0);
+                self.bytes -= self.configs.remove(&subject).as_ref().map_or(0, bytes_of);
+                self.bytes += config.as_ref().map_or(0, bytes_of);
+                self.configs.extend(config.map(|config| (subject, config)));
+            }
             Entry::Mode(subject, Some(mode)) => drop(self.modes.insert(subject, mode)),
             Entry::Mode(subject, None) => drop(self.modes.remove(&subject)),
             Entry::Context { name, exists: true } => self.note_context(&name),
@@ -212,6 +222,7 @@ impl Registry {
     fn insert(&mut self, place: &Place, Registered { id, guid, schema, is_deleted }: Registered, bytes: usize) {
         // Each index keeps a copy of the subject's name.
         let bytes = bytes + (4 + schema.references.len()) * (ENTRY_BYTES / 4 + place.0.name.len());
+        let bytes = bytes + tree_bytes(&schema.metadata) + tree_bytes(&schema.rule_set);
         let stored = Stored { digest: schema.digest(), schema, guid_given: guid, normalized: OnceLock::new(), bytes };
         let version = Version { id, is_deleted, stored: Arc::new(stored) };
         self.bytes += bytes;
@@ -266,6 +277,20 @@ impl Stored {
     pub(crate) fn guid(&self) -> String {
         self.guid_given.clone().unwrap_or_else(|| guid_of(&self.digest))
     }
+}
+
+/// About the memory of a parsed JSON value. The parser has bounded its depth.
+fn tree_bytes(value: &Value) -> usize {
+    match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(|item| VALUE_BYTES + tree_bytes(item)).sum(),
+        Value::Object(members) => members_bytes(members),
+    }
+}
+
+fn members_bytes(members: &serde_json::Map<String, Value>) -> usize {
+    OBJECT_BYTES + members.iter().map(|(name, value)| VALUE_BYTES + name.len() + tree_bytes(value)).sum::<usize>()
 }
 
 /// The first 16 bytes of a digest, written as a UUID.

@@ -6,21 +6,8 @@ use super::limits::JSON_VALUES_MAX;
 
 /// Refuses a body in which one JSON text has too many values. The parser finds all other faults.
 pub fn check_size(body: &[u8]) -> Result<(), Refusal> {
-    let (mut bytes, mut depth, mut values, mut is_in_string) = (body.iter(), 0_usize, 0, false);
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'"' => is_in_string = !is_in_string,
-            b'\\' => _ = bytes.next(),
-            _ if is_in_string => {}
-            b'{' | b'[' => (depth, values) = (depth + 1, values + 1),
-            b',' => values += 1,
-            b'}' | b']' if depth <= 1 => (depth, values) = (0, 0),
-            b'}' | b']' => depth -= 1,
-            _ => {}
-        }
-        if values > JSON_VALUES_MAX {
-            return Err(Refusal::invalid(format!("The JSON has over {JSON_VALUES_MAX} values. Send several smaller requests.")));
-        }
+    if ottla_formats::json::values_most(body) > JSON_VALUES_MAX {
+        return Err(Refusal::invalid(format!("The JSON has over {JSON_VALUES_MAX} values. Send several smaller requests.")));
     }
     Ok(())
 }

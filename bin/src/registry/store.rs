@@ -208,7 +208,7 @@ impl Store {
         records.iter().for_each(|(offset, record)| registry.apply(*offset, Some(&record.key), record.value.as_deref()));
         registry.skip_to(next);
         if registry.skipped() > before {
-            warn!(self.log, "the schema registry skipped records in _schemas that it can't read";
+            warn!(self.log, "the schema registry skipped records in _schemas that it can't read or has no room for";
                 "records" => registry.skipped() - before, "before_offset" => next);
         }
     }

@@ -80,6 +80,45 @@ pub fn quoted(text: &str) -> String {
     serde_json::to_string(text).expect("every string can be written as JSON")
 }
 
+/// About the number of values in the largest of some JSON texts, without parsing them. A parsed value can take over a hundred times
+/// as many bytes as its text.
+#[must_use]
+pub fn values_most(texts: &[u8]) -> usize {
+    let (mut depth, mut values, mut most) = (0_usize, 0, 0);
+    for byte in outside_strings(texts) {
+        match byte {
+            b'{' | b'[' => (depth, values) = (depth + 1, values + 1),
+            b',' => values += 1,
+            b'}' | b']' if depth <= 1 => (depth, values) = (0, 0),
+            b'}' | b']' => depth -= 1,
+            _ => {}
+        }
+        most = most.max(values);
+    }
+    most
+}
+
+/// Whether [`Json`] keeps the value of each number in a valid text. It rounds numbers to 64 bits.
+#[must_use]
+pub fn keeps_numbers(text: &str) -> bool {
+    let digits =
+        |number: &str| number.split(['e', 'E']).next().unwrap_or_default().replace(['-', '.'], "").trim_matches('0').to_owned();
+    let is_kept = |number: &str| {
+        number.len() < 6 || number.parse::<Number>().is_ok_and(|parsed| digits(&parsed.to_string()) == digits(number))
+    };
+    let bare: String = outside_strings(text.as_bytes()).map(char::from).collect();
+    bare.split(|letter| !matches!(letter, '0'..='9' | '-' | '+' | '.' | 'e' | 'E')).all(is_kept)
+}
+
+fn outside_strings(text: &[u8]) -> impl Iterator<Item = u8> {
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    text.iter().copied().filter(move |byte| {
+        is_in_string ^= *byte == b'"' && !is_escaped;
+        is_escaped = is_in_string && *byte == b'\\' && !is_escaped;
+        !is_in_string
+    })
+}
+
 impl fmt::Display for Json {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let comma = |index| if index == 0 { "" } else { "," };
