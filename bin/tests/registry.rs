@@ -80,6 +80,24 @@ fn a_topic_with_validation_takes_only_the_ids_of_its_subject() {
 }
 
 #[test]
+fn two_forms_of_a_protobuf_file_share_an_id_only_if_their_message_indexes_are_equal() {
+    let (_broker, http) = with_registry("registry-indexes", "");
+    // The second form is the text of protoc's descriptor, in which the map's entry has the index 0.
+    let entry = "message MEntry { option map_entry = true; string key = 1; int32 value = 2; }";
+    let forms = ["map<string, int32> m = 1;".to_owned(), format!("repeated MEntry m = 1; {entry}")];
+    let ids = |subject: &str, query: &str, nested: &str| {
+        forms.clone().map(|form| {
+            let body =
+                json!({ "schemaType": "PROTOBUF", "schema": format!("syntax = 'proto3'; message M {{ {form} {nested} }}") });
+            http.post(&format!("/subjects/{subject}/versions{query}"), &body).ok()["id"].clone()
+        })
+    };
+    assert_eq!(ids("nested", "", "message Credit {}"), [1, 2]);
+    assert_eq!(ids("flat", "", ""), [3, 3]);
+    assert_eq!(ids("normalized", "?normalize=true", "message Debit {}"), [4, 4]);
+}
+
+#[test]
 fn users_log_in_and_need_no_right_on_the_topic_of_the_registry() {
     let (address, audit) = (format!("127.0.0.1:{}", free_port()), folder("registry-acls-log").join("audit.log"));
     let console = format!("127.0.0.1:{}", free_port());

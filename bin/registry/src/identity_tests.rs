@@ -1,7 +1,8 @@
 //! Tests that an id, a GUID and a reference keep their meaning, and that a change touches only what it names.
 
 use crate::rig::{Rig, record, referring, with};
-use crate::{Code, Fate, Write};
+use crate::write::Fate;
+use crate::{Code, Write};
 use serde_json::{Value, json};
 
 /// A record with a field of the type `S`, which is in this version of this subject.
@@ -99,4 +100,31 @@ fn a_write_has_lost_if_the_log_has_only_its_first_record() {
     let write = rig.decide("POST subjects/:.c:a/versions", record("A", &[])).write.expect("new");
     rig.append(&Write { offset: write.offset, records: write.records[..1].to_vec() });
     assert_eq!(write.fate(&rig.registry), Fate::Overtaken);
+}
+
+#[test]
+fn the_first_reference_with_a_name_decides_the_id_and_the_verdict() {
+    let mut rig = Rig::default();
+    rig.register("a", record("S", &["a"]));
+    rig.register("b", record("S", &["b"]));
+    let user = |subjects: &[&str]| {
+        let references: Vec<Value> = subjects.iter().map(|it| json!({ "name": "S", "subject": it, "version": 1 })).collect();
+        with(record("U", &["s:S"]), json!({ "references": references }))
+    };
+    rig.register("user", user(&["b", "a"]));
+    assert!(rig.error("POST subjects/user/versions", user(&["a", "b"])).is(Code::Incompatible));
+    assert!(rig.error("POST subjects/user/versions?normalize=true", user(&["b", "a"])).is(Code::Incompatible), "sorted");
+}
+
+#[test]
+fn a_number_with_more_digits_than_a_double_keeps_them() {
+    let mut rig = Rig::default();
+    rig.ok("PUT config", json!({ "compatibility": "NONE" }));
+    let schema = |text: &str| json!({ "schemaType": "JSON", "schema": text });
+    let [one, other] = ["8", "9"].map(|last| format!(r#"{{"const":{}{last}}}"#, "9".repeat(37)));
+    assert_eq!([&one, &other, &one].map(|text| rig.register("a", schema(text))), [1, 2, 1]);
+    assert_eq!(rig.bare("GET schemas/ids/2")["schema"], other);
+    let short =
+        [r#"{"title":"1.00000000000000000001","const":1.250000e3}"#, r#"{ "const": 1250.0, "title": "1.00000000000000000001" }"#];
+    assert_eq!(short.map(|text| rig.register("a", schema(text))), [3, 3]);
 }

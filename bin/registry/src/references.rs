@@ -5,6 +5,7 @@
 
 use crate::error::excerpt;
 use crate::limits::{REFERENCES_MAX, SOURCES_BYTES_MAX};
+use crate::schema::{Digest, digest};
 use crate::{Code, Error, Registry, Schema, Subject};
 use ottla_formats::{Budget, Parsed, Source};
 use std::borrow::Cow;
@@ -38,20 +39,43 @@ pub fn parse_with_references(
     lookup: Lookup<'_, '_>,
     budget: &mut Budget,
 ) -> Result<Parsed, Error> {
+    walk_and_parse(schema, context, lookup, budget).map(|(parsed, _)| parsed)
+}
+
+/// Also returns the digest of the version that each name means.
+fn walk_and_parse(
+    schema: &Schema,
+    context: &str,
+    lookup: Lookup<'_, '_>,
+    budget: &mut Budget,
+) -> Result<(Parsed, Digest), Error> {
     let mut walk = Walk { lookup, seen: BTreeMap::new(), found: Vec::new(), bytes: schema.text.len() };
     walk.visit(schema, context, budget)?;
     let sources: Vec<Source<'_>> = walk.found.iter().map(|(name, schema)| Source { name, text: &schema.text }).collect();
-    Ok(Parsed::parse(schema.schema_type, &schema.text, &sources, budget)?)
+    let names = walk.seen.iter().fold(Digest::default(), |before, (name, Visit { place: (subject, number), .. })| {
+        digest(&[&before, name.as_bytes(), subject.to_string().as_bytes(), &number.to_le_bytes()])
+    });
+    Ok((Parsed::parse(schema.schema_type, &schema.text, &sources, budget)?, names))
 }
 
 impl Registry {
     /// Parses a schema whose references are in this registry.
     pub(crate) fn parse(&self, schema: &Schema, context: &str, budget: &mut Budget) -> Result<Parsed, Error> {
+        self.parse_with_names(schema, context, budget).map(|(parsed, _)| parsed)
+    }
+
+    /// Also returns the digest of the version that each name means. That can depend on the order of the references.
+    pub(crate) fn parse_with_names(
+        &self,
+        schema: &Schema,
+        context: &str,
+        budget: &mut Budget,
+    ) -> Result<(Parsed, Digest), Error> {
         let mut lookup = |subject: &Subject, number| {
             let version = self.version(subject, number).ok_or_else(|| missing(subject, number))?;
             Ok(Cow::Borrowed(&version.stored.schema))
         };
-        parse_with_references(schema, context, &mut lookup, budget)
+        walk_and_parse(schema, context, &mut lookup, budget)
     }
 }
 

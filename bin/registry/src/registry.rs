@@ -61,8 +61,8 @@ pub(crate) struct Stored {
     pub(crate) digest: Digest,
     /// The GUID in the record, if it has one.
     pub(crate) guid_given: Option<String>,
-    /// The digest of the normalized text, once a request has needed it. `None` inside if the schema can't be parsed.
-    pub(crate) normalized: OnceLock<Option<Digest>>,
+    /// The digest of its meaning, once a request has needed it. `None` inside if the schema can't be parsed.
+    pub(crate) meaning: OnceLock<Option<Digest>>,
     /// About the memory that the version takes.
     pub(crate) bytes: usize,
 }
@@ -223,7 +223,7 @@ impl Registry {
         // Each index keeps a copy of the subject's name.
         let bytes = bytes + (4 + schema.references.len()) * (ENTRY_BYTES / 4 + place.0.name.len());
         let bytes = bytes + tree_bytes(&schema.metadata) + tree_bytes(&schema.rule_set);
-        let stored = Stored { digest: schema.digest(), schema, guid_given: guid, normalized: OnceLock::new(), bytes };
+        let stored = Stored { digest: schema.digest(), schema, guid_given: guid, meaning: OnceLock::new(), bytes };
         let version = Version { id, is_deleted, stored: Arc::new(stored) };
         self.bytes += bytes;
         self.note_context(&place.0.context);

@@ -107,6 +107,16 @@ impl Parsed {
         None
     }
 
+    /// The order of the messages of a Protobuf schema, if normalizing changes their indexes; `None` for other formats.
+    #[must_use]
+    pub fn message_order(&self) -> Option<String> {
+        #[cfg(feature = "protobuf")]
+        if let Any::Protobuf(schema) = &self.0 {
+            return schema.message_order();
+        }
+        None
+    }
+
     /// As [`Format::faults`]. Schemas of different formats are never compatible.
     ///
     /// # Errors

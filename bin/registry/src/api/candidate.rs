@@ -1,6 +1,6 @@
 //! [`Candidate`]: the schema in a request's body, parsed and written in the form that the registry stores.
 //!
-//! A candidate equals a version of its subject if their normalized texts and their references are equal. So white space, comments
+//! A candidate equals a version of its subject if both have the same references and the same [`meaning`]. So white space, comments
 //! and the order of JSON members make no new version. A candidate without metadata or rules also equals a version that has them,
 //! because most serializers send none.
 
@@ -11,14 +11,16 @@ use crate::references::missing;
 use crate::registry::Version;
 use crate::schema::{Digest, digest};
 use crate::{Code, Error, Registry, Right, Schema, Subject};
-use ottla_formats::{Budget, Parsed};
+use ottla_formats::json::keeps_numbers;
+use ottla_formats::{Budget, Parsed, SchemaType};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// A schema that a client sends.
 pub(super) struct Candidate {
     pub(super) schema: Schema,
     pub(super) parsed: Parsed,
-    normalized: Digest,
+    meaning: Digest,
 }
 
 impl Candidate {
@@ -39,17 +41,22 @@ impl Candidate {
                 reference.version = call.registry.live(&other).next_back().ok_or_else(|| missing(&other, -1))?.0;
             }
         }
-        let parsed = call.registry.parse(&schema, &subject.context, &mut call.budget)?;
-        let normalized = parsed.normalized();
-        let candidate_digest = digest(&[normalized.as_bytes()]);
-        if call.flag("normalize") || call.registry.config(subject).normalizes() {
-            schema.text = normalized;
+        let normalizes = call.flag("normalize") || call.registry.config(subject).normalizes();
+        if normalizes {
             schema.references.sort();
+        }
+        let (parsed, names) = call.registry.parse_with_names(&schema, &subject.context, &mut call.budget)?;
+        let order = parsed.message_order().filter(|_| !normalizes);
+        let meaning = meaning(&schema, &parsed, order, &names);
+        if has_long_number(&schema) {
+            // The text stays as it is.
+        } else if normalizes {
+            schema.text = parsed.normalized();
         } else if call.registry.mode(subject) != Mode::Import || is_descriptor(&schema, &parsed) {
             // An imported schema stays as the other registry has it.
             schema.text = parsed.canonical();
         }
-        Ok(Candidate { schema, parsed, normalized: candidate_digest })
+        Ok(Candidate { schema, parsed, meaning })
     }
 
     /// Finds the version that equals this candidate. An equal text wins, and then the latest version.
@@ -61,18 +68,24 @@ impl Candidate {
     ) -> Option<(i32, &'v Version)> {
         // Each stored version is normalized once. After this budget, the older versions count only with an equal text for now.
         let mut budget = Budget::of(STEPS_MAX);
-        let mut alike = versions.iter().rev().copied().filter(|(_, version)| self.has_parts_of(&version.stored.schema, subject));
-        let mut is_same_normalized = |version: &Version| {
-            if version.stored.normalized.get().is_none() && budget.spend(1).is_ok() {
-                let parsed = registry.parse(&version.stored.schema, &subject.context, &mut budget).ok();
+        let references: BTreeSet<_> = places(&self.schema, subject).collect();
+        let mut alike = versions.iter().rev().copied().filter(|(_, version)| {
+            let other = &version.stored.schema;
+            self.has_parts_of(other) && places(other, subject).all(|place| references.contains(&place))
+        });
+        let mut means_the_same = |Version { stored, .. }: &Version| {
+            if stored.meaning.get().is_none() && budget.spend(1).is_ok() {
+                let parsed = registry.parse_with_names(&stored.schema, &subject.context, &mut budget).ok();
                 if parsed.is_some() || budget.spend(1).is_ok() {
-                    let _ = version.stored.normalized.set(parsed.map(|parsed| digest(&[parsed.normalized().as_bytes()])));
+                    let found = parsed.map(|(parsed, names)| meaning(&stored.schema, &parsed, parsed.message_order(), &names));
+                    let _ = stored.meaning.set(found);
                 }
             }
-            version.stored.normalized.get() == Some(&Some(self.normalized))
+            stored.meaning.get() == Some(&Some(self.meaning))
         };
-        let same_text = alike.clone().find(|(_, version)| version.stored.schema.text == self.schema.text);
-        same_text.or_else(|| alike.find(|(_, version)| is_same_normalized(version)))
+        let is_same = |other: &Schema| other.text == self.schema.text && places(other, subject).eq(places(&self.schema, subject));
+        let same_text = alike.clone().find(|(_, version)| is_same(&version.stored.schema));
+        same_text.or_else(|| alike.find(|(_, version)| means_the_same(version)))
     }
 
     /// Whether the metadata and the rules are equal, also where this candidate has none.
@@ -80,24 +93,34 @@ impl Candidate {
         (&self.schema.metadata, &self.schema.rule_set) == (&other.metadata, &other.rule_set)
     }
 
-    /// Whether everything but the text is equal.
-    fn has_parts_of(&self, other: &Schema, subject: &Subject) -> bool {
-        let references = |schema: &Schema| {
-            let all = schema
-                .references
-                .iter()
-                .map(|it| (it.name.clone(), Subject::parse_in(&subject.context, &it.subject), it.version));
-            all.collect::<std::collections::BTreeSet<_>>()
-        };
+    /// Whether the format, the metadata, the rules and the number of references fit.
+    fn has_parts_of(&self, other: &Schema) -> bool {
         let fits = |ours: &Value, theirs: &Value| ours.is_null() || ours == theirs;
         self.schema.schema_type == other.schema_type
             && fits(&self.schema.metadata, &other.metadata)
             && fits(&self.schema.rule_set, &other.rule_set)
-            && references(&self.schema) == references(other)
+            && self.schema.references.len() == other.references.len()
     }
+}
+
+/// The digest of all that decides which records a schema accepts, and how a consumer reads them. That is the normalized text, the
+/// order of Protobuf's messages, and the version that each name of a reference means.
+fn meaning(schema: &Schema, parsed: &Parsed, order: Option<String>, names: &Digest) -> Digest {
+    let text = if has_long_number(schema) { schema.text.clone() } else { parsed.normalized() };
+    digest(&[text.as_bytes(), order.unwrap_or_default().as_bytes(), names])
+}
+
+/// The references of a schema of this subject: the name, the subject and the version.
+fn places<'a>(schema: &'a Schema, subject: &'a Subject) -> impl Iterator<Item = (&'a str, Subject, i32)> {
+    schema.references.iter().map(|it| (it.name.as_str(), Subject::parse_in(&subject.context, &it.subject), it.version))
+}
+
+/// Whether printing the parsed schema would round one of its numbers.
+fn has_long_number(schema: &Schema) -> bool {
+    schema.schema_type != SchemaType::Protobuf && !keeps_numbers(&schema.text)
 }
 
 /// Whether a Protobuf schema came in base64. The text of a `.proto` file has a semicolon or a brace.
 fn is_descriptor(schema: &Schema, parsed: &Parsed) -> bool {
-    parsed.schema_type() == ottla_formats::SchemaType::Protobuf && !schema.text.contains([';', '{'])
+    parsed.schema_type() == SchemaType::Protobuf && !schema.text.contains([';', '{'])
 }

@@ -60,6 +60,15 @@ impl Protobuf {
         STANDARD.encode(&self.descriptor)
     }
 
+    /// The order of the messages, if it is not that of the normalized text. Records name their message by its place in this order.
+    #[must_use]
+    pub fn message_order(&self) -> Option<String> {
+        let order = |text: &str| -> String {
+            text.lines().filter(|line| line.trim_start().starts_with("message ") && !line.ends_with(';')).collect()
+        };
+        Some(order(&self.canonical)).filter(|canonical| *canonical != order(&self.normalized))
+    }
+
     fn build(text: &str, sources: &[Source<'_>], budget: &mut Budget) -> Result<Protobuf, Invalid> {
         let (pool, mut file) = imports::load(text, sources, budget)?;
         options::interpret(&pool, &mut file, budget)?;
