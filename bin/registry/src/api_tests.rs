@@ -214,3 +214,16 @@ fn a_path_needs_the_same_state_in_every_context_and_for_every_subject() {
         assert_eq!(crate::rig::request(line, Value::Null).freshness(), freshness, "{line}");
     }
 }
+
+#[test]
+fn only_an_operator_creates_a_context_or_chooses_an_id() {
+    let (mut rig, writer) = (Rig::default(), User(&[(Right::Write, "a")]));
+    let code = |rig: &mut Rig, subject: &str, body| {
+        rig.ask_as(&writer, &format!("POST subjects/{subject}/versions"), body).err().map(|error| error.code)
+    };
+    assert_eq!(code(&mut rig, ":.new:a", record("A", &[])), Some(Code::Forbidden as u32));
+    rig.ok("PUT config/:.new:", json!({ "compatibility": "FULL" }));
+    assert_eq!(code(&mut rig, ":.new:a", record("A", &[])), None);
+    rig.ok("PUT mode/a", json!({ "mode": "IMPORT" }));
+    assert_eq!(code(&mut rig, "a", with(record("A", &[]), json!({ "id": i32::MAX }))), Some(Code::Forbidden as u32));
+}

@@ -8,7 +8,7 @@
 //! | read a subject's level or mode | READ, WRITE or DESCRIBE_CONFIGS |
 //! | delete a version or a subject | DELETE |
 //! | change a subject's level or mode | ALTER_CONFIGS |
-//! | change the level or mode of a context; set the mode IMPORT | ALTER_CONFIGS on the cluster |
+//! | change the level or mode of a context; create a context; set the mode IMPORT, and import | ALTER_CONFIGS on the cluster |
 //!
 //! The mode IMPORT needs the cluster, because the importer chooses ids, which all subjects share. Listings leave out the subjects
 //! that the user may not read.

@@ -66,6 +66,7 @@ pub(super) fn register(call: &mut Call<'_>) -> Result<Answer, Error> {
     let next = next_number(call, &subject);
     let (id, number, guid) = match (call.registry.mode(&subject) == Mode::Import, id_given) {
         (true, Some(id)) => {
+            call.rights.require_operator()?;
             let number = number_given.map_or(next, Ok)?;
             check_import(call, &subject, &candidate, id, number)?;
             (
@@ -167,7 +168,13 @@ fn add(call: &mut Call<'_>, subject: Subject, number: i32, registered: Registere
     }
     let (context, ids) = (&subject.context, call.registry.highest_ids());
     if context != DEFAULT_CONTEXT && !call.registry.contexts().contains(context) {
-        // The registry remembers the highest id of a deleted context too.
+        // The registry remembers the highest id of a deleted context too, so no writer may use the contexts up.
+        if !ids.contains_key(context) && call.registry.own_config(&Subject::whole(context)).is_none() {
+            call.rights.require_operator().map_err(|error| {
+                let hint = "The context does not exist yet. An operator creates it by setting its compatibility level.";
+                Error { message: format!("{} {hint}", error.message), ..error }
+            })?;
+        }
         if !ids.contains_key(context) && ids.keys().filter(|known| *known != DEFAULT_CONTEXT).count() >= CONTEXTS_MAX {
             return Err(not_permitted(format!("The registry has had {CONTEXTS_MAX} contexts. Use one of them.")));
         }
