@@ -47,7 +47,11 @@ fn code(answer: &Answer) -> (u16, Value) {
 
 /// Produces one value, and returns the tool's error.
 fn produce(broker: &Broker, topic: &str, value: &[u8]) -> Option<String> {
-    let mut command = broker.command(&["produce", topic]);
+    produce_with(broker, &[topic], value)
+}
+
+fn produce_with(broker: &Broker, words: &[&str], value: &[u8]) -> Option<String> {
+    let mut command = broker.command(&[&["produce"], words].concat());
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it was built");
     child.stdin.take().expect("piped").write_all(&[value, b"\n"].concat()).expect("the tool reads its input");
     let output = child.wait_with_output().expect("the tool ends");
@@ -155,6 +159,42 @@ fn the_registry_writes_only_to_a_topic_that_keeps_its_records() {
     broker.print(&["topic", "delete", "_schemas"]);
     assert_eq!(register(&http, "b", &fixed(2)).ok()["version"], 1);
     assert_eq!(http.get("/subjects").ok(), json!(["b"]));
+}
+
+#[test]
+fn a_broker_that_no_client_asks_misses_no_deletion() {
+    let (broker, http) = with_registry("registry-idle", "log.cleaner.backoff.ms=20");
+    register(&http, "gone", &fixed(1)).ok();
+    broker.print(&[
+        "config",
+        "set",
+        "--topic",
+        "_schemas",
+        "segment.ms=1",
+        "delete.retention.ms=1",
+        "min.cleanable.dirty.ratio=0",
+    ]);
+    // These are the records of another broker.
+    let write =
+        |line: &str| produce_with(&broker, &["_schemas", "--key-separator", "|", "--null-marker", "NULL"], line.as_bytes());
+    assert_eq!(write(r#"{"keytype":"SCHEMA","subject":"gone","version":1,"magic":1}|NULL"#), None);
+    let began = Instant::now();
+    while broker.print(&["consume", "_schemas", "--from-beginning", "--until-end", "--output", "json"]).contains("gone") {
+        assert!(began.elapsed() < Duration::from_secs(60), "compaction leaves the tombstone");
+        assert_eq!(write(r#"{"keytype":"NOOP","magic":0}|NULL"#), None);
+    }
+    assert_eq!(http.get("/subjects?deleted=true").ok(), json!([]));
+}
+
+#[test]
+fn a_broker_without_a_controller_does_not_claim_that_the_registry_is_empty() {
+    let mut brokers = cluster("registry-alone");
+    assert_eq!(code(&brokers[0].1.get("/schemas/ids/1")), (404, json!(40403)));
+    brokers.truncate(1);
+    let began = Instant::now();
+    while code(&brokers[0].1.get("/schemas/ids/1")) != (500, json!(50001)) {
+        assert!(began.elapsed() < Duration::from_secs(60), "the lone broker still says that the id is unknown");
+    }
 }
 
 #[test]

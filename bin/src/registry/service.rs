@@ -28,6 +28,8 @@ pub struct Service {
     authorizer: Mutex<Option<Arc<Authorizer>>>,
     /// The time at which the last catch-up failed.
     gave_up: Mutex<Option<Instant>>,
+    /// The request that waits for the topic beyond [`STALE_AFTER`] holds it.
+    patient: Mutex<()>,
     lookout: Lookout,
     runtime: Handle,
     cluster_id: String,
@@ -47,6 +49,7 @@ impl Service {
             store: Store::new(gateway, log),
             authorizer,
             gave_up,
+            patient: Mutex::default(),
             lookout,
             runtime,
             cluster_id: cluster_id.to_owned(),
@@ -99,7 +102,11 @@ impl Service {
             Some(decided) => Ok(decided),
             // A reader does not hold its thread any longer, so that readers of known schemas get one.
             None if request.method == "GET" => Err(error),
-            None => on(self.store.catch_up(began + REQUEST_MAX)?),
+            // For the same reason, only one other request waits longer.
+            None => {
+                let _only = self.patient.try_lock().map_err(|_| error)?;
+                on(self.store.catch_up(began + REQUEST_MAX)?)
+            }
         }
     }
 

@@ -4,6 +4,7 @@
 //!
 //! Invariants:
 //! - After [`Store::catch_up`], the state has every record that was committed before the call.
+//! - The state equals that of a broker that has just started, however long this broker has not read the topic.
 //! - A client gets the answer to a change only after this broker has read the change back from the log.
 
 use super::limits::{PAUSE, REQUEST_MAX};
@@ -184,12 +185,17 @@ impl Store {
         while place().1 < offset_end {
             let from = place().1;
             let (records, next) = tail.topic.read(from)?;
-            if next == from {
-                return Err(Failure::Nonsense(format!(
-                    "its leader does not deliver offset {from}; a transaction may be open there"
-                )));
+            if i64::try_from(records.len()) == Ok(next - from) {
+                self.change(|snapshot| self.apply(Arc::make_mut(&mut snapshot.registry), &records, next));
+                continue;
             }
-            self.change(|snapshot| self.apply(Arc::make_mut(&mut snapshot.registry), &records, next));
+            // Compaction has removed records that this broker has not seen. One of them may have been a tombstone.
+            let mut registry = Registry::default();
+            while registry.offset_end() < offset_end {
+                let (records, next) = tail.topic.read(registry.offset_end())?;
+                self.apply(&mut registry, &records, next);
+            }
+            self.change(|snapshot| snapshot.registry = Arc::new(registry));
         }
         let mut latest = locked(&self.latest);
         latest.as_of = Some(as_of);

@@ -51,7 +51,7 @@ impl Topic {
         self.0.reset(BROKER_MAX);
         let topics = self.0.metadata(Some(&[SCHEMAS_TOPIC]))?.topics;
         let Some(topic) = topics.first().filter(|topic| topic.error_code != ErrorCode::UnknownTopicOrPartition.code()) else {
-            return Ok(None);
+            return self.confirm_absence().map(|()| None);
         };
         Failure::check(topic.error_code, None, about)?;
         if topic.partitions.len() != 1 {
@@ -64,9 +64,9 @@ impl Topic {
         Ok(Some(Extent { id: topic.topic_id, offset_end: self.offset(LATEST)? }))
     }
 
-    /// Fetches once from `offset`, and returns the committed records with their offsets, and the next offset.
-    pub(super) fn read(&mut self, offset: i64) -> Result<(Vec<(i64, Record)>, i64), Failure> {
-        let offset = offset.max(if offset == 0 { self.offset(EARLIEST)? } else { 0 });
+    /// Fetches once from an offset, and returns the committed records with their offsets, and the next offset.
+    pub(super) fn read(&mut self, asked: i64) -> Result<(Vec<(i64, Record)>, i64), Failure> {
+        let offset = if asked == 0 { self.offset(EARLIEST)? } else { asked };
         let mut reader = Reader::new(OutOfRange::Fail).committed_only();
         reader.assign(BTreeMap::from([(partition(), Committed { offset, leader_epoch: -1 })]));
         let (mut records, mut bytes) = (Vec::new(), 0);
@@ -76,7 +76,13 @@ impl Topic {
             records.push((*offset, record));
             if bytes < READ_BYTES_MAX { Flow::More } else { Flow::Enough }
         })?;
-        Ok((records, reader.positions().get(&partition()).map_or(offset, |position| position.offset)))
+        let next = reader.positions().get(&partition()).map_or(offset, |position| position.offset);
+        if next == asked {
+            return Err(Failure::Nonsense(format!(
+                "its leader does not deliver offset {asked}; a transaction may be open there"
+            )));
+        }
+        Ok((records, next))
     }
 
     /// Creates the topic, unless another broker has just done so.
@@ -126,6 +132,22 @@ impl Topic {
         let answers = self.0.ask(Target::Broker(leader), &request)?.responses;
         let mut partitions = answers.iter().flat_map(|topic| &topic.partition_responses);
         partitions.try_for_each(|partition| Failure::check(partition.error_code, partition.error_message.as_ref(), about))
+    }
+
+    /// Asks the controller, because this broker may be cut off from it, and may not have heard of the topic.
+    fn confirm_absence(&mut self) -> Result<(), Failure> {
+        let topic = create::Topics { name: SCHEMAS_TOPIC.into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: self.0.timeout_ms(), validate_only: true };
+        let codes: Vec<i16> = self.0.ask(Target::Any, &request)?.topics.iter().map(|topic| topic.error_code).collect();
+        let is = |error: ErrorCode| codes == [error.code()];
+        if is(ErrorCode::TopicAlreadyExists) {
+            Err(Failure::Nonsense(format!("this broker has not heard of {} yet", about())))
+        } else if is(ErrorCode::RequestTimedOut) || is(ErrorCode::NotController) {
+            Err(Failure::Nonsense("this broker reaches no controller".to_owned()))
+        } else {
+            // With any other refusal, the controller has looked for the name first.
+            Ok(())
+        }
     }
 
     fn offset(&mut self, time: i64) -> Result<i64, Failure> {
