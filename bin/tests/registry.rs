@@ -8,6 +8,7 @@ use base64::Engine;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::net::{SocketAddr, TcpStream};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -43,6 +44,17 @@ fn register(http: &Http, subject: &str, body: &Value) -> Answer {
 
 fn code(answer: &Answer) -> (u16, Value) {
     (answer.status, answer.json()["error_code"].clone())
+}
+
+/// Sends a request from a loopback address, and reads nothing.
+fn send_from(from: [u8; 4], to: &str, request: &str) -> TcpStream {
+    use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
+    let socket = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a socket");
+    bind(&socket, &SocketAddr::from((from, 0))).expect("loopback");
+    connect(&socket, &to.parse::<SocketAddr>().expect("an address")).expect("the registry listens");
+    let mut stream = TcpStream::from(socket);
+    stream.write_all(request.as_bytes()).expect("the request is small");
+    stream
 }
 
 /// Produces one value, and returns the tool's error.
@@ -113,6 +125,14 @@ fn users_log_in_and_need_no_right_on_the_topic_of_the_registry() {
         Http::at(&address).with("Authorization", &format!("Basic {login}"))
     };
     assert_eq!([Http::at(&address).get("/subjects").status, as_user("admin", "wrong").get("/subjects").status], [401, 401]);
+    assert!(Http::at(&address).get("/v1/metadata/id").ok()["scope"]["clusters"]["kafka-cluster"].is_string());
+    // A stranger at another address tries passwords for half a minute.
+    let guess = "GET /subjects HTTP/1.1\r\nHost: x\r\nAuthorization: Basic YWRtaW46eA==\r\n\r\n";
+    let guesses: Vec<TcpStream> = (0..300).map(|_| send_from([127, 0, 0, 2], &address, guess)).collect();
+    assert_eq!(as_user("admin", &secured.password()).get("/subjects").status, 200);
+    guesses[299].set_nonblocking(true).expect("a socket");
+    assert!(guesses[299].peek(&mut [0]).is_err(), "the user has waited behind the stranger");
+    drop(guesses);
     Http::at(&console)
         .login("admin", &secured.password())
         .post("/api/users", &json!({ "name": "ann", "password": "a long password" }))
@@ -274,4 +294,28 @@ fn hostile_schemas_get_an_error_and_take_little_memory() {
     assert_eq!(http.send("POST", "/subjects/a/versions", format!("[{}0]", "0,".repeat(900_000)).as_bytes()).status, 422);
     assert!(broker.memory_most() < 200 << 20, "{} bytes", broker.memory_most());
     assert_eq!(register(&http, "good", &fixed(1)).ok()["id"], 2);
+}
+
+#[test]
+fn silent_clients_take_bounded_memory_and_delay_no_small_request() {
+    let address = format!("127.0.0.1:{}", free_port());
+    let (_broker, http) =
+        (Broker::start_set("registry-silent", &format!("ottla.registry.listener={address}")), Http::at(&address));
+    for number in 0..12 {
+        let schema = format!(r#"{{"type":"fixed","name":"F","size":1,"doc":"{}"}}"#, "x".repeat(900_000));
+        register(&http, &format!("s{number}"), &json!({ "schema": schema })).ok();
+    }
+    let send = |request: &str| send_from([127, 0, 0, 1], &address, request);
+    let unread = || {
+        let (stream, mut line) = (send("GET /schemas HTTP/1.1\r\nHost: x\r\n\r\n"), [0; 12]);
+        stream.peek(&mut line).expect("an answer begins");
+        (line == *b"HTTP/1.1 200").then_some(stream)
+    };
+    let readers: Vec<TcpStream> = std::iter::from_fn(unread).take(20).collect();
+    assert!((9..20).contains(&readers.len()), "{} answers of 11 MB wait", readers.len());
+    let upload = "POST /subjects/a/versions HTTP/1.1\r\nHost: x\r\nContent-Length: 2097152\r\n\r\n";
+    let uploads: Vec<TcpStream> = (0..8).map(|_| send(upload)).collect();
+    assert_eq!(register(&http, "small", &fixed(2)).ok()["id"], 2);
+    uploads[0].set_nonblocking(true).expect("a socket");
+    assert!(uploads[0].peek(&mut [0]).is_err(), "the small request has waited for the timeout of an upload");
 }

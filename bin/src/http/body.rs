@@ -1,5 +1,6 @@
 //! [`Body`]: the body of a response, whole or as a stream of pieces.
 
+use super::limits::PIECE_BYTES_MAX;
 use hyper::body::{Bytes, Frame, SizeHint};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
@@ -48,7 +49,10 @@ impl hyper::body::Body for Body {
 
     fn poll_frame(self: Pin<&mut Body>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         let piece = match self.get_mut() {
-            Body::Whole(bytes) => Poll::Ready(Some(std::mem::take(bytes)).filter(|bytes| !bytes.is_empty())),
+            // The connection copies each piece into its buffer.
+            Body::Whole(bytes) => {
+                Poll::Ready(Some(bytes.split_to(bytes.len().min(PIECE_BYTES_MAX))).filter(|bytes| !bytes.is_empty()))
+            }
             Body::Pieces(pieces) => pieces.poll_recv(cx),
         };
         piece.map(|piece| piece.map(|bytes| Ok(Frame::data(bytes))))

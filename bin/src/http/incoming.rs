@@ -1,20 +1,23 @@
 //! Reads the body of a request, within bounds of bytes and time.
 
 use super::Refusal;
-use super::limits::BODY_MAX;
+use super::limits::{BODY_MAX, SMALL_BODY_BYTES_MAX};
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
-/// Reads a body as soon as `room` has its bytes. They stay taken until the caller drops the permit.
+/// Reads a small body at once, and a large one as soon as `room` has its bytes. They stay taken until the caller drops the permit.
 pub async fn read_body(
     body: Incoming,
     bytes_max: usize,
     room: &Semaphore,
 ) -> Result<(Bytes, Option<SemaphorePermit<'_>>), Refusal> {
     let (end, bytes) = (Instant::now() + BODY_MAX, announced_bytes(&body, bytes_max)?);
+    if bytes as usize <= SMALL_BODY_BYTES_MAX {
+        return Ok((read(body, bytes_max, end).await?, None));
+    }
     let permit = timeout_at(end, room.acquire_many(bytes)).await.map_err(|_| late_body())?;
     Ok((read(body, bytes_max, end).await?, permit.ok()))
 }

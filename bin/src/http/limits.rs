@@ -12,8 +12,10 @@ pub const HEAD_MAX: Duration = Duration::from_secs(5);
 pub const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Values in one JSON text of a body: 400.
 pub const JSON_VALUES_MAX: usize = 8192;
-/// Bytes of all bodies in memory. A further request waits up to [`BODY_MAX`]: 408.
+/// Bytes of all large bodies in memory. A further request waits up to [`BODY_MAX`]: 408.
 pub const BODIES_BYTES_MAX: usize = 16 * BODY_BYTES_MAX;
+/// Bytes of a body that takes no part of [`BODIES_BYTES_MAX`], so that slow uploads delay no small request.
+pub const SMALL_BODY_BYTES_MAX: usize = 64 * 1024;
 /// Time for the body of a request: 408.
 pub const BODY_MAX: Duration = Duration::from_secs(10);
 /// Time in which a client reads nothing of its answer. The server closes the connection.
@@ -48,7 +50,7 @@ pub const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub const IDLE_CALLERS_MAX: usize = 16;
 /// Time after which the gateway closes such a set.
 pub const IDLE_MAX: Duration = Duration::from_secs(15);
-/// Passwords that the console checks at the same time. A further login waits up to [`QUEUE_MAX`]: 503.
+/// Passwords that the console checks at the same time, and one for each address. A further login waits up to [`QUEUE_MAX`]: 503.
 pub const LOGINS_MAX: usize = 2;
 /// Bytes of a name or a password: 401.
 pub const CREDENTIAL_BYTES_MAX: usize = 1024;

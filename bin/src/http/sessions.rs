@@ -11,7 +11,7 @@
 //! The web console's login is no weaker than that of the broker's Kafka listeners. The console accepts a password without a
 //! client certificate only if some Kafka listener does. The same holds for a client certificate without a password.
 
-use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, SESSION_MAX};
+use super::limits::{CREDENTIAL_BYTES_MAX, LOGINS_MAX, QUEUE_MAX, SESSION_MAX};
 use super::pool::Pool;
 use super::{Caller, Refusal};
 use crate::configuration::{Anonymous, HTTP_TLS, NodeConfiguration, plain_passwords};
@@ -23,12 +23,17 @@ use hyper::http::request::Parts;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::security::{Identity, Proof};
 use ottla_net::{Host, Passwords};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use subtle::ConstantTimeEq;
+use tokio::time::{sleep, timeout};
 
 const COOKIE_NAME: &str = "ottla_session";
+
+/// The logins of one address wait here for each other.
+type Turn = tokio::sync::Mutex<()>;
 
 /// The logins of the console.
 pub struct Sessions {
@@ -42,6 +47,8 @@ pub struct Sessions {
     admits_certificate_alone: bool,
     has_tls: bool,
     checks: Pool,
+    /// The addresses that have a check or its pause under way.
+    turns: Mutex<BTreeMap<IpAddr, Weak<Turn>>>,
 }
 
 impl Sessions {
@@ -56,6 +63,7 @@ impl Sessions {
             admits_certificate_alone: node.admits_certificate_alone(),
             has_tls: node.http.tls.is_some(),
             checks: Pool::new(LOGINS_MAX),
+            turns: Mutex::default(),
         }
     }
 
@@ -115,21 +123,39 @@ impl Sessions {
         self.admits_password_alone || certified(head).is_some()
     }
 
-    /// A wrong password keeps its thread during the pause, which bounds the guesses per second.
+    /// A wrong password keeps the turn of its address during the pause, even if the client disconnects. That bounds the guesses per
+    /// second, and other addresses need not wait.
     async fn check(&self, user: String, password: String, address: IpAddr) -> Result<Identity, Refusal> {
         self.check_ready()?;
         if user.len().max(password.len()) > CREDENTIAL_BYTES_MAX {
             return Err(wrong_login());
         }
+        let busy = |_| Refusal::busy("This address has too many logins at once. Try again.");
+        let turn = timeout(QUEUE_MAX, self.turn(address).lock_owned()).await.map_err(busy)?;
         let (passwords, now) = (self.passwords.clone(), self.host.now());
         let checking = self.checks.run(move || {
-            let identity = passwords.check(&user, &password, &address.to_string(), now);
-            if identity.is_none() {
-                std::thread::sleep(Duration::from_millis(passwords.failure_delay_ms()));
-            }
-            identity
+            passwords.check(&user, &password, &address.to_string(), now).ok_or_else(|| {
+                tokio::spawn(async move {
+                    sleep(Duration::from_millis(passwords.failure_delay_ms())).await;
+                    drop(turn);
+                })
+            })
         });
-        checking.await?.map(Arc::unwrap_or_clone).ok_or_else(wrong_login)
+        match checking.await? {
+            Ok(identity) => Ok(Arc::unwrap_or_clone(identity)),
+            Err(pause) => {
+                drop(pause.await);
+                Err(wrong_login())
+            }
+        }
+    }
+
+    fn turn(&self, address: IpAddr) -> Arc<Turn> {
+        let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
+        turns.retain(|_, turn| turn.strong_count() > 0);
+        let turn = turns.get(&address).and_then(Weak::upgrade).unwrap_or_default();
+        turns.insert(address, Arc::downgrade(&turn));
+        turn
     }
 
     fn check_ready(&self) -> Result<(), Refusal> {

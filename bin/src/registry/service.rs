@@ -130,12 +130,17 @@ impl Service {
         }
     }
 
+    /// The answer that names the cluster.
+    pub(super) fn cluster(&self) -> serde_json::Value {
+        let clusters = json!({ "kafka-cluster": self.cluster_id, "schema-registry-cluster": "schema-registry" });
+        json!({ "scope": { "path": [], "clusters": clusters }, "id": "" })
+    }
+
     /// The paths under `/v1/metadata`, which need no state.
     fn about_cluster(&self, request: &Request) -> Option<Answer> {
         let path: Vec<&str> = request.split_path().1.iter().map(String::as_str).collect();
-        let clusters = json!({ "kafka-cluster": self.cluster_id, "schema-registry-cluster": "schema-registry" });
         match (request.method.as_str(), &path[..]) {
-            ("GET", ["v1", "metadata", "id"]) => Some(json!({ "scope": { "path": [], "clusters": clusters }, "id": "" }).into()),
+            ("GET", ["v1", "metadata", "id"]) => Some(self.cluster().into()),
             ("GET", ["v1", "metadata", "version"]) => {
                 Some(json!({ "version": env!("CARGO_PKG_VERSION"), "commitId": "ottla" }).into())
             }

@@ -4,17 +4,17 @@
 //! requests of web pages. Otherwise any site could register schemas through the browser of a developer.
 
 use super::Service;
-use super::limits::{BODY_BYTES_MAX, CONNECTIONS_MAX, READERS_MAX, WRITERS_MAX};
+use super::limits::{ANSWERS_BYTES_MAX, BODY_BYTES_MAX, CONNECTIONS_MAX, READERS_MAX, SMALL_ANSWER_BYTES_MAX, WRITERS_MAX};
 use crate::configuration::NodeConfiguration;
 use crate::http::limits::{BODIES_BYTES_MAX, REUSE_MAX};
 use crate::http::{Body, Bounds, Hosts, Pool, Refusal, Sessions, Site, check_json_size, check_site, protect, read_body, url};
-use hyper::body::Incoming;
+use hyper::body::{Bytes, Incoming};
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue, ORIGIN, USER_AGENT, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, Method, Response, StatusCode};
 use ottla_registry::{Answer, Code, Error, Request};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The media types of requests and answers. The first one is the default.
 const MEDIA_TYPES: [&str; 4] = [
@@ -35,18 +35,36 @@ struct Shared {
     readers: Pool,
     writers: Pool,
     body_bytes: Semaphore,
+    answer_bytes: Arc<Semaphore>,
+}
+
+/// A large answer, which keeps its room until the connection has sent it.
+struct Large {
+    text: String,
+    _room: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Large {
+    fn as_ref(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
 }
 
 impl RegistrySite {
     /// The site of this service.
     pub fn new(node: &NodeConfiguration, service: Arc<Service>, sessions: Arc<Sessions>) -> RegistrySite {
         let (readers, writers, body_bytes) = (Pool::new(READERS_MAX), Pool::new(WRITERS_MAX), Semaphore::new(BODIES_BYTES_MAX));
-        RegistrySite(Arc::new(Shared { service, sessions, hosts: Hosts::of(node), readers, writers, body_bytes }))
+        let answer_bytes = Arc::new(Semaphore::new(ANSWERS_BYTES_MAX));
+        RegistrySite(Arc::new(Shared { service, sessions, hosts: Hosts::of(node), readers, writers, body_bytes, answer_bytes }))
     }
 
     async fn respond(&self, request: hyper::Request<Incoming>, from: SocketAddr) -> Result<String, Error> {
         let (head, body) = request.into_parts();
         self.check_browser(&head.headers).map_err(refused)?;
+        // A tool checks that it has reached the right cluster before it sends a password.
+        if head.method == Method::GET && head.uri.path() == "/v1/metadata/id" {
+            return Ok(self.0.service.cluster().to_string());
+        }
         let caller = self.0.sessions.caller(&head, from.ip().to_canonical()).await.map_err(refused)?;
         let login = || plain(401, "Log in with a user of this cluster. Clients take it in basic.auth.user.info=NAME:PASSWORD.");
         let caller = caller.ok_or_else(login)?;
@@ -78,6 +96,16 @@ impl RegistrySite {
         pool.run(work).await.map_err(|_| plain(503, "The schema registry has too many requests. Try again."))?
     }
 
+    fn with_room(&self, text: String) -> Result<Bytes, Error> {
+        if text.len() <= SMALL_ANSWER_BYTES_MAX {
+            return Ok(text.into());
+        }
+        let bytes = u32::try_from(text.len().min(ANSWERS_BYTES_MAX)).expect("the limit is small");
+        let room = self.0.answer_bytes.clone().try_acquire_many_owned(bytes);
+        let room = room.map_err(|_| plain(503, "Other clients have not read their large answers yet. Try again."))?;
+        Ok(Bytes::from_owner(Large { text, _room: room }))
+    }
+
     /// Other programs reach the registry under any name, such as that of a load balancer.
     fn check_browser(&self, headers: &HeaderMap) -> Result<(), Refusal> {
         if headers.contains_key(ORIGIN) || check_site(headers).is_err() {
@@ -95,10 +123,10 @@ impl Site for RegistrySite {
     async fn answer(&self, request: hyper::Request<Incoming>, from: SocketAddr) -> Response<Body> {
         let accepted = request.headers().get(ACCEPT).map_or(Some(MEDIA_TYPES[0]), media_type);
         let outcome = match accepted {
-            Some(_) => self.respond(request, from).await,
+            Some(_) => self.respond(request, from).await.and_then(|text| self.with_room(text)),
             None => Err(plain(406, &format!("The registry answers with {}.", MEDIA_TYPES[0]))),
         };
-        let (status, text) = outcome.map_or_else(|error| (error.status(), error.json().to_string()), |text| (200, text));
+        let (status, text) = outcome.map_or_else(|error| (error.status(), error.json().to_string().into()), |text| (200, text));
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let mut response = protect(Body::whole(status, accepted.unwrap_or(MEDIA_TYPES[0]), text));
         if status == StatusCode::UNAUTHORIZED {
