@@ -89,6 +89,8 @@ fn a_topic_with_validation_takes_only_the_ids_of_its_subject() {
     assert_eq!(produce(&broker, "orders", b"\0\0\0\0\x01a"), None);
     refuses(&broker, b"\0\0\0\0\x02a", "schema id 2");
     refuses(&broker, b"text", "does not begin with a schema id");
+    let line = "the broker refuses a batch without a registered schema";
+    assert!(broker.log().lines().any(|it| it.contains(line) && it.contains("orders")), "{}", broker.log());
     let any_subject = "confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject.RecordNameStrategy";
     broker.print(&["config", "set", "--topic", "orders", any_subject]);
     assert_eq!(produce(&broker, "orders", b"\0\0\0\0\x02a"), None);
@@ -199,7 +201,10 @@ fn a_broker_that_no_client_asks_misses_no_deletion() {
         |line: &str| produce_with(&broker, &["_schemas", "--key-separator", "|", "--null-marker", "NULL"], line.as_bytes());
     assert_eq!(write(r#"{"keytype":"SCHEMA","subject":"gone","version":1,"magic":1}|NULL"#), None);
     let began = Instant::now();
-    while broker.print(&["consume", "_schemas", "--from-beginning", "--until-end", "--output", "json"]).contains("gone") {
+    while broker
+        .print(&["consume", "_schemas", "--from-beginning", "--timeout-ms", "300", "--key-separator", "|"])
+        .contains("gone")
+    {
         assert!(began.elapsed() < Duration::from_secs(60), "compaction leaves the tombstone");
         assert_eq!(write(r#"{"keytype":"NOOP","magic":0}|NULL"#), None);
     }

@@ -26,7 +26,7 @@ pub use shards::{Shard, ShardStarter};
 use crate::bell::Bell;
 use crate::client_counters::{Asked, ClientCounters};
 use crate::client_limits::ClientLimits;
-use crate::complaints::COMPLAINTS_MAX;
+use crate::complaints::{COMPLAINTS_MAX, Complaints};
 use crate::connection::Connection;
 use crate::host::{Host, Writer};
 use crate::inbox::Inbox;
@@ -79,6 +79,8 @@ struct Registry {
     queued_bytes: Cell<usize>,
     /// Log lines about disconnected clients since the last sweep. A flood of connections must not flood the log.
     complaints: Cell<u64>,
+    /// Limits the log lines about batches that fail the check of schema ids.
+    schema_complaints: Complaints,
     counters: ClientCounters,
     /// The topics with `compression.type`.
     intakes: RefCell<Intakes>,
@@ -122,6 +124,7 @@ impl Clients {
             handshakes: Strangers::new(TLS_HANDSHAKES_MAX),
             queued_bytes: Cell::new(0),
             complaints: Cell::new(0),
+            schema_complaints: Complaints::default(),
             counters: ClientCounters::default(),
             intakes: RefCell::default(),
             open: RefCell::default(),

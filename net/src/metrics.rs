@@ -73,6 +73,8 @@ pub struct ClientMetrics {
     pub sent_away: u64,
     /// TLS handshakes that failed.
     pub handshakes_failed: u64,
+    /// Batches that failed the check of schema ids.
+    pub schemas_refused: u64,
     /// Bytes received from clients.
     pub bytes_in: u64,
     /// Bytes sent to clients.
@@ -98,6 +100,7 @@ impl ClientMetrics {
             refused_for_rate,
             sent_away,
             handshakes_failed,
+            schemas_refused,
             bytes_in,
             bytes_out,
             queued_bytes,
@@ -112,6 +115,7 @@ impl ClientMetrics {
         self.refused_for_rate += refused_for_rate;
         self.sent_away += sent_away;
         self.handshakes_failed += handshakes_failed;
+        self.schemas_refused += schemas_refused;
         self.bytes_in += bytes_in;
         self.bytes_out += bytes_out;
         self.queued_bytes += queued_bytes;

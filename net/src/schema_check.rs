@@ -1,4 +1,5 @@
-//! Checks the schema ids of produced records, for topics with `confluent.value.schema.validation` or `confluent.key.schema.validation`.
+//! Checks the schema ids of produced records, for topics with `confluent.value.schema.validation` or
+//! `confluent.key.schema.validation`.
 //!
 //! A connection collects the different ids of a request, and asks the [`SchemaDirectory`] about them. Then it attaches a verdict to
 //! each batch, and the leader refuses batches with a bad one. Only this connection waits meanwhile. The check reads the first five
@@ -95,9 +96,10 @@ impl SchemaCheck {
         self.0.iter().flat_map(of_batch).collect()
     }
 
-    /// Attaches the verdicts. `known` has the directory's answers to [`SchemaCheck::uses`].
-    pub(crate) fn conclude(self, request: &mut ClientRequest, known: &[bool]) {
-        let mut known = known.iter();
+    /// Attaches the verdicts. `known` has the directory's answers to [`SchemaCheck::uses`]. Returns the topic and the first
+    /// reason for each batch that the leader will refuse.
+    pub(crate) fn conclude(self, request: &mut ClientRequest, known: &[bool]) -> Vec<(String, String)> {
+        let (mut known, mut refused) = (known.iter(), Vec::new());
         for found in self.0 {
             let mut errors = Vec::from_iter(found.fault.clone());
             for ((part, naming, id), record) in &found.ids {
@@ -113,10 +115,12 @@ impl SchemaCheck {
             }
             errors.sort_by_key(|error| error.batch_index);
             errors.dedup_by_key(|error| error.batch_index);
+            refused.extend(errors.first().map(|error| (found.of.topic, error.message.clone())));
             if let Some(batch) = request.batch_mut(found.of.batch) {
                 batch.schema_verdict = Some(Box::new(SchemaVerdict { rule: found.of.rule, errors }));
             }
         }
+        refused
     }
 }
 

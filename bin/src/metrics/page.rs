@@ -173,6 +173,8 @@ fn connections(clients: &ClientMetrics, page: &mut Exposition) {
     page.sample(REFUSED, &[("limit", "connection_creation_rate")], clients.refused_for_rate);
     let help = "Connections that the broker closed because the client was idle, too slow or sent invalid requests.";
     page.single("ottla_connections_sent_away_total", Kind::Counter, help, clients.sent_away);
+    let help = "Produced batches that the broker refused because a record named no registered schema.";
+    page.single("ottla_schema_validation_refused_batches_total", Kind::Counter, help, clients.schemas_refused);
     page.single("ottla_received_bytes_total", Kind::Counter, "Bytes received from clients.", clients.bytes_in);
     page.single("ottla_sent_bytes_total", Kind::Counter, "Bytes sent to clients.", clients.bytes_out);
     page.single("ottla_requests_open", Kind::Gauge, "Requests without a response.", clients.requests_open);

@@ -138,15 +138,16 @@ impl Topic {
     fn confirm_absence(&mut self) -> Result<(), Failure> {
         let topic = create::Topics { name: SCHEMAS_TOPIC.into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: self.0.timeout_ms(), validate_only: true };
-        let codes: Vec<i16> = self.0.ask(Target::Any, &request)?.topics.iter().map(|topic| topic.error_code).collect();
-        let is = |error: ErrorCode| codes == [error.code()];
-        if is(ErrorCode::TopicAlreadyExists) {
-            Err(Failure::Nonsense(format!("this broker has not heard of {} yet", about())))
-        } else if is(ErrorCode::RequestTimedOut) || is(ErrorCode::NotController) {
-            Err(Failure::Nonsense("this broker reaches no controller".to_owned()))
-        } else {
-            // With any other refusal, the controller has looked for the name first.
-            Ok(())
+        let answers = self.0.ask(Target::Any, &request)?.topics;
+        // The controller gives these refusals only for a name that is free.
+        let is_free =
+            |code| [ErrorCode::InvalidReplicationFactor, ErrorCode::PolicyViolation].map(ErrorCode::code).contains(&code);
+        match answers.first() {
+            Some(answer) if is_free(answer.error_code) => Ok(()),
+            Some(answer) if answer.error_code != ErrorCode::TopicAlreadyExists.code() => {
+                Failure::check(answer.error_code, answer.error_message.as_ref(), about)
+            }
+            Some(_) | None => Err(Failure::Nonsense(format!("this broker has not heard of {} yet", about()))),
         }
     }
 

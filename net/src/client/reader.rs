@@ -140,7 +140,13 @@ async fn lighten<H: Host>(clients: &Clients, host: &H, client: &Client, heavy: H
         .await;
     // Without an answer the batches get no verdict, and the leader tells the producer to retry.
     if let Some(known) = clients.0.reception.look_up_schemas(check.uses()).await {
-        check.conclude(&mut request, &known);
+        for (topic, reason) in check.conclude(&mut request, &known) {
+            clients.0.counters.note(|counters| counters.schemas_refused += 1);
+            if let Some(left_out) = clients.0.schema_complaints.next(host.now().monotonic, &topic) {
+                slog::info!(clients.0.log, "the broker refuses a batch without a registered schema";
+                    "topic" => topic, "from" => &client.from, "reason" => reason, "left_out" => left_out);
+            }
+        }
     }
     client.is_busy.set(false);
     if !client.gone.get() {
