@@ -52,6 +52,7 @@ mod systemd;
 mod threads;
 mod tls;
 mod trouble;
+mod url;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;

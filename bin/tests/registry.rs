@@ -128,13 +128,6 @@ fn users_log_in_and_need_no_right_on_the_topic_of_the_registry() {
     };
     assert_eq!([Http::at(&address).get("/subjects").status, as_user("admin", "wrong").get("/subjects").status], [401, 401]);
     assert!(Http::at(&address).get("/v1/metadata/id").ok()["scope"]["clusters"]["kafka-cluster"].is_string());
-    // A stranger at another address tries passwords for half a minute.
-    let guess = "GET /subjects HTTP/1.1\r\nHost: x\r\nAuthorization: Basic YWRtaW46eA==\r\n\r\n";
-    let guesses: Vec<TcpStream> = (0..300).map(|_| send_from([127, 0, 0, 2], &address, guess)).collect();
-    assert_eq!(as_user("admin", &secured.password()).get("/subjects").status, 200);
-    guesses[299].set_nonblocking(true).expect("a socket");
-    assert!(guesses[299].peek(&mut [0]).is_err(), "the user has waited behind the stranger");
-    drop(guesses);
     Http::at(&console)
         .login("admin", &secured.password())
         .post("/api/users", &json!({ "name": "ann", "password": "a long password" }))
@@ -158,6 +151,19 @@ fn users_log_in_and_need_no_right_on_the_topic_of_the_registry() {
     };
     assert!(std::iter::repeat_with(is_written).take(200).any(|is_written| is_written));
     let _ = std::fs::remove_dir_all(audit.parent().expect("it has a folder"));
+}
+
+#[test]
+fn wrong_passwords_delay_only_their_own_address() {
+    let address = format!("127.0.0.1:{}", free_port());
+    let settings = format!("ottla.registry.listener={address}\nconnection.failed.authentication.delay.ms=100000");
+    let secured = Secured::with_user("registry-guesses", &settings);
+    let login =
+        |password: &str| format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("admin:{password}")));
+    let guess = format!("GET /subjects HTTP/1.1\r\nHost: x\r\nAuthorization: {}\r\n\r\n", login("a guess"));
+    let _guesses: Vec<TcpStream> = (0..4).map(|_| send_from([127, 0, 0, 2], &address, &guess)).collect();
+    let user = Http::at(&address).with("Authorization", &login(&secured.password()));
+    assert_eq!([(); 2].map(|()| user.get("/subjects").status), [200; 2]);
 }
 
 #[test]

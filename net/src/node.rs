@@ -103,12 +103,7 @@ impl<H: Host> Node<H> {
                 }
                 Fact::Look(sender) => self.watch.looks.push(sender),
                 Fact::Scrape(look) => self.scrape(now, look),
-                Fact::Acls(known, sender) => {
-                    if let Some(revision) = self.broker.acl_revision() {
-                        let known = known.filter(|known| known.revision == revision);
-                        let _ = sender.send(known.unwrap_or_else(|| Arc::new(self.broker.authorizer())));
-                    }
-                }
+                Fact::Acls(known, reader) => self.show_acls(known, reader),
             }
             taken += 1;
             next = if taken < ROUND_INPUTS_MAX { self.inbox.0.try_recv().ok() } else { None };

@@ -27,6 +27,7 @@ fn each_request_needs_its_right_on_the_topic_of_the_subject() {
     let mut rig = Rig::default();
     rig.register("orders-value", record("A", &["a"]));
     rig.register("shared", record("S", &[]));
+    rig.ok("PUT config/:.test:", json!({ "compatibility": "FULL" }));
     let users = [
         ("reader", User(&[(Read, "orders")])),
         ("writer", User(&[(Write, "orders")])),
@@ -204,12 +205,12 @@ fn a_version_stays_while_another_one_refers_to_it() {
 fn a_path_needs_the_same_state_in_every_context_and_for_every_subject() {
     use crate::Freshness::{ById, Known, Latest};
     for (line, freshness) in [
-        ("GET /schemas/ids/1", ById),
-        ("GET /contexts/.test/schemas/ids/1/schema", ById),
-        ("GET /schemas/ids/1/versions", Known),
-        ("GET /subjects/compatibility/versions/1", Known),
-        ("POST /compatibility/subjects/a/versions", Latest),
-        ("DELETE /subjects/a", Latest),
+        ("GET schemas/ids/1", ById),
+        ("GET contexts/.test/schemas/ids/1/schema", ById),
+        ("GET schemas/ids/1/versions", Known),
+        ("GET subjects/compatibility/versions/1", Known),
+        ("POST compatibility/subjects/a/versions", Latest),
+        ("DELETE subjects/a", Latest),
     ] {
         assert_eq!(crate::rig::request(line, Value::Null).freshness(), freshness, "{line}");
     }

@@ -9,8 +9,8 @@
 use super::ClientFile;
 use super::encryption::Encryption;
 use super::login::Login;
-use crate::http::url::{decode, encode};
 use crate::http_client::{Exchange, Url};
+use crate::url::{decode, encode};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_registry::Request;

@@ -4,7 +4,8 @@
 //! The server compresses an embedded file at the first request for it, so that the broker's start takes no longer. A browser
 //! revalidates each file but the icon every time, and gets the status 304 while its ETag matches.
 
-use super::{Body, url};
+use super::Body;
+use crate::url;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;

@@ -1,8 +1,9 @@
 //! [`Call`]: one HTTP request as its handler sees it. The handler reaches the cluster only through this value.
 
 use super::route::Parts;
-use super::{Caller, Gateway, Here, Refusal, Sink, url};
+use super::{Caller, Gateway, Here, Refusal, Sink};
 use crate::client::{Client, Target};
+use crate::url;
 use bytes::Bytes;
 use hyper::HeaderMap;
 use ottla_core::protocol::ErrorCode;

@@ -27,7 +27,6 @@ mod sessions;
 mod sink;
 mod stall;
 mod tls;
-pub mod url;
 
 /// The folders that `build.rs` embeds.
 pub mod embedded {

@@ -3,7 +3,8 @@
 //! In a route's path, a placeholder such as `{name}` matches any non-empty segment of the request's path. If several routes
 //! match a request, the server uses the first one in the list.
 
-use super::{Call, Refusal, Reply, url};
+use super::{Call, Refusal, Reply};
+use crate::url;
 use hyper::Method;
 
 /// A handler. It may block.

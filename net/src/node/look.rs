@@ -4,7 +4,10 @@
 use super::Node;
 use crate::host::{Disk, Host};
 use crate::metrics::{ClientMetrics, DiskMetrics, Glance, Look, NodeMetrics};
+use futures_channel::oneshot;
+use ottla_core::security::Authorizer;
 use ottla_core::time::Now;
+use std::sync::Arc;
 
 /// The sums over all replicas stay for one millisecond per so many replicas: five seconds for 10,000.
 const REPLICAS_PER_MS: u64 = 2;
@@ -14,6 +17,14 @@ impl<H: Host> Node<H> {
     pub(super) fn scrape(&mut self, now: Now, look: Look) {
         self.broker.measure_group_lag(now);
         self.watch.scrapes.push(look);
+    }
+
+    /// Copies the ACLs only if they differ from those that the reader knows. A broker without the cluster's state does not answer.
+    pub(super) fn show_acls(&self, known: Option<Arc<Authorizer>>, reader: oneshot::Sender<Arc<Authorizer>>) {
+        if let Some(revision) = self.broker.acl_revision() {
+            let known = known.filter(|known| known.revision == revision);
+            let _ = reader.send(known.unwrap_or_else(|| Arc::new(self.broker.authorizer())));
+        }
     }
 
     /// Answers the readers at the end of a round.
