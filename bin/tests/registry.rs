@@ -184,7 +184,8 @@ fn the_registry_writes_only_to_a_topic_that_keeps_its_records() {
     assert!(code(&refused) == (500, json!(50001)) && refused.text().contains("set cleanup.policy=compact"), "{}", refused.text());
     broker.print(&["config", "set", "--topic", "_schemas", "cleanup.policy=compact"]);
     assert_eq!(register(&http, "a", &fixed(1)).ok()["id"], 1);
-    broker.print(&["topic", "delete", "_schemas"]);
+    assert!(broker.sentence(&["topic", "delete", "_schemas"], 1).contains("add --force"));
+    broker.print(&["topic", "delete", "_schemas", "--force"]);
     assert_eq!(register(&http, "b", &fixed(2)).ok()["version"], 1);
     assert_eq!(http.get("/subjects").ok(), json!(["b"]));
 }

@@ -11,6 +11,7 @@ use ottla_core::protocol::messages::create_topics;
 use ottla_core::protocol::messages::describe_configs::DescribeConfigsRequest;
 use ottla_core::protocol::messages::metadata::response;
 use ottla_core::protocol::{ErrorCode, Text};
+use ottla_core::security::SCHEMAS_TOPIC;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -130,6 +131,9 @@ pub enum TopicCommand {
         /// Do nothing and report no error if the topic does not exist.
         #[arg(long)]
         if_exists: bool,
+        /// Delete the topic even if it is _schemas, in which the schema registry keeps all schemas.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
@@ -184,8 +188,14 @@ impl TopicCommand {
                 // -1 means the high watermark.
                 print.report(&delete_records(&mut reach.client(), topic.as_str(), partition, before.unwrap_or(-1))?)?;
             }
-            TopicCommand::Delete { topic, if_exists, reach, print } => {
+            TopicCommand::Delete { topic, if_exists, force, reach, print } => {
                 let name = topic.as_str();
+                if name == SCHEMAS_TOPIC && !force {
+                    return Err(Failed(format!(
+                        "topic {name} has all schemas of the registry. Without it, the registry gives out the same ids again, \
+                         and consumers decode old records with wrong schemas. To delete it anyway, add --force"
+                    )));
+                }
                 let mut deleted = Section::new("deleted", &["topic"]);
                 match reach.client().delete_topic(name) {
                     Err(failure) if if_exists && failure.is_unknown_topic() => {
