@@ -4,15 +4,18 @@
 //! may choose a format instead. The decoder returns JSON exactly as the producer wrote it, so large numbers are not rounded.
 //!
 //! If a key or value begins with Confluent's prefix (the byte 0 and a big-endian schema id), [`Decoder::decode_with`] first tries
-//! the schema with that id. The caller sends the requests to the schema registry.
+//! the schema with that id. A [`SchemaHeader`] can name the schema instead. The caller sends the requests to the schema registry.
 
+mod header;
 pub mod json;
 mod layout;
 mod schemas;
 
+pub use header::SchemaHeader;
 pub use layout::Layout;
 use ottla_formats::SchemaType;
 use ottla_net::{SCHEMA_PREFIX_BYTES, schema_id};
+use schemas::SchemaId;
 pub use schemas::{Ask, Schemas};
 use std::borrow::Cow;
 
@@ -85,7 +88,7 @@ impl Decoded<'_> {
     }
 
     /// Decodes the bytes after Confluent's prefix to one line of JSON, with the schema of this id.
-    fn with_schema(payload: &[u8], id: i32, schema: &ottla_formats::Parsed) -> Result<Decoded<'static>, String> {
+    fn with_schema(payload: &[u8], id: SchemaId, schema: &ottla_formats::Parsed) -> Result<Decoded<'static>, String> {
         let name = match schema.schema_type() {
             SchemaType::Avro => "Avro",
             SchemaType::Json => "JSON Schema",
@@ -94,10 +97,8 @@ impl Decoded<'_> {
         let misfit = |reason: &str| schemas::shortened(&format!("the bytes do not fit the schema ({name}): {reason}"));
         let mut content = schema.decode(payload).map_err(|invalid| misfit(&invalid.0))?.into_bytes();
         let (format, note) = match json::check(&content) {
-            Ok(()) => (Format::Json, format!("{name}, schema id {id}")),
-            Err(json::Fault::TooDeep) => {
-                (Format::Text, format!("{name}, schema id {id}: JSON with more than {} levels", json::DEPTH_MAX))
-            }
+            Ok(()) => (Format::Json, format!("{name}, {id}")),
+            Err(json::Fault::TooDeep) => (Format::Text, format!("{name}, {id}: JSON with more than {} levels", json::DEPTH_MAX)),
             Err(json::Fault::Malformed) => return Err(misfit("they are not JSON")),
         };
         // Valid JSON has these bytes only as white space.
@@ -159,17 +160,34 @@ impl Decoder {
         key: Option<&'a [u8]>,
         value: Option<&'a [u8]>,
     ) -> [Option<Decoded<'a>>; 2] {
+        self.decode_with_headers(schemas, topic, ask, [key, value], [None, None])
+    }
+
+    /// The same for a record whose headers may name the schemas. A header counts before a prefix.
+    pub fn decode_with_headers<'a>(
+        &self,
+        schemas: &mut Schemas,
+        topic: &str,
+        ask: Ask<'_>,
+        [key, value]: [Option<&'a [u8]>; 2],
+        headers: [Option<SchemaHeader<'_>>; 2],
+    ) -> [Option<Decoded<'a>>; 2] {
         if self.layout.is_some() {
             return self.by_layout(key, value);
         }
-        [("key", key, self.key), ("value", value, self.value)].map(|(part, bytes, insisted)| {
+        [("key", key, headers[0], self.key), ("value", value, headers[1], self.value)].map(|(part, bytes, header, insisted)| {
             let bytes = bytes?;
-            let Some(id) = schema_id(bytes).filter(|_| matches!(insisted, None | Some(Format::Json))) else {
+            let id = header.map(|header| SchemaId::Guid(header.guid)).or_else(|| schema_id(bytes).map(SchemaId::Number));
+            let Some(id) = id.filter(|_| matches!(insisted, None | Some(Format::Json))) else {
                 return Some(Decoded::of(bytes, insisted));
             };
-            let schema = schemas.get(format!("{topic}-{part}"), id, ask);
-            Some(schema.and_then(|schema| Decoded::with_schema(without_prefix(bytes), id, schema)).unwrap_or_else(|reason| {
-                let note = Some(format!("not decoded with schema id {id}: {reason}"));
+            let decoded = schemas.get(format!("{topic}-{part}"), id, ask).and_then(|schema| match header {
+                None => Decoded::with_schema(without_prefix(bytes), id, schema),
+                Some(_) if schema.schema_type() != SchemaType::Protobuf => Decoded::with_schema(bytes, id, schema),
+                Some(header) => Decoded::with_schema(&[header.indexes, bytes].concat(), id, schema),
+            });
+            Some(decoded.unwrap_or_else(|reason| {
+                let note = Some(format!("not decoded with {id}: {reason}"));
                 Decoded { note, fault: Some(reason), ..Decoded::of(bytes, insisted) }
             }))
         })

@@ -11,6 +11,7 @@ use ottla_registry::{Code, Error, Request, Schema, Subject, parse_with_reference
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
 
 /// Schemas in the cache.
 const SCHEMAS_MAX: usize = 256;
@@ -24,13 +25,41 @@ const REASON_CHARS_MAX: usize = 300;
 /// Sends a request to the registry. It returns the body of the answer, or the reason why there is none.
 pub type Ask<'a> = &'a mut dyn FnMut(&Request) -> Result<Value, String>;
 
+/// The way in which a record names its schema.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SchemaId {
+    /// The id in Confluent's prefix.
+    Number(i32),
+    /// The GUID in a header.
+    Guid(u128),
+}
+
+impl SchemaId {
+    /// The two segments of its path after `/schemas`.
+    fn path(self) -> (&'static str, String) {
+        match self {
+            SchemaId::Number(id) => ("ids", id.to_string()),
+            SchemaId::Guid(guid) => {
+                let hex = format!("{guid:032x}");
+                ("guids", [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"))
+            }
+        }
+    }
+}
+
+impl fmt::Display for SchemaId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "schema {} {}", if matches!(self, SchemaId::Guid(_)) { "GUID" } else { "id" }, self.path().1)
+    }
+}
+
 /// The schemas that the records of a search or a consumer have needed so far.
 #[derive(Default)]
 pub struct Schemas {
     /// By subject and id. The subject chooses the context, and each context has its own ids.
-    known: BTreeMap<(String, i32), Known>,
+    known: BTreeMap<(String, SchemaId), Known>,
     /// The reasons, by subject and id.
-    failures: BTreeMap<String, BTreeMap<i32, String>>,
+    failures: BTreeMap<String, BTreeMap<SchemaId, String>>,
     /// Counts the uses, to find the schema that was not used for longest.
     uses: u64,
 }
@@ -53,7 +82,7 @@ impl Schemas {
     }
 
     /// The schema with this id, or the reason why it is not available.
-    pub(super) fn get(&mut self, subject: String, id: i32, ask: Ask<'_>) -> Result<&Parsed, String> {
+    pub(super) fn get(&mut self, subject: String, id: SchemaId, ask: Ask<'_>) -> Result<&Parsed, String> {
         let key = (subject, id);
         let mut known = match self.known.remove(&key) {
             Some(known) => known,
@@ -65,7 +94,7 @@ impl Schemas {
     }
 
     /// Fetches a schema that has not failed before, and makes room for it.
-    fn load(&mut self, subject: &str, id: i32, ask: Ask<'_>) -> Result<Known, String> {
+    fn load(&mut self, subject: &str, id: SchemaId, ask: Ask<'_>) -> Result<Known, String> {
         let failures = self.failures.entry(subject.to_owned()).or_default();
         if let Some(reason) = failures.get(&id) {
             return Err(reason.clone());
@@ -82,17 +111,21 @@ impl Schemas {
     }
 }
 
-fn fetch(subject: &str, id: i32, ask: Ask<'_>) -> Result<Known, String> {
+fn fetch(subject: &str, id: SchemaId, ask: Ask<'_>) -> Result<Known, String> {
     let mut get = |path: &[&str], (name, value): (&str, &str)| {
         ask(&Request { query: vec![(name.to_owned(), value.to_owned())], ..Request::new("GET", path) })
     };
-    let answer = get(&["schemas", "ids", &id.to_string()], ("subject", subject))?;
+    let (kind, name) = id.path();
+    let answer = get(&["schemas", kind, &name], ("subject", subject))?;
     let schema = Schema::from_json(&answer).map_err(|error| error.message)?;
     let mut context = Subject::parse(answer["subject"].as_str().unwrap_or_default()).context;
     if !schema.references.is_empty() && answer["subject"].is_null() {
-        // References are in the context of their schema. A registry without this path has no contexts.
-        let subjects = get(&["schemas", "ids", &id.to_string(), "subjects"], ("subject", subject)).unwrap_or_default();
-        context = Subject::parse(subjects[0].as_str().unwrap_or_default()).context;
+        // References are in the context of their schema. A registry without these paths has no contexts.
+        let mut first = |list: &str| get(&["schemas", kind, &name, list], ("subject", subject)).unwrap_or_default()[0].clone();
+        context = match id {
+            SchemaId::Number(_) => Subject::parse(first("subjects").as_str().unwrap_or_default()).context,
+            SchemaId::Guid(_) => first("ids")["context"].as_str().map_or(context, str::to_owned),
+        };
     }
     let mut bytes = schema.text.len();
     let mut lookup = |subject: &Subject, version: i32| {
@@ -125,7 +158,7 @@ mod tests {
                 count += 1;
                 answer.clone()
             };
-            assert_eq!(schemas.get("orders-value".to_owned(), id, &mut ask).is_ok(), answer.is_ok());
+            assert_eq!(schemas.get("orders-value".to_owned(), SchemaId::Number(id), &mut ask).is_ok(), answer.is_ok());
         }
         count
     }

@@ -211,6 +211,9 @@ impl ConsoleConsumer {
             "OffsetsMessageFormatter" => Ok(Formatter::OffsetsTopic(OffsetsTopic::Offsets)),
             "GroupMetadataMessageFormatter" => Ok(Formatter::OffsetsTopic(OffsetsTopic::Groups)),
             "NoOpMessageFormatter" => Ok(Formatter::None),
+            _ if class.starts_with("io.confluent.") => Err(Failed(format!(
+                "there is no formatter {class}; `ottla consume TOPIC --decode` prints Avro, Protobuf and JSON Schema as JSON"
+            ))),
             _ => Err(Failed(format!("there is no formatter {class}; --help lists those that Ottla has"))),
         }
     }

@@ -4,7 +4,7 @@
 //! ids causes no request, so it needs no registry.
 
 use crate::client::{Found, RegistryClient};
-use crate::decode::{Decoded, Decoder, Format, Layout, Schemas};
+use crate::decode::{Decoded, Decoder, Format, Layout, SchemaHeader, Schemas};
 use ottla_registry::Request;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -57,7 +57,9 @@ impl Decoding {
         };
         // The layout of an internal topic needs the key.
         let key = found.record.key.filter(|_| shows_key || self.decoder.layout.is_some());
-        let parts = self.decoder.decode_with(&mut self.schemas, &self.topic, &mut ask, key, found.record.value);
+        let headers = SchemaHeader::of_key_and_value(found.record.headers.clone());
+        let parts =
+            self.decoder.decode_with_headers(&mut self.schemas, &self.topic, &mut ask, [key, found.record.value], headers);
         for (name, part) in ["key", "value"].into_iter().zip(&parts) {
             if let Some(Decoded { fault: Some(reason), note: Some(note), .. }) = part
                 && self.noted.len() < NOTES_MAX
