@@ -23,7 +23,7 @@ use crate::probe::brokers_alive;
 use crate::shell_word::quote;
 use crate::signals::{self, Signal};
 use clap::Args;
-use http_ports::HttpPorts;
+use http_ports::{HttpPorts, name_registries, registry_urls};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -141,6 +141,9 @@ impl Dev {
         let stops = signals::watch()?;
         let folder = SecurityFolder::at(&data.join("security"))?;
         let configs = self.write_configs(&data, &folder, &http)?;
+        if self.secure {
+            name_registries(&folder.admin(), &http)?;
+        }
         let admin = if self.secure { ClientFile::read(&folder.admin())? } else { ClientFile::default() };
         let settings = plan.iter().flat_map(|plan| &plan.configs).map(|(name, value)| format!("--set={name}={value}"));
         let options: Vec<String> = settings.chain(plan.map(|_| "--faults-from-parent".to_string())).collect();
@@ -305,8 +308,7 @@ impl Dev {
         }
         say(&format!("The cluster is ready. Its data is in {}.\n", data.display()));
         say(&format!("bootstrap servers:  {}", bootstrap.join(",")));
-        let registries: Vec<String> = http.iter().map(|ports| format!("http://127.0.0.1:{}", ports.registry)).collect();
-        say(&format!("schema registry:    {}\n", registries.join(",")));
+        say(&format!("schema registry:    {}\n", registry_urls(http)));
         for (broker, http) in brokers.iter().zip(http) {
             let (port, pid, metrics) = (broker.port, broker.child.id(), broker.port + METRICS_PORTS);
             say(&format!("broker {}   127.0.0.1:{port}   pid {pid}   log {}", broker.id, broker.log.display()));

@@ -135,7 +135,9 @@ impl Place {
     fn adapt(&self, example: &str, commands: &[Described]) -> String {
         let address = |broker: u16| format!("127.0.0.1:{}", self.port + broker);
         let mut text = example.replace("127.0.0.1:9092", &address(0)).replace("127.0.0.1:9093", &address(1));
-        text = text.replace("http://127.0.0.1:8081", &self.registry()).replace("http://old-registry:8081", &self.registry());
+        // A registry refuses to import itself, but a context counts as another registry.
+        let old = self.registry() + "/contexts/.old";
+        text = text.replace("http://127.0.0.1:8081", &self.registry()).replace("http://old-registry:8081", &old);
         let path = commands.iter().map(|command| (format!("ottla {}", command.path), command));
         let path =
             path.filter(|(path, command)| !command.is_group && text.contains(path.as_str())).max_by_key(|(path, _)| path.len());
@@ -282,6 +284,8 @@ fn every_example_works_as_typed() {
     assert!(apart.is_none(), "some examples did not run");
     let (cluster, is_ready) = place.start_server("ottla dev --secure --nodes 1 --data secure");
     assert!(is_ready, "ottla dev --secure does not start");
+    let admin = std::fs::read_to_string(place.folder.join("secure/security/admin.properties")).expect("it was written");
+    assert!(admin.ends_with(&format!("\nschema.registry.url={}\n", place.registry())), "the properties name no registry");
     secure.iter().for_each(|example| place.check(example, commands));
     stop(cluster, "ottla dev --secure");
     let _ = std::fs::remove_dir_all(&place.folder);

@@ -8,6 +8,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::process::Stdio;
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"},{"name":"item","type":"string"}]}"#;
 const CUSTOMER: &str = "syntax = \"proto3\";\nmessage Customer {\n  string name = 1;\n}\n";
@@ -50,13 +51,20 @@ impl Place {
 
     #[track_caller]
     fn json(&self, words: &str) -> Value {
-        serde_json::from_str(&self.ok(&format!("{words} --output json"))).expect("JSON")
+        // Notes may follow.
+        let printed = self.ok(&format!("{words} --output json"));
+        serde_json::Deserializer::from_str(&printed).into_iter().next().expect("an output").expect("JSON")
     }
 
     #[track_caller]
     fn fails(&self, words: &str, part: &str) -> String {
+        self.ends(1, words, part)
+    }
+
+    #[track_caller]
+    fn ends(&self, expected: i32, words: &str, part: &str) -> String {
         let (code, printed) = self.schema(words);
-        assert!(code == 1 && printed.contains(part), "{words}: exit code {code}: {printed}");
+        assert!(code == expected && printed.contains(part), "{words}: exit code {code}: {printed}");
         printed
     }
 
@@ -68,6 +76,12 @@ impl Place {
 /// [`ORDER`] with one more field.
 fn order_with(field: &str) -> String {
     ORDER.replace("}]}", &format!("}},{field}]}}"))
+}
+
+/// Bootstrap servers with which a tool guesses this registry: the second has the port that `ottla dev` would give its broker.
+fn leading_to(broker: &str, registry: &str) -> String {
+    let port: u16 = registry.rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
+    format!("{broker},127.0.0.1:{}", port - 400)
 }
 
 /// Answers requests with the bodies for their paths, and else with 404. Returns its URL and the heads of the requests.
@@ -97,16 +111,25 @@ fn schemas_are_registered_checked_shown_and_deleted() {
     let place = Place::start("schema-tool");
     assert!(place.ok("list").contains("There are no subjects."));
     place.file("orders-value.avsc", ORDER);
-    assert!(place.ok("check orders-value.avsc").contains("orders-value has no versions yet"));
+    place.fails("check orders-value.avsc", "--allow-new");
+    place.ends(0, "check orders-value.avsc --allow-new", "orders-value has no versions yet");
     let registered = json!({ "registered": [{ "subject": "orders-value", "version": 1, "id": 1 }] });
     assert_eq!(place.json("register orders-value orders-value.avsc"), registered);
 
     place.file("bad.avsc", &order_with(r#"{"name":"price","type":"int"}"#));
     place.file("good.avsc", &order_with(r#"{"name":"price","type":"int","default":0}"#));
-    let reasons = place.fails("check bad.avsc --topic orders", "price");
+    let reasons = place.ends(3, "check bad.avsc --topic orders", "price");
     assert_eq!(place.fails("register orders-value bad.avsc", "not compatible with the subject orders-value:\n  "), reasons);
-    place.fails("check bad.avsc --subject orders-value --output json", r#""compatible":false"#);
+    place.ends(3, "check bad.avsc --subject orders-value --output json", r#""compatible":false"#);
     assert_eq!(place.json("check good.avsc --topic orders")["checked"][0]["compatible"], true);
+    place.ends(3, "check bad.avsc good.avsc --topic orders", "good.avsc: The schema is compatible");
+    place.fails("check good.avsc orders-value.avsc", "error: good.avsc: the subject good has no versions");
+    place.fails("check orders-value good.avsc", "`ottla schema check good.avsc --subject orders-value`");
+    place.fails("check missing.avsc", "can't be read");
+    place.file("order.json", ORDER);
+    place.fails("register orders-value order.json", "add --type avro");
+    place.ends(0, "level order-value --set FULL", "order-value has no versions");
+    assert!(!place.ok("level orders-value --set FULL").contains("no versions"));
     assert!(place.ok("register orders-value good.avsc").contains("version 2 of the subject orders-value, with the id 2"));
     place.fails("register orders-value broker.log", "add --type");
     place.fails("register orders-value - --type avro", "the text is empty");
@@ -122,7 +145,7 @@ fn schemas_are_registered_checked_shown_and_deleted() {
     place.file("customer.proto", CUSTOMER);
     place.file("payment.proto", PAYMENT);
     place.ok("register a/b+c customer.proto");
-    place.ok("register payments-value payment.proto --reference customer.proto=a/b+c:1");
+    place.ok("register payments-value payment.proto --reference customer.proto=a/b+c:latest");
     let listed = "SUBJECT         VERSION  ID  TYPE      LEVEL\na/b+c           1        3   PROTOBUF  FULL\n\
         orders-value    2        2   AVRO      FULL\npayments-value  1        4   PROTOBUF  FULL\n";
     assert_eq!(place.ok("list"), listed);
@@ -144,6 +167,15 @@ fn schemas_are_registered_checked_shown_and_deleted() {
     let closed = format!("http://ann:hunter2@127.0.0.1:{}", free_port());
     assert!(!place.fails(&format!("list --registry {closed}"), "Check --registry").contains("hunter2"));
     place.ok(&format!("list --registry {closed},{}", place.url));
+    place.fails(&format!("list --registry {}", place.url.replace("http", "https")), "begin with http://");
+    place.ok("register customer.proto customer.proto");
+    place.ends(0, "check customer.proto", "compatible with the subject customer.proto.");
+
+    let paused = TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
+    let (paused, start) = (paused.local_addr().expect("bound"), Instant::now());
+    let words = format!("show customer.proto --patience-ms 60000 --registry {paused},{}", place.url);
+    place.ends(0, &words, &format!("Waiting for the schema registry at http://{paused}"));
+    assert!(start.elapsed() < Duration::from_secs(30));
 }
 
 #[test]
@@ -162,6 +194,8 @@ fn an_import_keeps_ids_references_deletions_and_settings() {
         .chain(["level --set FULL", "mode orders-value --set READONLY"])
         .for_each(|words| drop(source.ok(words)));
 
+    target.fails(&format!("import {}", target.url.replace("127.0.0.1", "localhost")), "this registry itself");
+    target.ok(&format!("import {}/contexts/.empty", target.url));
     let import = format!("import {}", source.url);
     let totals = |copied: i32, there: i32, set: i32| {
         let row = json!({ "versions_copied": copied, "versions_already_there": there, "settings_copied": set });
@@ -236,7 +270,7 @@ fn an_older_registry_works_and_can_not_write_to_the_terminal() {
     for words in ["list", "list --output json", "show old", "show old --output json", "show --id 1", "check old.avsc"] {
         let (code, printed) = place.schema(&format!("{words} --registry {url}"));
         assert!(printed.contains("[2J") && !printed.contains(['\u{1b}', '\u{9b}']), "{words}: {printed:?}");
-        assert_eq!(code, i32::from(words == "show --id 1" || words == "check old.avsc"), "{words}: {printed}");
+        assert_eq!(code, if words == "check old.avsc" { 3 } else { i32::from(words == "show --id 1") }, "{words}: {printed}");
     }
     place.ok(&format!("import {url}"));
     let row =
@@ -250,12 +284,27 @@ fn the_sasl_password_goes_only_to_the_clusters_registry() {
     let secured = Secured::with_user("schema-login", &format!("ottla.registry.listener={address}\nottla.http.tls.enable=true"));
     let admin = secured.client("SASL_SSL", &format!("schema.registry.url=https://{address}"));
     succeed(&admin, "schema level --set FULL");
+    assert!(succeed(&admin, "schema list").contains("no subjects that you may read"));
     let wrong = secured.client("SASL_SSL", &format!("schema.registry.url=https://{address}\nbasic.auth.user.info=admin:wrong"));
     assert!(run(&wrong, "schema list").1.contains("refuses the user's name or password"));
     succeed(&wrong, &format!("schema list --registry https://admin:{}@{address}", secured.password()));
     assert!(run(&admin, &format!("schema list --registry {address}")).1.contains("begin --registry with https://"));
 
-    let (url, heads) = play(vec![("/subjects", json!([]))]);
+    // A user who may only write can't list versions, and still learns that a subject is unknown.
+    let [writer, schema] = ["writer.properties", "orders-value.avsc"].map(|name| secured.broker.folder.join(name));
+    std::fs::write(&schema, ORDER).expect("writable");
+    succeed(&admin, &format!("user create writer --write-config {}", writer.display()));
+    succeed(&admin, "acl allow writer --producer --topic orders");
+    let check = format!("schema check {}", schema.display());
+    assert!(run(&writer, &check).1.contains("--allow-new"));
+    succeed(&writer, &format!("schema register orders-value {}", schema.display()));
+    succeed(&writer, &check);
+
+    let foreign = json!({ "scope": { "clusters": { "kafka-cluster": "another" } } });
+    let (url, heads) = play(vec![("/subjects", json!([])), ("/v1/metadata/id", foreign)]);
+    let lines = format!("bootstrap.servers={}\nbasic.auth.user.info=a:b", leading_to(&secured.address("SASL_SSL"), &url));
+    let (is_success, printed) = run(&secured.client("SASL_SSL", &lines), "schema list");
+    assert!(!is_success && printed.contains("belongs to another cluster") && printed.contains("--registry"), "{printed}");
     succeed(&admin, &format!("schema import {url}"));
     succeed(&secured.client("SASL_SSL", "bootstrap.servers=broker.example.com:9092"), &format!("schema list --registry {url}"));
     let heads = heads.lock().expect("no panic");
@@ -303,4 +352,43 @@ fn consume_decodes_all_three_formats_and_notes_each_reason_once() {
     assert_eq!((&second["key_note"], &second["value_note"]), (&json!("Avro, schema id 5"), &json!("Protobuf, schema id 3")));
     let [records, notes] = consume(&format!("http://127.0.0.1:{}", free_port()), &[]);
     assert!(records.lines().count() == 6 && notes.lines().count() == 1 && notes.contains("--registry"), "{notes}");
+
+    // Without --registry, the tool uses only a registry that has the cluster's id.
+    let guess = |url: &str| {
+        place.file("guess.properties", &format!("bootstrap.servers={}", leading_to(&place.broker.address, url)));
+        run(&place.broker.folder.join("guess.properties"), "consume mixed --decode --max-messages 1").1
+    };
+    assert_eq!(guess(&place.url), format!("{}\n", expected[0]));
+    let foreign = json!({ "scope": { "clusters": { "kafka-cluster": "another" } } });
+    let printed = guess(&play(vec![("/v1/metadata/id", foreign), ("/schemas/ids/1", json!({ "schema": ORDER }))]).0);
+    assert!(printed.starts_with("00000000010e") && printed.contains("belongs to another cluster"), "{printed}");
+
+    let header = |subject: &str, indexes: &[u8]| {
+        let guid =
+            place.http.get(&format!("/subjects/{subject}/versions/1")).ok()["guid"].as_str().expect("a GUID").replace('-', "");
+        [&[1], &u128::from_str_radix(&guid, 16).expect("hex").to_be_bytes()[..], indexes].concat()
+    };
+    let records: [(Vec<u8>, &[u8]); 3] = [
+        (header("mixed-value", b""), b"\x0e\x06tea"),
+        (header("payments", b"\0"), b"\x8a\0\x06\x8a\0\x03ann"),
+        (vec![1; 17], b"\xff"),
+    ];
+    let lines = records.map(|(header, value)| [b"__value_schema_id<:>", &header[..], b"<;>", value, b"\n"].concat()).concat();
+    let mut producer = ottla();
+    producer.args(["kafka-console-producer", "--topic", "mixed", "--bootstrap-server", &place.broker.address]);
+    for property in ["parse.headers=true", "headers.key.separator=<:>", "headers.separator=<,>", "headers.delimiter=<;>"] {
+        producer.args(["--reader-property", property]);
+    }
+    let mut producer = producer.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("built");
+    producer.stdin.take().expect("piped").write_all(&lines).expect("it reads");
+    assert!(producer.wait().expect("it ends").success());
+    let words = ["consume", "mixed", "--decode", "--from", "6", "--max-messages", "3", "--registry", &place.url];
+    let output = place.broker.tool(&words);
+    assert_eq!(String::from_utf8_lossy(&output.stdout), format!("{}\n{}\nff\n", expected[0], expected[1]), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("schema GUID 01010101-0101-0101-0101-010101010101"), "{output:?}");
+
+    let mut consumer = ottla();
+    consumer.args(["kafka-console-consumer", "--topic", "mixed", "--bootstrap-server", &place.broker.address]);
+    let refused = consumer.args(["--formatter", "io.confluent.kafka.formatter.AvroMessageFormatter"]).output().expect("built");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("ottla consume TOPIC --decode"), "{refused:?}");
 }

@@ -9,7 +9,7 @@ mod subscription;
 
 use super::names::TopicName;
 use super::output::{Cell, Format, object};
-use super::schema::RegistryUrls;
+use super::schema::{RegistrySearch, RegistryUrls};
 use super::{Failed, Print, Reach};
 use crate::client::{Client, Committed, EARLIEST, Found, LATEST, OutOfRange, Reader, TopicPartition};
 use crate::decode::Decoded;
@@ -132,8 +132,9 @@ impl Consume {
 
     fn decoding(&self, format: &str) -> Result<Decoding, Failed> {
         let patience = self.reach.patience().min(decoding::PATIENCE_MAX);
-        let registry = self.registry.client(&self.reach.config.file(), &self.reach.servers(), patience)?;
-        Ok(Decoding::new(self.topic.as_str(), format, registry))
+        let (file, servers) = (self.reach.config.file(), self.reach.servers());
+        let named = self.registry.client(&file, &servers, patience)?;
+        Ok(Decoding::new(self.topic.as_str(), format, named, RegistrySearch { file, servers, patience }))
     }
 
     fn join(&self, group: &str) -> Result<Session, Failed> {

@@ -53,7 +53,7 @@ pub use link::Link;
 pub use log_offsets::{ByLeader, EARLIEST, LATEST, NEWEST, Place};
 pub use member::{Assignment, Member, Standing};
 pub use mistake::Mistake;
-pub use properties::{ClientFile, scram_login};
+pub use properties::{ClientFile, REGISTRY_URL, scram_login};
 pub use reader::{Aborted, Flow, Found, OutOfRange, Reader, next_batch};
 pub use registry::{RegistryClient, RegistryFailure};
 pub use retries::Retries;

@@ -6,6 +6,9 @@ use crate::configuration::{parse_pairs, property};
 use std::fmt;
 use std::path::Path;
 
+/// The setting with the addresses of the schema registry.
+pub const REGISTRY_URL: &str = "schema.registry.url";
+
 /// A client's properties file that has been read and checked.
 #[derive(Clone, Default)]
 pub struct ClientFile {
@@ -28,6 +31,11 @@ impl ClientFile {
         self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
+    /// Whether it has no settings.
+    pub fn is_empty(&self) -> bool {
+        self.pairs.is_empty()
+    }
+
     /// Whether the name of a setting begins with this text.
     pub fn has_prefix(&self, prefix: &str) -> bool {
         self.pairs.iter().any(|(name, _)| name.starts_with(prefix))
@@ -37,7 +45,10 @@ impl ClientFile {
     pub fn for_user(&self, name: &str, password: &str, mechanism: &str) -> String {
         const SHARED: [&str; 5] =
             ["bootstrap.servers", "ssl.truststore.", "ssl.ca.", "ssl.endpoint.identification.algorithm", "ssl.enabled.protocols"];
-        let shared = self.pairs.iter().filter(|(name, _)| SHARED.iter().any(|start| name.starts_with(start)));
+        // The address of a registry may have a password before an @.
+        let shared = self.pairs.iter().filter(|(name, value)| {
+            SHARED.iter().any(|start| name.starts_with(start)) || (name == REGISTRY_URL && !value.contains('@'))
+        });
         let protocol = if self.security.has_tls() { "SASL_SSL" } else { "SASL_PLAINTEXT" };
         let shared: String = shared.map(|(name, value)| property(name, value)).collect();
         shared + &property("security.protocol", protocol) + &scram_login(name, password, mechanism)
@@ -68,7 +79,7 @@ mod tests {
         let folder = Scratch::new();
         let path = folder.path().join("client.properties");
         let text = "bootstrap.servers=a:1\nsecurity.protocol=sasl_plaintext\nsasl.mechanisms=PLAIN\nsasl.username=admin\n\
-            sasl.password=hunter2\nssl.key.password=hunter2";
+            sasl.password=hunter2\nssl.key.password=hunter2\nschema.registry.url=http://admin:hunter2@a";
         std::fs::write(&path, text).expect("writable");
         let admin = ClientFile::read(&path).expect("valid");
         assert!(!format!("{admin:?} {:?}", admin.security).contains("hunter2"));

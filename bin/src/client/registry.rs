@@ -16,6 +16,9 @@ use base64::engine::general_purpose::STANDARD;
 use ottla_registry::Request;
 use serde_json::Value;
 use std::cell::Cell;
+use std::collections::VecDeque;
+use std::sync::Once;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 /// Bytes of an answer.
@@ -24,6 +27,10 @@ const ANSWER_BYTES_MAX: usize = 32 << 20;
 const MESSAGE_CHARS_MAX: usize = 20_000;
 /// The pause before the client repeats a request.
 const PAUSE: Duration = Duration::from_millis(200);
+/// After this time, the client reports the address that it waits for.
+const SILENT_MAX: Duration = Duration::from_secs(3);
+/// After this time, a `GET` tries the next address. A change waits longer, because the slow address may still make it.
+const FIRST_TRY_MAX: Duration = Duration::from_secs(4);
 /// Java's clients put this before the settings that are for the registry.
 const PREFIX: &str = "schema.registry.";
 
@@ -43,6 +50,8 @@ struct Address {
     url: Url,
     /// `NAME:PASSWORD`.
     user: Option<String>,
+    /// The client reports only once that this address is slow.
+    report: Once,
 }
 
 /// The reason why a request has failed.
@@ -101,6 +110,25 @@ impl RegistryClient {
         self
     }
 
+    /// Whether the client sends a name and a password.
+    pub fn has_login(&self) -> bool {
+        self.addresses.iter().any(|address| address.user.is_some())
+    }
+
+    /// Whether both clients reach the same context of the same registry. False if a registry does not tell.
+    pub fn is_same_as(&self, other: &RegistryClient) -> bool {
+        let path = |client: &RegistryClient| {
+            let url = client.addresses.first()?.url.to_string();
+            url.splitn(4, '/').nth(3).map(|path| path.trim_end_matches('/').to_owned())
+        };
+        // Another make of registry can have its topic in the same cluster, so the versions must be equal too.
+        let agree = |about: &str| {
+            let ask = |client: &RegistryClient| client.get(&["v1", "metadata", about], &[]).ok();
+            ask(self).is_some_and(|own| Some(own) == ask(other))
+        };
+        path(self) == path(other) && agree("id") && agree("version")
+    }
+
     /// `GET` with this path and query.
     pub fn get(&self, path: &[&str], query: &[(&str, &str)]) -> Result<Value, RegistryFailure> {
         self.send("GET", path, query, Value::Null)
@@ -123,8 +151,14 @@ impl RegistryClient {
         loop {
             let (mut busy, mut silent) = (None, Vec::new());
             let in_turn = self.addresses.iter().enumerate().cycle().skip(self.current.get()).take(self.addresses.len());
-            for (index, address) in in_turn {
-                match self.exchange(address, request).map(|(status, body)| self.outcome(address, status, &body)) {
+            let mut open: VecDeque<_> = in_turn.map(|(index, address)| (index, address, request.method == "GET")).collect();
+            while let Some((index, address, may_hurry)) = open.pop_front() {
+                let patience = if may_hurry && !open.is_empty() { self.patience.min(FIRST_TRY_MAX) } else { self.patience };
+                let began = Instant::now();
+                match address
+                    .reporting(|| self.exchange(address, request, patience))
+                    .map(|(status, body)| self.outcome(address, status, &body))
+                {
                     // Confluent's codes for a store that is not ready, a timeout, and an election.
                     Ok(Err(failure))
                         if matches!(failure.status, Some(429 | 502..=504)) || matches!(failure.code, 50001..=50005) =>
@@ -134,6 +168,10 @@ impl RegistryClient {
                     Ok(outcome) => {
                         self.current.set(index);
                         return outcome;
+                    }
+                    // A slow address gets the whole time if no other one answers.
+                    Err(_) if patience < self.patience && began.elapsed() + PAUSE >= patience => {
+                        open.extend(busy.is_none().then_some((index, address, false)));
                     }
                     Err(reason) => silent.push(format!("{}: {reason}", address.url.to_string().trim_end_matches('/'))),
                 }
@@ -149,7 +187,7 @@ impl RegistryClient {
         }
     }
 
-    fn exchange(&self, address: &Address, request: &Request) -> Result<(u16, Vec<u8>), String> {
+    fn exchange(&self, address: &Address, request: &Request, patience: Duration) -> Result<(u16, Vec<u8>), String> {
         const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
         let mut rest: String = request.path.iter().map(|segment| format!("/{}", encode(segment))).collect();
         for (index, (name, value)) in request.query.iter().enumerate() {
@@ -158,10 +196,13 @@ impl RegistryClient {
         let mut headers = format!("Accept: {MEDIA_TYPE}\r\nContent-Type: {MEDIA_TYPE}\r\n");
         headers.extend(address.user.as_ref().map(|user| format!("Authorization: Basic {}\r\n", STANDARD.encode(user))));
         let body = if request.body.is_null() { String::new() } else { request.body.to_string() };
-        let (method, body, patience) = (request.method.as_str(), body.as_bytes(), self.patience);
+        let (method, body) = (request.method.as_str(), body.as_bytes());
         let exchange =
             Exchange { method, headers: &headers, body, answer_bytes_max: ANSWER_BYTES_MAX, reads_errors: true, patience };
-        exchange.run(&address.url.join(&rest), self.encryption.as_ref().map(|encryption| &encryption.config))
+        let answer = exchange.run(&address.url.join(&rest), self.encryption.as_ref().map(|encryption| &encryption.config));
+        // The TLS library says this about an answer in plain HTTP.
+        let is_plain = |reason: &str| reason.contains("InvalidContentType");
+        answer.map_err(|reason| if is_plain(&reason) { "the port has no TLS, so begin with http://".to_owned() } else { reason })
     }
 
     fn outcome(&self, address: &Address, status: u16, body: &[u8]) -> Result<Value, RegistryFailure> {
@@ -188,13 +229,27 @@ impl RegistryClient {
 }
 
 impl Address {
+    /// Runs an exchange. If it is slow, standard error names the address meanwhile.
+    fn reporting<T>(&self, exchange: impl FnOnce() -> T) -> T {
+        std::thread::scope(|scope| {
+            let (_running, ended) = mpsc::channel::<()>();
+            // Without the thread, only the report is missing.
+            let _ = std::thread::Builder::new().spawn_scoped(scope, move || {
+                if ended.recv_timeout(SILENT_MAX) == Err(RecvTimeoutError::Timeout) {
+                    self.report.call_once(|| eprintln!("Waiting for the schema registry at {}", self.url));
+                }
+            });
+            exchange()
+        })
+    }
+
     /// The user in the URL replaces `user`.
     fn parse(text: &str, user: Option<&str>) -> Option<Address> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let has_tls = scheme.eq_ignore_ascii_case("https");
         let (own, rest) = rest.rsplit_once('@').map_or((None, rest), |(own, rest)| (Some(decode(own)), rest));
         let url = Url::parse(has_tls, &format!("//{rest}")).ok().filter(|_| has_tls || scheme.eq_ignore_ascii_case("http"))?;
-        Some(Address { url, user: own.or_else(|| user.map(str::to_owned)) })
+        Some(Address { url, user: own.or_else(|| user.map(str::to_owned)), report: Once::new() })
     }
 }
 

@@ -1,7 +1,13 @@
-//! [`HttpPorts`]: chooses free ports for the consoles and the schema registries of `ottla dev`.
+//! [`HttpPorts`]: chooses free ports for the consoles and the schema registries of `ottla dev`, and tells the
+//! first user's properties where the registries are.
 
 use super::{DEFAULT_PORT, Dev, METRICS_PORTS, PEER_PORTS};
+use crate::client::REGISTRY_URL;
+use crate::configuration::parse_pairs;
+use crate::private_file;
 use std::net::TcpListener;
+use std::path::Path;
+use std::{fs, io};
 
 /// The first broker's console, if the brokers have their default ports.
 const CONSOLE_PORT: u16 = 8080;
@@ -51,6 +57,25 @@ impl Dev {
     fn no_ports(&self, listeners: &str, option: &str) -> String {
         format!("The {listeners} need {} free ports in a row. Choose the first one with --{option}.", self.nodes)
     }
+}
+
+/// The addresses of all registries, with commas between them.
+pub(super) fn registry_urls(http: &[HttpPorts]) -> String {
+    http.iter().map(|ports| format!("http://127.0.0.1:{}", ports.registry)).collect::<Vec<_>>().join(",")
+}
+
+/// Writes the registries of this run into a client's properties, unless the user has named another registry there.
+pub(super) fn name_registries(properties: &Path, http: &[HttpPorts]) -> Result<(), String> {
+    let write = || -> io::Result<()> {
+        let (text, earlier) = (fs::read_to_string(properties)?, format!("{REGISTRY_URL}=http://127.0.0.1:"));
+        let kept: String = text.lines().filter(|line| !line.starts_with(&earlier)).flat_map(|line| [line, "\n"]).collect();
+        if parse_pairs(&kept).iter().any(|(name, _)| name == REGISTRY_URL) {
+            return Ok(());
+        }
+        // If the file is a link, the link stays.
+        private_file::replace(&fs::canonicalize(properties)?, &format!("{kept}{REGISTRY_URL}={}\n", registry_urls(http)))
+    };
+    write().map_err(|error| format!("{} can't be updated: {error}.", properties.display()))
 }
 
 fn is_free(port: u16, taken: &[u16]) -> bool {

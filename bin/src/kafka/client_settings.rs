@@ -4,7 +4,7 @@
 //! Kafka's clients do for unused settings.
 
 use crate::cli::Failed;
-use crate::client::{CONFIG_VARIABLE, Client, Security};
+use crate::client::{CONFIG_VARIABLE, Client, REGISTRY_URL, Security};
 use crate::configuration::parse_pairs;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -82,8 +82,8 @@ impl ClientSettings {
 
     fn unread(&self) -> Vec<&str> {
         let read = self.read.borrow();
-        // The command line names the brokers.
-        let is_unread = |name: &&str| *name != "bootstrap.servers" && !read.contains(*name);
+        // The command line names the brokers. `ottla dev` writes the registry's address for `ottla schema`.
+        let is_unread = |name: &&str| !["bootstrap.servers", REGISTRY_URL].contains(name) && !read.contains(*name);
         let unread: BTreeSet<&str> = self.pairs.iter().map(|(name, _)| name.as_str()).filter(is_unread).collect();
         unread.into_iter().collect()
     }

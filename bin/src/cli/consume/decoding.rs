@@ -3,6 +3,8 @@
 //! A record that can't be decoded never ends the command. Standard error gets one note for each reason. A topic without schema
 //! ids causes no request, so it needs no registry.
 
+use crate::cli::Failed;
+use crate::cli::schema::RegistrySearch;
 use crate::client::{Found, RegistryClient};
 use crate::decode::{Decoded, Decoder, Format, Layout, SchemaHeader, Schemas};
 use ottla_registry::Request;
@@ -21,7 +23,9 @@ pub(super) struct Decoding {
     topic: String,
     decoder: Decoder,
     schemas: Schemas,
-    registry: RegistryClient,
+    /// `None` if the user has named none, until the search has found it.
+    registry: Option<RegistryClient>,
+    search: RegistrySearch,
     /// The reason why the registry did not answer. Other ids get this reason without a request.
     outage: Option<String>,
     retry_at: Instant,
@@ -30,12 +34,13 @@ pub(super) struct Decoding {
 
 impl Decoding {
     /// `format` is the value of `--decode`.
-    pub(super) fn new(topic: &str, format: &str, registry: RegistryClient) -> Decoding {
+    pub(super) fn new(topic: &str, format: &str, registry: Option<RegistryClient>, search: RegistrySearch) -> Decoding {
         Decoding {
             topic: topic.to_owned(),
             decoder: Decoder { layout: Layout::of(topic), key: None, value: Format::chosen(format).ok().flatten() },
             schemas: Schemas::new(),
             registry,
+            search,
             outage: None,
             retry_at: Instant::now() + RETRY_AFTER,
             noted: BTreeSet::new(),
@@ -50,7 +55,11 @@ impl Decoding {
         }
         let mut ask = |request: &Request| {
             self.outage.clone().map_or(Ok(()), Err)?;
-            self.registry.ask(request).map_err(|failure| {
+            let registry = match self.registry.take() {
+                Some(known) => known,
+                None => self.search.run().map_err(|Failed(reason)| self.outage.insert(reason).clone())?,
+            };
+            self.registry.insert(registry).ask(request).map_err(|failure| {
                 self.outage = failure.is_general().then(|| failure.message.clone());
                 failure.message
             })

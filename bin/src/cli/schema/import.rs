@@ -113,6 +113,11 @@ impl Run {
     fn copy_all(&mut self) -> Outcome {
         // An empty source must not hide a wrong address of the target.
         self.target.get(&["config"], &[])?;
+        if self.target.is_same_as(&self.source) {
+            return Err(general(
+                "the URL to import is this registry itself. Name the registry to fill with --registry".to_owned(),
+            ));
+        }
         let (subjects, mut inventory) = (catalog::subjects(&self.source, true)?, Inventory::default());
         for subject in &subjects {
             self.attempt(Some(subject), None, |run| inventory.read(&run.source, subject))?;

@@ -4,12 +4,14 @@
 //! [`printable`] keeps control characters away from the terminal.
 
 mod catalog;
+mod check;
 mod delete;
 mod file;
 mod import;
 mod inventory;
 mod reach;
 mod register;
+mod search;
 mod setting;
 mod show;
 
@@ -17,6 +19,7 @@ use super::Failed;
 use super::output::Cell;
 use crate::client::RegistryFailure;
 pub use reach::RegistryUrls;
+pub use search::RegistrySearch;
 use serde_json::Value;
 use std::process::ExitCode;
 
@@ -40,14 +43,14 @@ pub enum SchemaCommand {
     ///
     /// The registry refuses a schema that breaks the subject's compatibility level. If the subject already has the schema, the
     /// command changes nothing and prints its id.
-    #[command(after_help = register::REGISTER_EXAMPLES)]
+    #[command(after_help = register::EXAMPLES)]
     Register(register::Register),
-    /// Check whether a schema is compatible with its subject, without registering it.
+    /// Check whether schemas are compatible with their subjects, without registering them.
     ///
-    /// The command is for build pipelines. It ends with exit code 0 if the schema is compatible. Otherwise it prints the reasons
-    /// and ends with exit code 1.
-    #[command(after_help = register::CHECK_EXAMPLES)]
-    Check(register::Check),
+    /// The command is for build pipelines. It prints the reasons why a schema is incompatible. A subject without versions is
+    /// an error, unless you add --allow-new.
+    #[command(after_help = check::EXAMPLES)]
+    Check(check::Check),
     /// Delete a subject, or one of its versions.
     ///
     /// Without --permanent, the deletion is soft: the ids stay readable, so consumers can still decode old records.

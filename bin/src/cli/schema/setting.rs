@@ -77,6 +77,12 @@ impl Scope {
         let path = catalog::path(kind, subject);
         if let Some(change) = change {
             registry.send("PUT", &path, &[], change)?;
+            // The registry takes a setting for any name, also for a misspelled one. A context ends with a colon.
+            if let Some(subject) = subject.filter(|subject| !subject.ends_with(':'))
+                && catalog::versions(&registry, subject, false).is_ok_and(|all| all.is_empty())
+            {
+                eprintln!("note: the subject {subject} has no versions yet. If the name is wrong, undo this with --unset.");
+            }
         } else if self.unset && registry.find(&path, &[])?.is_some() {
             registry.send("DELETE", &path, &[], Value::Null)?;
         }

@@ -74,6 +74,10 @@ impl List {
             row.extend(self.deleted.then_some(Cell::Flag(is_deleted)));
             section.row(row);
         }
+        if all.is_empty() && registry.has_login() && self.print.output == Format::Table {
+            eprintln!("There are no subjects that you may read.");
+            return Ok(());
+        }
         let mut report = Report::default();
         report.add(section);
         self.print.report(&report)
