@@ -113,6 +113,8 @@ fn two_forms_of_a_protobuf_file_share_an_id_only_if_their_message_indexes_are_eq
     assert_eq!(ids("nested", "", "message Credit {}"), [1, 2]);
     assert_eq!(ids("flat", "", ""), [3, 3]);
     assert_eq!(ids("normalized", "?normalize=true", "message Debit {}"), [4, 4]);
+    http.send("PUT", "/config/by-setting", br#"{"normalize":true}"#).ok();
+    assert_eq!(ids("by-setting", "", "message Refund {}"), [5, 6]);
 }
 
 #[test]
@@ -325,6 +327,7 @@ fn silent_clients_take_bounded_memory_and_delay_no_small_request() {
     };
     let readers: Vec<TcpStream> = std::iter::from_fn(unread).take(20).collect();
     assert!((9..20).contains(&readers.len()), "{} answers of 11 MB wait", readers.len());
+    assert_eq!(http.get("/schemas/ids/1").status, 200);
     let upload = "POST /subjects/a/versions HTTP/1.1\r\nHost: x\r\nContent-Length: 2097152\r\n\r\n";
     let uploads: Vec<TcpStream> = (0..8).map(|_| send(upload)).collect();
     assert_eq!(register(&http, "small", &fixed(2)).ok()["id"], 2);

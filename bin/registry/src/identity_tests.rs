@@ -122,9 +122,21 @@ fn a_number_with_more_digits_than_a_double_keeps_them() {
     rig.ok("PUT config", json!({ "compatibility": "NONE" }));
     let schema = |text: &str| json!({ "schemaType": "JSON", "schema": text });
     let [one, other] = ["8", "9"].map(|last| format!(r#"{{"const":{}{last}}}"#, "9".repeat(37)));
-    assert_eq!([&one, &other, &one].map(|text| rig.register("a", schema(text))), [1, 2, 1]);
+    assert_eq!([&one, &other, &one.replace(':', " : ")].map(|text| rig.register("a", schema(text))), [1, 2, 1]);
     assert_eq!(rig.bare("GET schemas/ids/2")["schema"], other);
     let short =
         [r#"{"title":"1.00000000000000000001","const":1.250000e3}"#, r#"{ "const": 1250.0, "title": "1.00000000000000000001" }"#];
     assert_eq!(short.map(|text| rig.register("a", schema(text))), [3, 3]);
+}
+
+#[test]
+fn the_order_of_json_schemas_that_declare_one_id_counts() {
+    let mut rig = Rig::default();
+    let schema = |text: Value| json!({ "schemaType": "JSON", "schema": text.to_string() });
+    for kind in ["string", "integer"] {
+        rig.register(kind, schema(json!({ "$id": "http://example.com/x", "type": kind })));
+    }
+    let user = |subjects: &[&str]| referring(schema(json!({ "$ref": "http://example.com/x" })), subjects);
+    rig.register("user", user(&["string", "integer"]));
+    assert!(rig.error("POST subjects/user/versions", user(&["integer", "string"])).is(Code::Incompatible));
 }

@@ -7,7 +7,7 @@ use crate::error::excerpt;
 use crate::limits::{REFERENCES_MAX, SOURCES_BYTES_MAX};
 use crate::schema::{Digest, digest};
 use crate::{Code, Error, Registry, Schema, Subject};
-use ottla_formats::{Budget, Parsed, Source};
+use ottla_formats::{Budget, Parsed, SchemaType, Source};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -55,6 +55,9 @@ fn walk_and_parse(
     let names = walk.seen.iter().fold(Digest::default(), |before, (name, Visit { place: (subject, number), .. })| {
         digest(&[&before, name.as_bytes(), subject.to_string().as_bytes(), &number.to_le_bytes()])
     });
+    // If two JSON schemas declare one `$id`, the first one wins.
+    let ordered = sources.iter().filter(|_| schema.schema_type == SchemaType::Json);
+    let names = ordered.fold(names, |before, source| digest(&[&before, source.name.as_bytes()]));
     Ok((Parsed::parse(schema.schema_type, &schema.text, &sources, budget)?, names))
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 pub const CONNECTIONS_MAX: usize = 1024;
 /// Bytes of a request's body: 413. It is above the bound of a schema, so that most large schemas get the error for them.
 pub const BODY_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Bytes of the large answers that clients have not read yet. A request with a further large answer gets 503.
+/// Bytes of the large answers that clients have not read yet: 503. Answers above [`BODY_BYTES_MAX`] have as much again.
 pub const ANSWERS_BYTES_MAX: usize = 96 * 1024 * 1024;
 /// Bytes of an answer that takes no part of [`ANSWERS_BYTES_MAX`].
 pub const SMALL_ANSWER_BYTES_MAX: usize = 64 * 1024;

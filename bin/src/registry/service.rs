@@ -6,7 +6,7 @@
 
 use super::acls::UserRights;
 use super::audit::Audit;
-use super::limits::{ID_FRESH, REQUEST_MAX, STALE_AFTER};
+use super::limits::{ID_FRESH, REQUEST_MAX, STALE_AFTER, WRITERS_MAX};
 use super::store::{Snapshot, Store};
 use crate::http::limits::LOOK_MAX;
 use crate::http::{Caller, Gateway};
@@ -19,6 +19,7 @@ use slog::Logger;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 /// The registry of this broker.
@@ -28,8 +29,8 @@ pub struct Service {
     authorizer: Mutex<Option<Arc<Authorizer>>>,
     /// The time at which the last catch-up failed.
     gave_up: Mutex<Option<Instant>>,
-    /// The request that waits for the topic beyond [`STALE_AFTER`] holds it.
-    patient: Mutex<()>,
+    /// Places for the requests that wait for the topic beyond [`STALE_AFTER`].
+    patient: Semaphore,
     lookout: Lookout,
     runtime: Handle,
     cluster_id: String,
@@ -49,7 +50,7 @@ impl Service {
             store: Store::new(gateway, log),
             authorizer,
             gave_up,
-            patient: Mutex::default(),
+            patient: Semaphore::new(WRITERS_MAX - 1),
             lookout,
             runtime,
             cluster_id: cluster_id.to_owned(),
@@ -102,9 +103,9 @@ impl Service {
             Some(decided) => Ok(decided),
             // A reader does not hold its thread any longer, so that readers of known schemas get one.
             None if request.method == "GET" => Err(error),
-            // For the same reason, only one other request waits longer.
+            // For the same reason, the other requests leave one of their threads free.
             None => {
-                let _only = self.patient.try_lock().map_err(|_| error)?;
+                let _place = self.patient.try_acquire().map_err(|_| error)?;
                 on(self.store.catch_up(began + REQUEST_MAX)?)
             }
         }

@@ -36,7 +36,8 @@ struct Shared {
     readers: Pool,
     writers: Pool,
     body_bytes: Semaphore,
-    answer_bytes: Arc<Semaphore>,
+    /// For answers up to the size of one schema, and for larger ones. So unread listings keep no serializer from its schema.
+    answer_bytes: [Arc<Semaphore>; 2],
 }
 
 /// A large answer, which keeps its room until the connection has sent it.
@@ -55,7 +56,7 @@ impl RegistrySite {
     /// The site of this service.
     pub fn new(node: &NodeConfiguration, service: Arc<Service>, sessions: Arc<Sessions>) -> RegistrySite {
         let (readers, writers, body_bytes) = (Pool::new(READERS_MAX), Pool::new(WRITERS_MAX), Semaphore::new(BODIES_BYTES_MAX));
-        let answer_bytes = Arc::new(Semaphore::new(ANSWERS_BYTES_MAX));
+        let answer_bytes = [(); 2].map(|()| Arc::new(Semaphore::new(ANSWERS_BYTES_MAX)));
         RegistrySite(Arc::new(Shared { service, sessions, hosts: Hosts::of(node), readers, writers, body_bytes, answer_bytes }))
     }
 
@@ -102,7 +103,7 @@ impl RegistrySite {
             return Ok(text.into());
         }
         let bytes = u32::try_from(text.len().min(ANSWERS_BYTES_MAX)).expect("the limit is small");
-        let room = self.0.answer_bytes.clone().try_acquire_many_owned(bytes);
+        let room = self.0.answer_bytes[usize::from(text.len() > BODY_BYTES_MAX)].clone().try_acquire_many_owned(bytes);
         let room = room.map_err(|_| plain(503, "Other clients have not read their large answers yet. Try again."))?;
         Ok(Bytes::from_owner(Large { text, _room: room }))
     }

@@ -110,12 +110,24 @@ pub fn keeps_numbers(text: &str) -> bool {
     bare.split(|letter| !matches!(letter, '0'..='9' | '-' | '+' | '.' | 'e' | 'E')).all(is_kept)
 }
 
+/// A valid text without its white space.
+#[must_use]
+pub fn compact(text: &str) -> String {
+    let kept = marked(text.as_bytes()).filter(|(byte, is_in_string)| *is_in_string || !byte.is_ascii_whitespace());
+    String::from_utf8_lossy(&kept.map(|(byte, _)| byte).collect::<Vec<u8>>()).into_owned()
+}
+
 fn outside_strings(text: &[u8]) -> impl Iterator<Item = u8> {
+    marked(text).filter_map(|(byte, is_in_string)| (!is_in_string).then_some(byte))
+}
+
+/// Each byte, and whether a string is open after it.
+fn marked(text: &[u8]) -> impl Iterator<Item = (u8, bool)> {
     let (mut is_in_string, mut is_escaped) = (false, false);
-    text.iter().copied().filter(move |byte| {
-        is_in_string ^= *byte == b'"' && !is_escaped;
-        is_escaped = is_in_string && *byte == b'\\' && !is_escaped;
-        !is_in_string
+    text.iter().map(move |&byte| {
+        is_in_string ^= byte == b'"' && !is_escaped;
+        is_escaped = is_in_string && byte == b'\\' && !is_escaped;
+        (byte, is_in_string)
     })
 }
 

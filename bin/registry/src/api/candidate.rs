@@ -11,7 +11,7 @@ use crate::references::missing;
 use crate::registry::Version;
 use crate::schema::{Digest, digest};
 use crate::{Code, Error, Registry, Right, Schema, Subject};
-use ottla_formats::json::keeps_numbers;
+use ottla_formats::json::{compact, keeps_numbers};
 use ottla_formats::{Budget, Parsed, SchemaType};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -46,11 +46,12 @@ impl Candidate {
             schema.references.sort();
         }
         let (parsed, names) = call.registry.parse_with_names(&schema, &subject.context, &mut call.budget)?;
-        let order = parsed.message_order().filter(|_| !normalizes);
-        let meaning = meaning(&schema, &parsed, order, &names);
+        // Java's serializer counts messages as the normalized text does if it asks for that text. It knows nothing of the setting.
+        let order = parsed.message_order().filter(|_| !call.flag("normalize"));
+        let meaning = meaning(&schema, &parsed, order.as_deref(), &names);
         if has_long_number(&schema) {
             // The text stays as it is.
-        } else if normalizes {
+        } else if normalizes && order.is_none() {
             schema.text = parsed.normalized();
         } else if call.registry.mode(subject) != Mode::Import || is_descriptor(&schema, &parsed) {
             // An imported schema stays as the other registry has it.
@@ -71,13 +72,14 @@ impl Candidate {
         let references: BTreeSet<_> = places(&self.schema, subject).collect();
         let mut alike = versions.iter().rev().copied().filter(|(_, version)| {
             let other = &version.stored.schema;
-            self.has_parts_of(other) && places(other, subject).all(|place| references.contains(&place))
+            self.has_parts_of(other) && places(other, subject).collect::<BTreeSet<_>>() == references
         });
         let mut means_the_same = |Version { stored, .. }: &Version| {
             if stored.meaning.get().is_none() && budget.spend(1).is_ok() {
                 let parsed = registry.parse_with_names(&stored.schema, &subject.context, &mut budget).ok();
                 if parsed.is_some() || budget.spend(1).is_ok() {
-                    let found = parsed.map(|(parsed, names)| meaning(&stored.schema, &parsed, parsed.message_order(), &names));
+                    let found =
+                        parsed.map(|(parsed, names)| meaning(&stored.schema, &parsed, parsed.message_order().as_deref(), &names));
                     let _ = stored.meaning.set(found);
                 }
             }
@@ -93,20 +95,19 @@ impl Candidate {
         (&self.schema.metadata, &self.schema.rule_set) == (&other.metadata, &other.rule_set)
     }
 
-    /// Whether the format, the metadata, the rules and the number of references fit.
+    /// Whether the format, the metadata and the rules fit.
     fn has_parts_of(&self, other: &Schema) -> bool {
         let fits = |ours: &Value, theirs: &Value| ours.is_null() || ours == theirs;
         self.schema.schema_type == other.schema_type
             && fits(&self.schema.metadata, &other.metadata)
             && fits(&self.schema.rule_set, &other.rule_set)
-            && self.schema.references.len() == other.references.len()
     }
 }
 
 /// The digest of all that decides which records a schema accepts, and how a consumer reads them. That is the normalized text, the
 /// order of Protobuf's messages, and the version that each name of a reference means.
-fn meaning(schema: &Schema, parsed: &Parsed, order: Option<String>, names: &Digest) -> Digest {
-    let text = if has_long_number(schema) { schema.text.clone() } else { parsed.normalized() };
+fn meaning(schema: &Schema, parsed: &Parsed, order: Option<&str>, names: &Digest) -> Digest {
+    let text = if has_long_number(schema) { compact(&schema.text) } else { parsed.normalized() };
     digest(&[text.as_bytes(), order.unwrap_or_default().as_bytes(), names])
 }
 
