@@ -2,6 +2,8 @@
 //!
 //! The order matters, because the registry gives a schema back as it was written. `serde_json` parses the text and refuses more than
 //! 128 levels. Its own tree sorts members, unless a feature changes that for the whole binary.
+//!
+//! Three functions read a text without building a tree: [`values_most`], [`keeps_numbers`] and [`compact`].
 
 use crate::Invalid;
 use serde_core::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
