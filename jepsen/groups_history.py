@@ -37,7 +37,12 @@ def follow(n, events, read, seen):
     """Checks the order in which one member reads, and adds what it read and which committed offsets it saw."""
     findings = []
     begun, position = {}, {}
+    # Before librdkafka (2.16) reports a rebalance, one of its threads pauses the partitions that the member keeps, and notes their
+    # positions. A message that `poll` returns in that moment is not counted yet, so the member gets it once more afterwards.
+    paused = set()
     for kind, time, *rest in events:
+        if kind in ("assigned", "revoked"):
+            paused = set(position)
         if kind == "assigned":
             for partition in rest[0]:
                 begun[partition] = time
@@ -56,9 +61,10 @@ def follow(n, events, read, seen):
             elif partition not in position:
                 # A new owner starts at the committed offset.
                 seen[partition].append((begun[partition], time, offset, "the start of member %d" % n))
-            elif offset != position[partition]:
+            elif offset != position[partition] and not (partition in paused and offset == position[partition] - 1):
                 findings.append("member %d read offset %d of partition %d when %d was next" % (n, offset, partition, position[partition]))
             position[partition] = offset + 1
+            paused.discard(partition)
             if read[partition].setdefault(offset, message) != message:
                 findings.append("offset %d of partition %d has two messages: %s and %s" % (offset, partition, read[partition][offset], message))
     return findings
@@ -104,6 +110,11 @@ def check_the_check():
     only("no member read 1 of 3", first, later + [("read", 21, 0, 2, (9, 9))])
     only("when 1 was next", joins + reads(1, 0, 2), later + reads(21, 1))
     only("when 2 was next", joins + reads(1, 0, 1, 1, 2))
+    rebalance = [("assigned", 5, [])]
+    assert check(joins + reads(1, 0, 1) + rebalance + reads(6, 1, 2)) == []  # librdkafka repeats the last message
+    only("when 2 was next", joins + reads(1, 0, 1) + rebalance + reads(6, 0, 1, 2))
+    only("when 2 was next", joins + reads(1, 0, 1) + rebalance + reads(6, 1, 1, 2))
+    only("when 3 was next", joins + reads(1, 0, 1) + rebalance + reads(6, 2, 2))
     only("does not own", joins + reads(1, 0, 1, 2) + [("revoked", 9, [0])] + reads(10, 2))
     only("has two messages", joins + reads(1, 0, 1, 2), later + [("read", 21, 0, 2, a)])
     only("went back from 2 (member 0, 11 ms earlier) to 0 (the start of member 1)", first, later + reads(21, 0, 1, 2))
