@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Measures how fast a replica moves, and how soon the last replica of a partition goes on alone.
 
-    cargo build --release -p ottla && python3 tests/lanes/move_speed.py        about six minutes, and 18 GB of disk
+    cargo build --release -p ottla && python3 tests/lanes/move_speed.py        about seven minutes, and 21 GB of disk
 
 Moves: `ottla cluster drain` moves the only replica of a partition to a second broker at a throttle, and back without one. Meanwhile a
 producer writes 20 MB/s to another partition on the second broker, in five short runs with acks=all and five with acks=1. The median
 of the five p99s leaves out single stalls of the machine. The same runs beside a plain program that writes a file at the rate of the
-throttle show the share of the disk. The producer sleeps between requests: one that spins uses up the CPU quota of a virtual machine,
-whose host then stops the whole machine for many milliseconds.
+throttle show the share of the disk. Both brokers use one disk, so the lane also shows how fast a plain program copies a file.
+The producer sleeps between requests: one that spins uses up the CPU quota of a virtual machine, whose host then stops the whole
+machine for many milliseconds.
 Deaths: three brokers have a separate controller. Leaders get SIGKILL, ten seconds apart, until one replica is left. Apache Kafka
 runs in the same layout, with its defaults.
 
@@ -17,6 +18,7 @@ import argparse
 import contextlib
 import json
 import os
+import shutil
 import statistics
 import subprocess
 import tempfile
@@ -62,6 +64,17 @@ def write_file(megabytes, rate):
     return file
 
 
+def copy_rate(file):
+    """Copies a file from the disk as fast as a plain program can. Returns the MB/s."""
+    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    file.seek(0)
+    with tempfile.TemporaryFile(buffering=0) as copy:
+        began = time.monotonic()
+        shutil.copyfileobj(file, copy, 2**20)
+        os.fdatasync(copy.fileno())
+        return copy.tell() / 1e6 / (time.monotonic() - began)
+
+
 def latencies(cluster, seconds, when, calm=None):
     """Says the p99s of the ten runs, which together take at most so many seconds. Returns their medians by acks."""
     runs = {"all": [], "1": []}
@@ -89,15 +102,17 @@ def moves(megabytes, throttle):
         with ThreadPoolExecutor() as beside:
             written = beside.submit(write_file, megabytes, throttle)
             latencies(cluster, seconds, "beside a plain program", calm)
-            with written.result():
+            with written.result() as file:
                 let_the_disk_rest()
                 moved = beside.submit(drain_seconds, cluster, 1)
                 latencies(cluster, seconds, "beside the move", calm)
                 say("%d MB at a throttle of %d MB/s: %.1f s" % (megabytes, throttle, moved.result()))
-        ottla(cluster, "topic delete busy")
-        ottla(cluster, broker + "--delete-config cordoned.log.dirs")
-        let_the_disk_rest()
-        say("without a throttle: %.0f MB/s" % (megabytes / drain_seconds(cluster, 2)))
+                ottla(cluster, "topic delete busy")
+                ottla(cluster, broker + "--delete-config cordoned.log.dirs")
+                let_the_disk_rest()
+                say("without a throttle: %.0f MB/s" % (megabytes / drain_seconds(cluster, 2)))
+                let_the_disk_rest()
+                say("a plain program copies a file at %.0f MB/s" % copy_rate(file))
 
 
 def three_ottla_brokers(stack):
