@@ -15,3 +15,7 @@ mod timeline;
 
 /// The program `sim` of this build.
 const SIM: &str = env!("CARGO_BIN_EXE_sim");
+
+/// As in the program `sim`: with the system's allocator, a seed takes a fifth longer.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
