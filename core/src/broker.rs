@@ -97,6 +97,7 @@ use crate::log::{ProducerTable, ReplicaLog};
 use crate::output::Outputs;
 use crate::partition::{Asker, Producers};
 use crate::raft::{GroupRevision, RaftGroup, ReadDone};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use before_registration::BeforeRegistration;
@@ -104,7 +105,6 @@ use first_leaders::FirstLeaders;
 use intakes::IntakeNews;
 use local::Local;
 use parking::Parking;
-use std::collections::{BTreeMap, BTreeSet};
 use stopping::Stopping;
 use told::Told;
 use verification::Verification;
@@ -126,12 +126,12 @@ pub struct Broker {
     pub(crate) parking: Tracked<Parking<Work>>,
     pub(crate) sessions: Tracked<FetchSessions>,
     /// Who waits for each read and search that is under way, by token.
-    reads: BTreeMap<u64, Asker>,
+    reads: SortedMap<u64, Asker>,
     read_next: u64,
     /// Fetches whose partitions have news.
-    woken: BTreeSet<u64>,
+    woken: SortedSet<u64>,
     /// DeleteRecords requests that wait for a log start to move.
-    deleting: BTreeSet<u64>,
+    deleting: SortedSet<u64>,
     /// Topics that set `compression.type`, as the connections know them.
     intakes: IntakeNews,
     compactions: compaction::Compactions,
@@ -146,7 +146,7 @@ pub struct Broker {
     /// The last command of the controller when the upkeep last looked at the voters of all replicas.
     voters_checked: Option<Index>,
     /// Logs whose new replica waits until the folder of the old one is deleted.
-    postponed: BTreeSet<LogId>,
+    postponed: SortedSet<LogId>,
     /// The settings of data folders, as the host knows them.
     folder_rules: crate::disk::FolderRules,
     joining: joining::Joining,
@@ -154,7 +154,7 @@ pub struct Broker {
     /// For the operator's log, until the shell takes them.
     notices: Notices,
     /// Brokers to which this one has connections.
-    peers_up: BTreeSet<BrokerId>,
+    peers_up: SortedSet<BrokerId>,
     stopping: Stopping,
     /// Elections that this broker won, over all logs.
     elections_won: u64,

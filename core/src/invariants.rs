@@ -22,7 +22,7 @@ use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::limits::{BATCHES_PER_PRODUCER, FETCH_SESSION_PARTITIONS_MAX, PRODUCERS_PER_PARTITION_MAX, REQUESTS_IN_FLIGHT_MAX};
 use crate::partition::{Asker, Partition, Producers};
 use crate::raft::{GroupRevision, RaftGroup};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// What was already checked of one life of a broker.
 #[derive(Debug, Default)]
@@ -154,7 +154,7 @@ fn check_requests(broker: &Broker) {
 /// The partitions and the parked requests agree on who waits.
 fn check_waiting(broker: &Broker) {
     broker.local.partitions.check_invariants();
-    let mut waiting = BTreeSet::new();
+    let mut waiting = SortedSet::new();
     for partition in broker.local.partitions.iter() {
         check_fetchers(broker, partition);
         if !partition.has_askers() {
@@ -233,7 +233,7 @@ fn check_fetchers(broker: &Broker, partition: &Partition) {
     }
 }
 
-fn check_parked(broker: &Broker, waiting: &BTreeSet<Asker>) {
+fn check_parked(broker: &Broker, waiting: &SortedSet<Asker>) {
     for (number, parked) in broker.parking.iter() {
         let Work::Produce(job) = &parked.work else { continue };
         for part in job.unsettled_parts() {

@@ -21,6 +21,7 @@
 //! | [`security`] | identities, credentials, ACLs and quotas |
 //! | [`record`], [`config`] | Kafka's record batches; Kafka's settings |
 //! | [`ids`], [`limits`], [`disk`], [`time`], [`random`] | identifiers, bounds, and the world as values |
+//! | [`sorted`] | maps and sets that keep their keys in order |
 //!
 //! `bin/book/src/glossary.md` explains Ottla's words beside Kafka's. `core/decisions/` has the reasons for the larger choices.
 
@@ -47,6 +48,7 @@ pub mod raft;
 pub mod random;
 pub mod record;
 pub mod security;
+pub mod sorted;
 pub mod time;
 mod tracked;
 

@@ -126,7 +126,7 @@ mod tests {
 
     fn limited(default: u32) -> Arrivals {
         let mut arrivals = Arrivals::new(None, &BTreeMap::new());
-        arrivals.learn(ConnectionRates { by_address: BTreeMap::from([(address(0), 0)]), default: Some(default) });
+        arrivals.learn(ConnectionRates { by_address: [(address(0), 0)].into(), default: Some(default) });
         arrivals
     }
 

@@ -330,7 +330,7 @@ fn take_varint(from: &mut &[u8]) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
+    use ottla_core::sorted::SortedSet;
 
     #[test]
     fn crc_of_the_check_string() {
@@ -347,8 +347,8 @@ mod tests {
         let mut damaged = batch.to_vec();
         damaged[70] ^= 1;
         assert!(read(&damaged, &mut Vec::new()).is_err());
-        let codecs: BTreeSet<u8> = (0..50).map(|value| compressed(&build(&[value], 1_000, 30), 9)[22]).collect();
-        assert_eq!(codecs, BTreeSet::from([0, 1, 2, 3, 4]));
+        let codecs: SortedSet<u8> = (0..50).map(|value| compressed(&build(&[value], 1_000, 30), 9)[22]).collect();
+        assert_eq!(codecs, SortedSet::from([0, 1, 2, 3, 4]));
         seen.clear();
         read(&batch[..batch.len() - 1], &mut seen).expect("a cut batch is left out");
         assert!(seen.is_empty());

@@ -8,8 +8,8 @@
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::{Options, draw_around, draw_plan, run_plan, run_plan_on_madsim};
 use ottla_core::mutant::Mutant;
+use ottla_core::sorted::SortedMap;
 use ottla_plan::{ClientKind, Plan, Statement};
-use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
@@ -198,14 +198,14 @@ pub fn run_with_client(campaign: &Campaign, kind: &str) -> Result<Summary, Strin
     }
     let has_it = |seed: &u64| draw_plan(*seed).clients.iter().any(|client| client.kind.row().name == kind);
     let all = (0..).map(|n| campaign.base.wrapping_add(n));
-    let seeds: BTreeMap<u64, u64> = (0..campaign.seeds).zip(all.filter(has_it)).collect();
+    let seeds: SortedMap<u64, u64> = (0..campaign.seeds).zip(all.filter(has_it)).collect();
     Ok(run_plans(campaign, &|n| draw_plan(seeds[&n]), &|_| ()))
 }
 
 /// Runs the plans with the numbers from 0 on.
 fn run_plans(campaign: &Campaign, plan: &(dyn Fn(u64) -> Plan + Sync), on_failure: &(dyn Fn(&Report) + Sync)) -> Summary {
     let (next, failed) = (AtomicU64::new(0), AtomicUsize::new(0));
-    let done: Mutex<BTreeMap<u64, Done>> = Mutex::new(BTreeMap::new());
+    let done: Mutex<SortedMap<u64, Done>> = Mutex::new(SortedMap::new());
     std::thread::scope(|scope| {
         for _ in 0..campaign.workers.max(1) {
             scope.spawn(|| {

@@ -27,9 +27,10 @@ use crate::wire::{self, FetchAnswer, FetchPart, ProducePart, SessionAsk};
 use crate::workload::TopicPlan;
 use bytes::Bytes;
 use ottla_core::random::keyed;
+use ottla_core::sorted::SortedMap;
 use ottla_plan::{Acks, OperationKind, Which};
 use session::FetchSession;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// The state that all clients of a run share.
 #[derive(Debug)]
@@ -205,7 +206,7 @@ pub(crate) struct Client {
     options: Options,
     correlation: i32,
     leaders: Leaders,
-    sessions: BTreeMap<usize, FetchSession>,
+    sessions: SortedMap<usize, FetchSession>,
     is_stale: bool,
     doing: Doing,
     /// It waits for so long before it does anything else.
@@ -217,12 +218,12 @@ pub(crate) struct Client {
     creating: Option<usize>,
     /// A topic that it asked to delete, without an answer so far.
     deleting: Option<usize>,
-    positions: BTreeMap<Key, i64>,
+    positions: SortedMap<Key, i64>,
     /// Partitions whose log no longer has its position.
     to_restart: Vec<Key>,
     /// In the final phase: partitions that it still has to write to.
     to_prove: Option<Vec<Key>>,
-    to_read: BTreeMap<Key, i64>,
+    to_read: SortedMap<Key, i64>,
     /// The last failed request, for the report of a liveness failure.
     last_trouble: String,
     /// Whether it creates the topics at the start and makes the final checks.
@@ -238,7 +239,7 @@ impl Client {
             options,
             correlation: 0,
             leaders: Leaders::new(options.has_epochs_by_name),
-            sessions: BTreeMap::new(),
+            sessions: SortedMap::new(),
             is_stale: true,
             doing: Doing::Nothing,
             pause_us: None,
@@ -246,10 +247,10 @@ impl Client {
             again: VecDeque::new(),
             creating: None,
             deleting: None,
-            positions: BTreeMap::new(),
+            positions: SortedMap::new(),
             to_restart: Vec::new(),
             to_prove: None,
-            to_read: BTreeMap::new(),
+            to_read: SortedMap::new(),
             last_trouble: String::new(),
             is_inspector: false,
         }

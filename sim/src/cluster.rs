@@ -47,9 +47,9 @@ use ottla_core::input::Input;
 use ottla_core::invariants::Checked;
 use ottla_core::output::{Output, Outputs};
 use ottla_core::record::Intakes;
+use ottla_core::sorted::SortedMap;
 use ottla_core::time::Instant;
 use shuffle::Shuffler;
-use std::collections::BTreeMap;
 use streams::Link;
 
 /// An event that the caller of [`Cluster::step`] must handle.
@@ -126,7 +126,7 @@ pub(crate) struct Cluster {
     agenda: Agenda,
     nodes: Vec<Node>,
     net: Network,
-    links: BTreeMap<ConnectionId, Link>,
+    links: SortedMap<ConnectionId, Link>,
     next_connection: u64,
     outputs: Outputs,
     /// Memory for the shuffled outputs of a round.
@@ -182,7 +182,7 @@ impl Cluster {
             agenda: Agenda::default(),
             nodes,
             net: Network::new(seed, shape.net),
-            links: BTreeMap::new(),
+            links: SortedMap::new(),
             next_connection: 0,
             outputs: Outputs::default(),
             shuffled: Vec::new(),

@@ -13,8 +13,8 @@ use crate::client::Shared;
 use crate::leaders::Leaders;
 use crate::wire::{self, error, transactions};
 use bytes::Bytes;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_plan::OperationKind;
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug)]
 enum Doing {
@@ -37,11 +37,11 @@ pub(crate) struct Committed {
     correlation: i32,
     leaders: Leaders,
     is_stale: bool,
-    positions: BTreeMap<Key, i64>,
+    positions: SortedMap<Key, i64>,
     /// Partitions whose log no longer has the position.
     to_restart: Option<Key>,
     /// The partitions that the last consumer has read to their end.
-    at_end: BTreeSet<Key>,
+    at_end: SortedSet<Key>,
     doing: Doing,
     last_trouble: String,
 }
@@ -57,9 +57,9 @@ impl Committed {
             correlation: 0,
             leaders: Leaders::new(false),
             is_stale: true,
-            positions: BTreeMap::new(),
+            positions: SortedMap::new(),
             to_restart: None,
-            at_end: BTreeSet::new(),
+            at_end: SortedSet::new(),
             doing: Doing::Nothing,
             last_trouble: "none".into(),
         }

@@ -32,8 +32,8 @@ use further::Further;
 use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};
 use ottla_core::ids::{DiskId, LogId};
 use ottla_core::mutant::Mutant;
+use ottla_core::sorted::SortedMap;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 #[derive(Debug)]
 struct Folder {
@@ -62,10 +62,10 @@ pub struct SimDisk {
     node: u64,
     life: u64,
     settings: DiskSettings,
-    files: BTreeMap<FileName, SimFile>,
-    logs: BTreeMap<LogId, Folder>,
+    files: SortedMap<FileName, SimFile>,
+    logs: SortedMap<LogId, Folder>,
     further: Further,
-    pending: BTreeMap<DiskId, Pending>,
+    pending: SortedMap<DiskId, Pending>,
     broken: Option<String>,
     /// Whether a sync of a name or a length failed. The file system then stops until a mount, which empties the page cache.
     is_stopped: bool,
@@ -78,7 +78,7 @@ pub struct SimDisk {
     full_until: u64,
     /// Damaged places.
     damage: Vec<(FileName, Damage)>,
-    lies: BTreeMap<FileName, Lie>,
+    lies: SortedMap<FileName, Lie>,
     /// Before this time, syncs of segments only claim to succeed.
     lie_until: u64,
     /// Before this time, so many reads out of a million return the bytes of another place, while the broker runs.
@@ -87,7 +87,7 @@ pub struct SimDisk {
     /// The last read.
     last_read: Option<(FileName, u64)>,
     /// Contents of files that a rename replaced since the last start.
-    renamed_over: BTreeMap<FileName, Vec<u8>>,
+    renamed_over: SortedMap<FileName, Vec<u8>>,
     /// Number of reads that returned the bytes of another place.
     pub(crate) misread: u64,
     /// Number of reads of a running broker that met damage.
@@ -106,10 +106,10 @@ impl SimDisk {
             node,
             life: 0,
             settings,
-            files: BTreeMap::new(),
-            logs: BTreeMap::new(),
+            files: SortedMap::new(),
+            logs: SortedMap::new(),
             further: Further::default(),
-            pending: BTreeMap::new(),
+            pending: SortedMap::new(),
             broken: None,
             is_stopped: false,
             fail_next_sync: false,
@@ -118,12 +118,12 @@ impl SimDisk {
             hung_until: 0,
             full_until: 0,
             damage: Vec::new(),
-            lies: BTreeMap::new(),
+            lies: SortedMap::new(),
             lie_until: 0,
             misread_until: 0,
             misread_ppm: 0,
             last_read: None,
-            renamed_over: BTreeMap::new(),
+            renamed_over: SortedMap::new(),
             misread: 0,
             damage_met: 0,
             disk_full: 0,

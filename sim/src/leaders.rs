@@ -7,7 +7,7 @@ use crate::check::breach::Breach;
 use crate::check::history::Key;
 use crate::client::Shared;
 use crate::wire::{FetchAnswer, PartitionSeen, error};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The key of a remembered leader epoch: a partition of a topic name, or of one life of the topic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -19,9 +19,9 @@ enum EpochOf {
 /// The leaders that a client knows.
 #[derive(Debug)]
 pub(crate) struct Leaders {
-    known: BTreeMap<Key, PartitionSeen>,
+    known: SortedMap<Key, PartitionSeen>,
     /// The highest known leader epoch of each partition.
-    epochs: BTreeMap<EpochOf, i32>,
+    epochs: SortedMap<EpochOf, i32>,
     /// Whether the client takes a recreated topic for the old one, like librdkafka.
     is_by_name: bool,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Leaders {
 impl Leaders {
     /// The client knows nothing yet.
     pub(crate) fn new(is_by_name: bool) -> Leaders {
-        Leaders { known: BTreeMap::new(), epochs: BTreeMap::new(), is_by_name }
+        Leaders { known: SortedMap::new(), epochs: SortedMap::new(), is_by_name }
     }
 
     /// A partition, as Metadata described it.

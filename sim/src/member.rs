@@ -27,9 +27,9 @@ use bytes::Bytes;
 use classic::{Asked, Classic};
 use consumer::Consumer;
 use ottla_core::protocol::Text;
+use ottla_core::sorted::SortedMap;
 use ottla_plan::{OperationKind, Sharing};
 use session::Heard;
-use std::collections::BTreeMap;
 
 /// Timeout of a request that the broker answers at once.
 const PATIENCE_US: u64 = 1_000_000;
@@ -131,7 +131,7 @@ pub(crate) struct Member {
     /// When it sent the last request whose answer showed that its classic group was not rebalancing.
     stable_at: u64,
     /// The partitions that it consumes. `None`: it does not know its position yet.
-    positions: BTreeMap<Named, Option<Position>>,
+    positions: SortedMap<Named, Option<Position>>,
     doing: Doing,
     /// A commit that it sends too late, with its old place in the group.
     late: Option<(Committer, Vec<(Key, i64)>)>,
@@ -175,7 +175,7 @@ impl Member {
             troubled_at: 0,
             turned_away_at: 0,
             stable_at: 0,
-            positions: BTreeMap::new(),
+            positions: SortedMap::new(),
             doing: Doing::Nothing,
             late: None,
             commits_first: false,

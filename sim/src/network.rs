@@ -14,7 +14,7 @@ pub(crate) use ottla_plan::End;
 
 use crate::dice::{Draw, Stream, draw};
 use narrow::Queues;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The part of a draw's key that names one end of a link.
 fn key(end: End) -> u64 {
@@ -101,11 +101,11 @@ struct Sent {
 pub(crate) struct Network {
     seed: u64,
     settings: NetSettings,
-    lanes: BTreeMap<Lane, Sent>,
+    lanes: SortedMap<Lane, Sent>,
     /// The end of each cut, by direction.
-    cuts: BTreeMap<(End, End), u64>,
+    cuts: SortedMap<(End, End), u64>,
     /// Lossy links from one broker to another: end time and lost frames out of a million.
-    lossy: BTreeMap<(usize, usize), (u64, u64)>,
+    lossy: SortedMap<(usize, usize), (u64, u64)>,
     /// Links with little bandwidth.
     pub(crate) queues: Queues,
     /// Number of frames lost on lossy links.
@@ -123,9 +123,9 @@ impl Network {
         Network {
             seed,
             settings,
-            lanes: BTreeMap::new(),
-            cuts: BTreeMap::new(),
-            lossy: BTreeMap::new(),
+            lanes: SortedMap::new(),
+            cuts: SortedMap::new(),
+            lossy: SortedMap::new(),
             queues: Queues::default(),
             lost_on_link: 0,
             lost: 0,

@@ -41,8 +41,8 @@ use crate::wire;
 use bytes::Bytes;
 use ottla_core::ids::ConnectionId;
 use ottla_core::mutant::Mutant;
+use ottla_core::sorted::SortedMap;
 use ottla_plan::Error;
-use std::collections::BTreeMap;
 
 /// A healed cluster must recover within so many simulated microseconds.
 pub const RECOVERY_US: u64 = 30_000_000;
@@ -71,9 +71,9 @@ enum Waiting {
 struct Host {
     actor: Option<Actor>,
     waiting: Waiting,
-    connections: BTreeMap<usize, ConnectionId>,
+    connections: SortedMap<usize, ConnectionId>,
     /// For each broker, the connections that broke since its last reply.
-    broken: BTreeMap<usize, u32>,
+    broken: SortedMap<usize, u32>,
 }
 
 struct Run {
@@ -83,7 +83,7 @@ struct Run {
     faults: Vec<Fault>,
     heal_at: u64,
     tokens: u64,
-    owners: BTreeMap<u64, usize>,
+    owners: SortedMap<u64, usize>,
     /// Requests of idempotent producers, for replays: client, broker and frame.
     volleys: Vec<(usize, usize, Bytes)>,
     asks_fresh_leaders: bool,
@@ -168,7 +168,7 @@ impl Run {
     fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
-        let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: BTreeMap::new(), broken: BTreeMap::new() };
+        let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
         let mut hosts: Vec<Host> = (0..plan.shape.clients).map(vacant).collect();
         for (id, actor) in Actor::all(seed, &plan) {
             hosts[id].actor = Some(actor);
@@ -183,7 +183,7 @@ impl Run {
             faults: plan.faults,
             heal_at: plan.heal_at,
             tokens: FAULT_TOKENS,
-            owners: BTreeMap::new(),
+            owners: SortedMap::new(),
             volleys: Vec::new(),
             quiet: None,
             tallies: Tallies::of(plan.cast.tallies(seed), Agenda::new(seed, INSPECTOR + 1, Vec::new())),

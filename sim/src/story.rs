@@ -20,7 +20,7 @@ use ottla_core::Broker;
 use ottla_core::ids::{ConnectionId, LogId};
 use ottla_core::protocol::messages::join_group::JoinGroupResponse;
 use ottla_core::protocol::{DecodeError, Request, Text, decode_response, encode_request};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The reason for a missing answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,8 +48,8 @@ struct Waiting {
 #[derive(Debug)]
 pub struct World {
     cluster: Cluster,
-    connections: BTreeMap<(usize, usize), ConnectionId>,
-    waiting: BTreeMap<u64, Waiting>,
+    connections: SortedMap<(usize, usize), ConnectionId>,
+    waiting: SortedMap<u64, Waiting>,
     next: u64,
 }
 
@@ -77,8 +77,12 @@ impl World {
     #[must_use]
     pub fn with_shape(seed: u64, shape: Shape) -> World {
         let brokers = shape.brokers;
-        let mut world =
-            World { cluster: Cluster::new(seed, shape, false), connections: BTreeMap::new(), waiting: BTreeMap::new(), next: 0 };
+        let mut world = World {
+            cluster: Cluster::new(seed, shape, false),
+            connections: SortedMap::new(),
+            waiting: SortedMap::new(),
+            next: 0,
+        };
         for node in 0..brokers {
             world.cluster.start(node);
         }
@@ -134,7 +138,7 @@ impl World {
 
     fn is_calm(&self) -> bool {
         let up: Vec<usize> = (0..self.cluster.shape.brokers).filter(|n| self.cluster.is_up(*n)).collect();
-        let mut logs: BTreeMap<LogId, Vec<crate::views::LogSeen>> = BTreeMap::new();
+        let mut logs: SortedMap<LogId, Vec<crate::views::LogSeen>> = SortedMap::new();
         for node in up {
             let seen = self.cluster.broker(node).map(crate::views::Views::of).unwrap_or_default().logs;
             for view in seen {
@@ -396,7 +400,7 @@ impl World {
 
 /// The metadata of a consumer in JoinGroup: the topics that it reads, and the partitions that it keeps since this generation.
 #[must_use]
-pub fn subscription(topics: &[String], owned: BTreeSet<(String, i32)>, generation: i32) -> Bytes {
+pub fn subscription(topics: &[String], owned: SortedSet<(String, i32)>, generation: i32) -> Bytes {
     Subscription { topics: topics.to_vec(), owned, generation }.encode()
 }
 
@@ -405,7 +409,7 @@ pub fn subscription(topics: &[String], owned: BTreeSet<(String, i32)>, generatio
 ///
 /// # Errors
 /// The metadata of a member is no subscription.
-pub fn share(response: &JoinGroupResponse, partitions: &BTreeSet<(String, i32)>) -> Result<Vec<(Text, Bytes)>, DecodeError> {
+pub fn share(response: &JoinGroupResponse, partitions: &SortedSet<(String, i32)>) -> Result<Vec<(Text, Bytes)>, DecodeError> {
     let shares = assign(&groups::subscriptions(response)?, partitions).into_iter();
     Ok(shares.map(|(member, share)| (member, groups::assignment(&share))).collect())
 }
@@ -414,6 +418,6 @@ pub fn share(response: &JoinGroupResponse, partitions: &BTreeSet<(String, i32)>)
 ///
 /// # Errors
 /// The bytes are no assignment.
-pub fn assigned(assignment: &Bytes) -> Result<BTreeSet<(String, i32)>, DecodeError> {
+pub fn assigned(assignment: &Bytes) -> Result<SortedSet<(String, i32)>, DecodeError> {
     groups::assigned(assignment)
 }

@@ -15,8 +15,8 @@ use crate::wire;
 use bytes::Bytes;
 use ottla_core::coordinator::tally::{Ask, TOPIC, decode_answer};
 use ottla_core::ids::{ConnectionId, LogId};
+use ottla_core::sorted::SortedSet;
 use ottla_plan::{Counting, OperationKind};
-use std::collections::BTreeSet;
 
 /// Connections from this id on belong to these clients. The network does not know them.
 pub(crate) const CONNECTIONS: u64 = 1 << 48;
@@ -54,7 +54,7 @@ pub(crate) struct Tallies {
     agenda: Agenda,
     connections: u64,
     /// Counts in answers to additions.
-    added: BTreeSet<u64>,
+    added: SortedSet<u64>,
     /// Number of requested additions, answered or not.
     tried: u64,
     greatest: u64,
@@ -72,7 +72,7 @@ impl Tallies {
             clients: agendas.into_iter().map(|agenda| Client { agenda, asked: None, due_at: 0 }).collect(),
             agenda,
             connections: CONNECTIONS,
-            added: BTreeSet::new(),
+            added: SortedSet::new(),
             tried: 0,
             greatest: 0,
             is_final: false,

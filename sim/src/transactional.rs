@@ -28,8 +28,8 @@ use crate::wire::transactions::{self, Producer};
 use crate::wire::{self, error, groups};
 use bytes::Bytes;
 use ottla_core::log::sequence_plus;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_plan::{Fate, OperationKind};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Timeout of a request.
 const PATIENCE_US: u64 = 700_000;
@@ -87,7 +87,7 @@ struct Current {
     number: usize,
     topic: String,
     /// The partitions that the coordinator has to hear of first.
-    to_add: BTreeSet<i32>,
+    to_add: SortedSet<i32>,
     /// The batches without an acknowledgement.
     due: Vec<Batch>,
     /// Whether an offset is part of the transaction: `Some(false)` until it is committed, after the batches.
@@ -113,7 +113,7 @@ pub(crate) struct Transactional {
     /// It has to read the offset of its group. The last transaction, after that committed.
     reads: Option<Option<usize>>,
     producer: Option<Producer>,
-    sequences: BTreeMap<Key, i32>,
+    sequences: SortedMap<Key, i32>,
     current: Option<Current>,
     /// Whether a request of this epoch has no known outcome.
     is_unsure: bool,
@@ -137,7 +137,7 @@ impl Transactional {
             group: None,
             reads: None,
             producer: None,
-            sequences: BTreeMap::new(),
+            sequences: SortedMap::new(),
             current: None,
             is_unsure: false,
             doing: Doing::Nothing,
@@ -314,7 +314,7 @@ impl Transactional {
             }
         }
         let to_add =
-            if self.options.is_second_protocol { BTreeSet::new() } else { due.iter().map(|b| b.key.partition).collect() };
+            if self.options.is_second_protocol { SortedSet::new() } else { due.iter().map(|b| b.key.partition).collect() };
         let offset = (self.options.is_second_protocol && transaction.has_offset).then_some(false);
         let (topic, fate) = (transaction.topic.clone(), transaction.fate);
         self.current = Some(Current { number, topic, to_add, due, offset, fate, asked: None });

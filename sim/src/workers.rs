@@ -1,6 +1,6 @@
 //! Spreads numbered jobs over threads. The result does not depend on the number of threads.
 
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -20,7 +20,7 @@ pub fn until<T: Send>(
     is_last: &(dyn Fn(&T) -> bool + Sync),
 ) -> Vec<T> {
     let (next, end) = (AtomicUsize::new(0), AtomicUsize::new(count));
-    let done = Mutex::new(BTreeMap::new());
+    let done = Mutex::new(SortedMap::new());
     spread(workers.min(count), &|| {
         loop {
             let n = next.fetch_add(1, Ordering::Relaxed);

@@ -24,9 +24,9 @@ use moves::Moves;
 use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Folder, FolderNews, FolderOrder, FolderRules};
 use ottla_core::ids::{DiskId, LogId};
 use ottla_core::input::Input;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_net::{Disk, Inbox};
 use slog::{Logger, error, info, warn};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
@@ -51,14 +51,14 @@ pub struct Folders {
     places: Vec<Place>,
     links: Links,
     /// Logs in folders that have failed or are given up.
-    absent: BTreeMap<LogId, Absent>,
+    absent: SortedMap<LogId, Absent>,
     rules: FolderRules,
     moves: Moves,
     /// `ottla.disk.reserve.bytes`.
     reserve: u64,
     /// The last report to the core: whether all folders are full, and the logs of the full ones.
     is_full: bool,
-    full_logs: BTreeSet<LogId>,
+    full_logs: SortedSet<LogId>,
     /// Whether a log has come, gone or moved since.
     are_logs_new: bool,
     inbox: Inbox,
@@ -273,7 +273,7 @@ impl Folders {
         }
         if has_news && !is_alone {
             let full = self.disks().filter(|(place, _)| self.places[*place].is_full);
-            let logs: BTreeSet<LogId> = full.flat_map(|(_, disk)| disk.layout.logs()).map(|(log_id, _)| log_id).collect();
+            let logs: SortedSet<LogId> = full.flat_map(|(_, disk)| disk.layout.logs()).map(|(log_id, _)| log_id).collect();
             if logs != self.full_logs {
                 self.full_logs.clone_from(&logs);
                 self.inbox.send(Input::Folders(FolderNews::Full(logs)));

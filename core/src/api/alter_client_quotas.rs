@@ -12,8 +12,8 @@ use crate::limits::ACCESS_NAME_BYTES_MAX;
 use crate::protocol::messages::alter_client_quotas::{Request, Response, request, response};
 use crate::protocol::{ErrorCode, Text};
 use crate::security::{AccessEdit, QuotaEntity, QuotaKind, QuotaName, QuotaValue};
+use crate::sorted::{SortedMap, SortedSet};
 use core::net::IpAddr;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Translates the request for the controller.
 #[must_use]
@@ -42,10 +42,10 @@ pub fn respond(view: &View<'_>, request: &Request, response: ControllerResponse)
 }
 
 /// The name for each entity type. Of two names for one type, the last one counts.
-type Parts<'a> = BTreeMap<&'a Text, Option<&'a Text>>;
+type Parts<'a> = SortedMap<&'a Text, Option<&'a Text>>;
 
-fn by_entity(request: &Request) -> BTreeMap<Parts<'_>, Vec<&request::Entries>> {
-    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+fn by_entity(request: &Request) -> SortedMap<Parts<'_>, Vec<&request::Entries>> {
+    let mut all: SortedMap<_, Vec<_>> = SortedMap::new();
     for entry in &request.entries {
         all.entry(entry.entity.iter().map(|part| (&part.entity_type, part.entity_name.as_ref())).collect())
             .or_default()
@@ -78,7 +78,7 @@ fn entity(parts: &Parts<'_>) -> Result<QuotaEntity, String> {
 }
 
 fn edits(entity: &QuotaEntity, asked: &[request::Ops]) -> Result<Vec<AccessEdit>, String> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let edit = |request::Ops { key, value, remove }: &request::Ops| {
         let fits = |kind: &QuotaKind| (*kind == QuotaKind::Connections) == (entity.ip != QuotaName::Absent);
         let kind = QuotaKind::of_name(key).filter(fits).ok_or_else(|| format!("Invalid configuration key {key}"))?;

@@ -19,7 +19,7 @@ use crate::protocol::messages::alter_configs::response::Responses;
 use crate::protocol::messages::alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
 use crate::protocol::{ErrorCode, Text};
 use crate::security::Operation;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// Translates the request for the controller.
 #[must_use]
@@ -84,7 +84,7 @@ impl AlterJob {
         validate_only: bool,
         change: impl Fn(&[Asked<'_>]) -> Result<Change, i8>,
     ) -> AlterJob {
-        let mut counts = BTreeMap::new();
+        let mut counts = SortedMap::new();
         for (kind, name, _) in asked {
             *counts.entry((*kind, name.as_str())).or_insert(0) += 1;
         }
@@ -151,7 +151,7 @@ fn check(
     configs: &[Asked<'_>],
     change: impl Fn(&[Asked<'_>]) -> Result<Change, i8>,
 ) -> Result<ConfigChange, Refusal> {
-    let distinct: BTreeSet<&str> = configs.iter().map(|asked| asked.name).collect();
+    let distinct: SortedSet<&str> = configs.iter().map(|asked| asked.name).collect();
     if distinct.len() < configs.len() {
         return Err(request_fault("Error due to duplicate config keys"));
     }

@@ -11,15 +11,15 @@ use crate::ids::LogId;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::alter_replica_log_dirs::response::{Partitions, Results};
 use crate::protocol::messages::alter_replica_log_dirs::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The place of the new folder for each log, and the answer.
 pub(crate) fn decide(
     view: &View<'_>,
     request: &AlterReplicaLogDirsRequest,
-) -> (BTreeMap<LogId, usize>, AlterReplicaLogDirsResponse) {
+) -> (SortedMap<LogId, usize>, AlterReplicaLogDirsResponse) {
     let (folders, rules) = (view.log_dirs(), view.cluster.folder_rules(view.broker));
-    let mut moves = BTreeMap::new();
+    let mut moves = SortedMap::new();
     let mut look = |path: &str, topic: &str, number: i32| -> Result<(), ErrorCode> {
         let place = folders.iter().position(|folder| folder.path == path).ok_or(ErrorCode::LogDirNotFound)?;
         let log_id = view.log_of(TopicKey::Name(topic), number)?;

@@ -14,7 +14,7 @@ use crate::protocol::messages::alter_user_scram_credentials::response::Results;
 use crate::protocol::messages::alter_user_scram_credentials::{Request, Response};
 use crate::protocol::{ErrorCode, Text};
 use crate::security::{AccessEdit, ScramCredential, ScramMechanism};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// A mechanism's number, and the new credential unless the client deletes it.
 type Asked<'a> = (i8, Option<&'a Upsertions>);
@@ -39,8 +39,8 @@ pub fn respond(view: &View<'_>, request: &Request, response: ControllerResponse)
     Response { throttle_time_ms: 0, results: results.collect() }
 }
 
-fn by_user(request: &Request) -> BTreeMap<&Text, Vec<Asked<'_>>> {
-    let mut users: BTreeMap<_, Vec<_>> = BTreeMap::new();
+fn by_user(request: &Request) -> SortedMap<&Text, Vec<Asked<'_>>> {
+    let mut users: SortedMap<_, Vec<_>> = SortedMap::new();
     request.deletions.iter().for_each(|one| users.entry(&one.name).or_default().push((one.mechanism, None)));
     request.upsertions.iter().for_each(|one| users.entry(&one.name).or_default().push((one.mechanism, Some(one))));
     users

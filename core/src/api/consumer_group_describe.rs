@@ -7,7 +7,7 @@ use crate::coordinator::group::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, response};
 use crate::security::{Operation, ResourceType};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// Asks the coordinator of each group.
 pub(crate) fn questions(view: &View<'_>, request: &ConsumerGroupDescribeRequest) -> Questions {
@@ -51,5 +51,5 @@ fn may_see_topics(view: &View<'_>, group: &response::Groups) -> bool {
         member.assignment.topic_partitions.iter().map(|topic| &topic.topic_name).chain(targets)
     });
     !view.has_authorizer()
-        || assigned.collect::<BTreeSet<_>>().iter().all(|topic| view.may(Operation::Describe, ResourceType::Topic, topic))
+        || assigned.collect::<SortedSet<_>>().iter().all(|topic| view.may(Operation::Describe, ResourceType::Topic, topic))
 }

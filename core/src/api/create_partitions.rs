@@ -12,7 +12,7 @@ use crate::protocol::messages::create_partitions::response::Results;
 use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse};
 use crate::protocol::{ErrorCode, Text};
 use crate::security::ResourceType;
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// Translates the request for the controller.
 #[must_use]
@@ -59,7 +59,7 @@ fn describe(growth: TopicGrowth) -> Results {
 
 fn all_failed(view: &View<'_>, request: &CreatePartitionsRequest, failure: &Refusal) -> Vec<Results> {
     let mut results: Vec<Results> = Vec::new();
-    let mut seen: BTreeSet<&str> = BTreeSet::new();
+    let mut seen: SortedSet<&str> = SortedSet::new();
     for topic in view.passed_of(&request.topics) {
         if seen.insert(&topic.name) {
             results.push(describe(TopicGrowth { name: topic.name.to_string(), refusal: Some(failure.clone()) }));

@@ -16,7 +16,7 @@ use crate::protocol::Text;
 use crate::protocol::messages::create_topics::response::{Configs, Topics};
 use crate::protocol::messages::create_topics::{CreateTopicsRequest, CreateTopicsResponse};
 use crate::security::{Operation, ResourceType};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// Translates the request for the controller.
 #[must_use]
@@ -107,7 +107,7 @@ fn failed(name: &str, refusal: &Refusal) -> Topics {
 
 fn all_failed(view: &View<'_>, request: &CreateTopicsRequest, failure: &Refusal) -> Vec<Topics> {
     let mut topics: Vec<Topics> = Vec::new();
-    let mut seen: BTreeSet<&str> = BTreeSet::new();
+    let mut seen: SortedSet<&str> = SortedSet::new();
     for topic in view.passed_of(&request.topics) {
         if seen.insert(&topic.name) {
             topics.push(failed(&topic.name, failure));

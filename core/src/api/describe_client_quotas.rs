@@ -9,7 +9,7 @@ use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_client_quotas::response::{Entity, Entries, Values};
 use crate::protocol::messages::describe_client_quotas::{Request, Response};
 use crate::security::{QuotaEntity, QuotaName};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The match type for one name.
 const EXACT: i8 = 0;
@@ -50,9 +50,9 @@ fn part((kind, name): (&str, &QuotaName)) -> Option<Entity> {
 }
 
 /// The wanted name for each entity type; `None`: any.
-fn read(request: &Request) -> Result<BTreeMap<&str, Option<QuotaName>>, Refusal> {
+fn read(request: &Request) -> Result<SortedMap<&str, Option<QuotaName>>, Refusal> {
     let invalid = |message: &str| Err(Refusal::new(ErrorCode::InvalidRequest, message));
-    let mut wanted = BTreeMap::new();
+    let mut wanted = SortedMap::new();
     for component in &request.components {
         let kind = component.entity_type.as_str();
         if kind.is_empty() {

@@ -7,7 +7,7 @@ use super::{View, tokens};
 use crate::protocol::messages::describe_delegation_token::response::{Renewers, Tokens};
 use crate::protocol::messages::describe_delegation_token::{Request, Response};
 use crate::security::{DelegationToken, Operation, ResourceType, TokenKey};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// Answers a request.
 #[must_use]
@@ -17,7 +17,7 @@ pub fn respond(view: &View<'_>, request: &Request) -> Response {
         Err(error) => return Response { error_code: error.code(), ..Response::default() },
     };
     let named = request.owners.iter().flatten().map(|owner| format!("{}:{}", owner.principal_type, owner.principal_name));
-    let named: BTreeSet<String> = named.collect();
+    let named: SortedSet<String> = named.collect();
     let is_asked = |token: &&DelegationToken| {
         request.owners.is_none()
             || [&token.owner, &token.requester].into_iter().chain(&token.renewers).any(|own| named.contains(own))

@@ -15,12 +15,12 @@ use crate::log::ReplicaLog;
 use crate::protocol::messages::describe_log_dirs::response::{Partitions, Results, Topics};
 use crate::protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use crate::protocol::{ErrorCode, Text};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// Answers a request.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    let mut wanted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+    let mut wanted: SortedMap<&str, SortedSet<i32>> = SortedMap::new();
     for topic in request.topics.iter().flatten() {
         wanted.entry(topic.topic.as_str()).or_default().extend(&topic.partitions);
     }

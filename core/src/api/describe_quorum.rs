@@ -15,7 +15,7 @@ use crate::protocol::messages::describe_quorum::response::{CurrentVoters, Listen
 use crate::protocol::messages::describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::Quorum;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 const METADATA_TOPIC: &str = "__cluster_metadata";
 const ELSEWHERE: &str = "This server does not host this topic-partition.";
@@ -46,7 +46,7 @@ fn refuse(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct VoterEndpoints {
     listener: Text,
-    pub by_id: BTreeMap<BrokerId, (Text, u16)>,
+    pub by_id: SortedMap<BrokerId, (Text, u16)>,
 }
 
 impl VoterEndpoints {

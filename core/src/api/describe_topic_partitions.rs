@@ -16,7 +16,7 @@ use crate::protocol::messages::describe_topic_partitions::response::{NextCursor,
 use crate::protocol::messages::describe_topic_partitions::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
 use crate::protocol::{ErrorCode, Text};
 use crate::security::{Operation, ResourceType};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// Answers a request with at most `max.request.partition.size.limit` partitions, and at least one if there is any.
 #[must_use]
@@ -24,7 +24,7 @@ pub fn respond(view: &View<'_>, request: &DescribeTopicPartitionsRequest) -> Des
     let partitions_max = view.settings.number("max.request.partition.size.limit");
     let partitions_max = partitions_max.and_then(|max| usize::try_from(max).ok()).unwrap_or(1);
     let cursor = request.cursor.as_ref().map(|cursor| (cursor.topic_name.as_str(), cursor.partition_index));
-    let named: BTreeSet<&str> = request.topics.iter().map(|topic| topic.name.as_str()).collect();
+    let named: SortedSet<&str> = request.topics.iter().map(|topic| topic.name.as_str()).collect();
     let is_fault = cursor.is_some_and(|(name, partition)| partition < 0 || (!named.is_empty() && !named.contains(name)));
     if is_fault {
         return DescribeTopicPartitionsResponse {
@@ -42,7 +42,7 @@ pub fn respond(view: &View<'_>, request: &DescribeTopicPartitionsRequest) -> Des
             .map(|topic| topic.name.as_str())
             .filter(|name| view.may(Operation::Describe, ResourceType::Topic, name))
     };
-    let (names, denied): (BTreeSet<&str>, BTreeSet<&str>) = if named.is_empty() {
+    let (names, denied): (SortedSet<&str>, SortedSet<&str>) = if named.is_empty() {
         (all().collect(), named)
     } else {
         named.into_iter().partition(|name| view.require(ResourceType::Topic, name).is_ok())

@@ -7,13 +7,13 @@ use super::View;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_user_scram_credentials::response::{CredentialInfos, Results};
 use crate::protocol::messages::describe_user_scram_credentials::{Request, Response};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Answers a request. One without users asks for all.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &Request) -> Response {
     let users = &view.cluster.access().logins().users;
-    let mut mentions: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut mentions: SortedMap<&str, usize> = SortedMap::new();
     request.users.iter().flatten().for_each(|user| *mentions.entry(&user.name).or_default() += 1);
     if mentions.is_empty() {
         mentions.extend(users.keys().map(|user| (user.as_str(), 1)));

@@ -27,8 +27,8 @@ use crate::protocol::{self, ErrorCode, Text, Uuid};
 use crate::raft::RaftGroup;
 use crate::record::BatchHeader;
 use crate::security::{CLUSTER_NAME, Operation, ResourceType};
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// One partition of a request.
 #[derive(Debug)]
@@ -118,9 +118,9 @@ impl FetchJob {
     #[must_use]
     pub fn new(view: &View<'_>, version: i16, request: FetchRequest, session: SessionUse) -> FetchJob {
         let mut topics: Vec<(Text, Uuid)> = Vec::with_capacity(request.topics.len());
-        let mut topic_places: BTreeMap<(Text, Uuid), usize> = BTreeMap::new();
+        let mut topic_places: SortedMap<(Text, Uuid), usize> = SortedMap::new();
         let mut wanted: Vec<Wanted> = Vec::new();
-        let mut places: BTreeMap<(usize, i32), usize> = BTreeMap::new();
+        let mut places: SortedMap<(usize, i32), usize> = SortedMap::new();
         let replica = if version >= 15 { request.replica_state.replica_id } else { request.replica_id };
         let is_impostor = replica >= 0 && view.allow(Operation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME).is_err();
         for entry in request.topics {
@@ -340,7 +340,7 @@ impl FetchJob {
     pub fn respond(self, view: &View<'_>) -> (FetchResponse, SessionUse) {
         assert_eq!(self.reads_open, 0, "a fetch is answered when all its reads are in");
         let answers = self.due.expect("a fetch is answered when it is due");
-        let mut leaders = BTreeSet::new();
+        let mut leaders = SortedSet::new();
         let mut responses: Vec<response::Responses> = self
             .topics
             .into_iter()

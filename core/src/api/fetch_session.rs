@@ -17,8 +17,8 @@ use crate::limits::{DENIED_SESSION_PARTITIONS_MAX, FETCH_SESSION_PARTITIONS_MAX}
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
 use crate::random::keyed;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
-use std::collections::BTreeMap;
 
 /// A new session replaces one that no request has used for so many milliseconds. A larger one replaces a smaller one that is so
 /// old. Kafka's `min.incremental.fetch.session.eviction.ms`.
@@ -80,8 +80,8 @@ struct Session {
     is_by_id: bool,
     created: Instant,
     used: Instant,
-    partitions: BTreeMap<Key, Cached>,
-    order: BTreeMap<u64, Key>,
+    partitions: SortedMap<Key, Cached>,
+    order: SortedMap<u64, Key>,
     place_next: u64,
 }
 
@@ -91,7 +91,7 @@ pub struct FetchSessions {
     slots_max: usize,
     seed: u64,
     given: u64,
-    sessions: BTreeMap<i32, Session>,
+    sessions: SortedMap<i32, Session>,
     /// Partitions of all sessions.
     partitions: usize,
 }
@@ -101,7 +101,7 @@ impl FetchSessions {
     /// `seed`.
     #[must_use]
     pub fn new(slots_max: usize, seed: u64) -> FetchSessions {
-        FetchSessions { slots_max, seed, given: 0, sessions: BTreeMap::new(), partitions: 0 }
+        FetchSessions { slots_max, seed, given: 0, sessions: SortedMap::new(), partitions: 0 }
     }
 
     /// How many there are.
@@ -217,8 +217,8 @@ impl FetchSessions {
             is_by_id,
             created: now,
             used: now,
-            partitions: BTreeMap::new(),
-            order: BTreeMap::new(),
+            partitions: SortedMap::new(),
+            order: SortedMap::new(),
             place_next: 0,
         };
         for topic in topics {

@@ -21,9 +21,9 @@ use crate::security::{
     AuditEvent, AuditEvents, AuditQueue, Audited, CLUSTER_NAME, Decision, Identity, Operation, Requester, ResourceType,
     SecuritySettings,
 };
+use crate::sorted::SortedMap;
 use core::cell::RefCell;
 use core::net::IpAddr;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// About the bytes of a remembered decision beside the name of its resource.
@@ -43,7 +43,7 @@ pub struct Gate {
 
 #[derive(Debug, Default)]
 struct Memory {
-    clients: BTreeMap<ConnectionId, Known>,
+    clients: SortedMap<ConnectionId, Known>,
     /// The revision of the ACLs from which the decisions follow.
     revision: u64,
     bytes: usize,
@@ -55,7 +55,7 @@ struct Known {
     identity: Option<Arc<Identity>>,
     address: Option<IpAddr>,
     requester: Option<Arc<Requester>>,
-    decisions: BTreeMap<Need, BTreeMap<String, bool>>,
+    decisions: SortedMap<Need, SortedMap<String, bool>>,
     bytes: usize,
 }
 
@@ -80,7 +80,7 @@ impl Gate {
         let is_same = |known: &Known| known.identity == identity && known.address == address;
         if !self.memory.get_mut().clients.get(&connection).is_some_and(is_same) {
             self.forget(connection);
-            let known = Known { identity, address, requester: None, decisions: BTreeMap::new(), bytes: 0 };
+            let known = Known { identity, address, requester: None, decisions: SortedMap::new(), bytes: 0 };
             self.memory.get_mut().clients.insert(connection, known);
         }
     }
@@ -103,7 +103,7 @@ impl Memory {
         if self.revision != cluster.acl_revision() || self.bytes + DECISION_BYTES + ACCESS_NAME_BYTES_MAX > DECISIONS_BYTES_MAX {
             (self.revision, self.bytes) = (cluster.acl_revision(), 0);
             for known in self.clients.values_mut() {
-                (known.requester, known.decisions, known.bytes) = (None, BTreeMap::new(), 0);
+                (known.requester, known.decisions, known.bytes) = (None, SortedMap::new(), 0);
             }
         }
         self.clients.get_mut(&connection)

@@ -22,8 +22,8 @@ use crate::partition::Partition;
 use crate::protocol::messages::list_offsets::{ListOffsetsRequest, ListOffsetsResponse, request, response};
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::RaftGroup;
+use crate::sorted::SortedMap;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -149,7 +149,7 @@ impl ListOffsetsJob {
     /// Answers the partitions that need no look-up. The others need [`ListOffsetsJob::advance`].
     #[must_use]
     pub fn new(view: &View<'_>, version: i16, asked: ListOffsetsRequest) -> ListOffsetsJob {
-        let mut named: BTreeMap<(Text, i32), u32> = BTreeMap::new();
+        let mut named: SortedMap<(Text, i32), u32> = SortedMap::new();
         for topic in &asked.topics {
             for partition in &topic.partitions {
                 *named.entry((topic.name.clone(), partition.partition_index)).or_default() += 1;

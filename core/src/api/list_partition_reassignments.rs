@@ -11,16 +11,16 @@ use crate::protocol::messages::list_partition_reassignments::response::{Partitio
 use crate::protocol::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// Answers a request.
 #[must_use]
 pub fn respond(view: &View<'_>, request: &ListPartitionReassignmentsRequest) -> ListPartitionReassignmentsResponse {
     let named = request.topics.iter().flatten();
-    let named: BTreeSet<_> = named
+    let named: SortedSet<_> = named
         .flat_map(|topic| topic.partition_indexes.iter().filter_map(|number| view.cluster.log_of(&topic.name, *number)))
         .collect();
-    let mut topics: BTreeMap<&str, Vec<Partitions>> = BTreeMap::new();
+    let mut topics: SortedMap<&str, Vec<Partitions>> = SortedMap::new();
     for (log_id, assignment) in view.cluster.changed_assignments().filter(|(_, assignment)| assignment.is_moving()) {
         let is_asked = request.topics.is_none() || named.contains(&log_id);
         let Some((topic, partition_index, partition)) = view.cluster.place_of(log_id).filter(|_| is_asked) else { continue };

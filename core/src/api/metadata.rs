@@ -22,7 +22,7 @@ use crate::protocol::messages::metadata::response::{Brokers, Partitions, Topics}
 use crate::protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 use crate::protocol::{ErrorCode, Text, Uuid};
 use crate::security::{CLUSTER_NAME, Operation, ResourceType};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// The client did not ask for its operations.
 pub(super) const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
@@ -141,11 +141,11 @@ fn asked_topics(request: &MetadataRequest, version: i16) -> AskedTopics<'_> {
         return AskedTopics::All;
     };
     if topics.iter().any(|topic| !topic.topic_id.is_zero()) {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let ids = topics.iter().map(|topic| TopicId::from(topic.topic_id)).filter(|id| *id != TopicId(0));
         return AskedTopics::Ids(ids.filter(|id| seen.insert(*id)).collect());
     }
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     AskedTopics::Names(topics.iter().filter_map(|topic| topic.name.as_deref()).filter(|name| seen.insert(*name)).collect())
 }
 

@@ -4,7 +4,7 @@
 use super::View;
 use crate::controller::{AccessChange, ControllerRequest, Refusal};
 use crate::security::{AccessEdit, DelegationToken};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The result of a handler's `plan`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,7 +22,7 @@ pub enum Plan<Response> {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Notes {
     /// The items that this broker has refused, by their place in the request.
-    pub refused: BTreeMap<usize, Refusal>,
+    pub refused: SortedMap<usize, Refusal>,
     /// The delegation token after the change.
     pub token: Option<DelegationToken>,
 }

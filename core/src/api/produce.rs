@@ -15,7 +15,7 @@ use crate::partition::{Acks, AppendEnd};
 use crate::protocol::messages::produce::{ProduceRequest, ProduceResponse, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
 use crate::record::{BatchFault, CheckedBatch, SchemaRule};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// The result for one partition's batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -183,8 +183,8 @@ fn flatten(
 ) -> Vec<(usize, i32, Result<CheckedBatch, BatchFault>)> {
     let mut parts: Vec<(usize, i32, Result<CheckedBatch, BatchFault>)> = Vec::with_capacity(batches.len());
     let mut batches = batches.into_iter();
-    let mut places: BTreeMap<(usize, i32), usize> = BTreeMap::new();
-    let mut topic_places: BTreeMap<(Text, Uuid), usize> = BTreeMap::new();
+    let mut places: SortedMap<(usize, i32), usize> = SortedMap::new();
+    let mut topic_places: SortedMap<(Text, Uuid), usize> = SortedMap::new();
     for entry in request.topic_data {
         let named = (entry.name, entry.topic_id);
         let known = if topics.len() <= FEW {
@@ -355,7 +355,7 @@ impl ProduceJob {
     /// When a batch is still open.
     #[must_use]
     pub fn respond(self, view: &View<'_>) -> ProduceResponse {
-        let mut leaders = BTreeSet::new();
+        let mut leaders = SortedSet::new();
         let mut responses: Vec<response::Responses> = self
             .topics
             .into_iter()

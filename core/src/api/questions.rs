@@ -10,9 +10,9 @@ use crate::limits::{GROUPS_PER_REQUEST_MAX, MENTIONS_MAX};
 use crate::protocol::Uuid;
 use crate::protocol::{ErrorCode, Text};
 use crate::security::ResourceType;
+use crate::sorted::SortedMap;
+use crate::sorted::SortedSet;
 use core::fmt::Debug;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
 
 /// A question.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ pub(super) fn withheld<'a, T>(
     if !view.has_authorizer() {
         return Vec::new();
     }
-    let answered: BTreeSet<_> = answered.collect();
+    let answered: SortedSet<_> = answered.collect();
     let error = |id: Uuid| {
         let is_unknown = !id.is_zero() && view.cluster.topic_by_id(id.into()).is_none();
         if is_unknown { ErrorCode::UnknownTopicId } else { ErrorCode::TopicAuthorizationFailed }.code()
@@ -106,7 +106,7 @@ pub(super) fn for_each<T>(asked: &[T], question: impl FnMut(&T) -> (Result<LogId
 
 /// Refuses the questions about a group or transactional id after the first [`MENTIONS_MAX`]. `ids` has the id of each question.
 pub(super) fn refuse_repeated<'a>(mut questions: Questions, ids: impl IntoIterator<Item = &'a Text>) -> Questions {
-    let mut mentions: BTreeMap<&Text, usize> = BTreeMap::new();
+    let mut mentions: SortedMap<&Text, usize> = SortedMap::new();
     for ((log_id, _), id) in questions.iter_mut().zip(ids) {
         let count = mentions.entry(id).or_default();
         *count += 1;

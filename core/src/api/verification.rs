@@ -24,7 +24,7 @@ use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::messages::txn_offset_commit::TxnOffsetCommitRequest;
 use crate::protocol::{ErrorCode, Text};
 use crate::record::{BatchFault, CheckedBatch};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The version of AddPartitionsToTxn in which leaders ask.
 pub(crate) const QUESTION_VERSION: i16 = 5;
@@ -72,7 +72,7 @@ impl Claim {
         view: &View<'_>,
         request: &ProduceRequest,
         batches: &[Result<CheckedBatch, BatchFault>],
-    ) -> Result<Option<Claim>, BTreeMap<LogId, ErrorCode>> {
+    ) -> Result<Option<Claim>, SortedMap<LogId, ErrorCode>> {
         let mut claim: Option<Claim> = None;
         let logs = || {
             let partitions = request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |of| (topic, of)));

@@ -17,9 +17,9 @@ use crate::protocol::ApiKey;
 use crate::protocol::ErrorCode;
 use crate::raft::{RaftGroup, Replicas};
 use crate::security::ResourceType;
+use crate::sorted::SortedSet;
 use crate::time::Now;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
 /// The isolation level of a client that reads only records of committed transactions.
 pub(super) const READ_COMMITTED: i8 = 1;
@@ -63,7 +63,7 @@ pub struct View<'a> {
     /// Whether all data folders are too full for records.
     pub is_disk_full: bool,
     /// The logs whose own data folder is too full.
-    pub full_logs: &'a BTreeSet<LogId>,
+    pub full_logs: &'a SortedSet<LogId>,
     /// Topics, partitions, brokers.
     pub cluster: &'a ClusterState,
     /// The raft groups of this broker.

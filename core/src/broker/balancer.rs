@@ -10,9 +10,9 @@ use crate::controller::balancer::{Load, Move, Planner};
 use crate::controller::{ControllerRequest, Reassignment};
 use crate::ids::LogId;
 use crate::raft::MessageKind;
+use crate::sorted::SortedMap;
 use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::BTreeMap;
 
 /// Milliseconds between two plans.
 const PLAN_MS: u64 = 10_000;
@@ -23,7 +23,7 @@ const MOVES_AT_ONCE: usize = 4;
 #[derive(Debug, Default)]
 pub(super) struct Balancing {
     plan_at: Instant,
-    sizes: BTreeMap<LogId, u64>,
+    sizes: SortedMap<LogId, u64>,
     /// The last plan, so that the log has a suggestion once.
     planned: Vec<Reassignment>,
 }

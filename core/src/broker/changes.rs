@@ -20,8 +20,8 @@ use crate::limits::CLIENT_CHANGES_MAX;
 use crate::protocol::messages::offset_commit::OffsetCommitRequest;
 use crate::protocol::{ErrorCode, Text, Uuid};
 use crate::security::{AccessEdit, AccessPart, Identity};
+use crate::sorted::SortedMap;
 use core::net::IpAddr;
-use std::collections::BTreeMap;
 
 /// Partitions whose offsets one change lists.
 const OFFSETS_LISTED: usize = 8;
@@ -76,10 +76,10 @@ pub struct ClientChanges {
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     /// By the number of the parked request. The controller answers even if the client has disconnected.
-    open: BTreeMap<u64, Open>,
+    open: SortedMap<u64, Open>,
     /// The group for which each connection has last committed without being a member. Consumers that assign partitions themselves
     /// do that every few seconds, so only the first commit counts as a change.
-    committers: BTreeMap<ConnectionId, String>,
+    committers: SortedMap<ConnectionId, String>,
     done: ClientChanges,
 }
 
@@ -283,7 +283,7 @@ fn settings(cluster: &ClusterState, ConfigChange { target, change }: &ConfigChan
         },
         ConfigTarget::Other(resource) => cluster.configs(resource),
     };
-    let after: BTreeMap<&String, Option<String>> = match change {
+    let after: SortedMap<&String, Option<String>> = match change {
         Change::Replace(values) => {
             let reset = before.keys().map(|name| (name, None));
             reset.chain(values.iter().map(|(name, value)| (name, Some(value.clone())))).collect()

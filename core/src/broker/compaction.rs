@@ -26,9 +26,9 @@ use crate::ids::{BrokerId, LogId, Offset};
 use crate::log::{CompactCommand, ReplicaLog, Until};
 use crate::partition::Partition;
 use crate::raft::{CleanerLimits, MessageKind, Proposal, RaftGroup};
+use crate::sorted::SortedSet;
 use crate::time::{Instant, Now};
 use bytes::Bytes;
-use std::collections::BTreeSet;
 
 /// When a broker looks at its logs that does not have them compacted (`log.cleaner.enable`).
 const NEVER: Instant = Instant(u64::MAX);
@@ -53,7 +53,7 @@ pub struct CompactionTotals {
 pub(super) struct Compactions {
     look_at: Instant,
     /// Brokers that know Compact entries.
-    able: BTreeSet<BrokerId>,
+    able: SortedSet<BrokerId>,
     pub(super) totals: CompactionTotals,
 }
 
@@ -61,7 +61,7 @@ impl Compactions {
     pub(super) fn new(settings: &BrokerSettings, now: Now) -> Compactions {
         let is_enabled = settings.text("log.cleaner.enable").as_deref() != Some("false");
         let look_at = if is_enabled { now.monotonic.plus_ms(interval_ms(settings)) } else { NEVER };
-        Compactions { look_at, able: BTreeSet::new(), totals: CompactionTotals::default() }
+        Compactions { look_at, able: SortedSet::new(), totals: CompactionTotals::default() }
     }
 
     pub(super) fn next_deadline(&self) -> Instant {

@@ -22,9 +22,9 @@ use crate::output::{Output, Outputs};
 use crate::partition::{Acks, AppendEnd, Asker};
 use crate::protocol::ErrorCode;
 use crate::record::{BatchBuilder, CheckLimits, EndMarker, check};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Makes the list of kinds: [`Coordinators`], and everything that goes through all kinds.
 macro_rules! kinds {
@@ -34,14 +34,14 @@ macro_rules! kinds {
         pub(crate) struct Coordinators {
             $($(#[$only])* pub(super) $field: OfKind<$kind>,)*
             /// Logs that this broker may have to host a coordinator for.
-            candidates: BTreeSet<LogId>,
+            candidates: SortedSet<LogId>,
             /// The askers that wait for a marker in a coordinator's log, by log and number of the write.
-            pub(super) markers: BTreeMap<(LogId, u64), Asker>,
+            pub(super) markers: SortedMap<(LogId, u64), Asker>,
         }
 
         impl Coordinators {
             pub(super) fn new(mutant: Mutant) -> Coordinators {
-                Coordinators { $($(#[$only])* $field: OfKind::new(mutant),)* candidates: BTreeSet::new(), markers: BTreeMap::new() }
+                Coordinators { $($(#[$only])* $field: OfKind::new(mutant),)* candidates: SortedSet::new(), markers: SortedMap::new() }
             }
 
             /// When a timer of a coordinator is due.
@@ -131,7 +131,7 @@ kinds! {
 pub(super) struct OfKind<C: Coordinator> {
     pub(super) runtime: Runtime<C>,
     /// Reads under way of logs that are being loaded, by log and number of the read.
-    reads: BTreeMap<(LogId, u64), Load>,
+    reads: SortedMap<(LogId, u64), Load>,
 }
 
 #[derive(Debug)]
@@ -162,7 +162,7 @@ pub(super) trait Kind: Coordinator {
 
 impl<C: Coordinator> OfKind<C> {
     fn new(mutant: Mutant) -> OfKind<C> {
-        OfKind { runtime: Runtime::new(mutant), reads: BTreeMap::new() }
+        OfKind { runtime: Runtime::new(mutant), reads: SortedMap::new() }
     }
 
     /// Whether a write or read of this log is one of this kind of coordinator.

@@ -20,9 +20,9 @@ use crate::ids::{BrokerId, LogId};
 use crate::output::Outputs;
 use crate::protocol::messages::elect_leaders::ElectLeadersRequest;
 use crate::raft::MessageKind;
+use crate::sorted::SortedMap;
 use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::BTreeMap;
 
 /// Milliseconds between two checks of an election that a client waits for.
 const LOOK_MS: u64 = 50;
@@ -63,7 +63,7 @@ impl Broker {
 
     /// Asks the leaders of these logs to hand over, this broker included. In unclean elections, asks the new leaders.
     fn ask_for_leaders(&mut self, now: Now, logs: &[(LogId, BrokerId)], is_unclean: bool) {
-        let mut messages: BTreeMap<BrokerId, BytesMut> = BTreeMap::new();
+        let mut messages: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         for (log_id, wanted) in logs {
             if let Some(to) =
                 if is_unclean { Some(*wanted) } else { self.local.leaders.get(*log_id).and_then(|known| known.leader) }

@@ -20,16 +20,16 @@ use crate::ids::LogId;
 use crate::limits::FIRST_LEADER_MS_MAX;
 use crate::output::Outputs;
 use crate::protocol::messages::metadata::MetadataRequest;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// New partitions without a leader, and the requests that wait for one.
 #[derive(Debug, Default)]
 pub(crate) struct FirstLeaders {
     /// Until when requests wait for the first leader of a log.
-    until: BTreeMap<LogId, Instant>,
+    until: SortedMap<LogId, Instant>,
     /// Numbers of parked requests.
-    waiting: BTreeSet<u64>,
+    waiting: SortedSet<u64>,
 }
 
 impl FirstLeaders {

@@ -28,9 +28,9 @@ use crate::partition::Asker;
 use crate::protocol::Text;
 use crate::raft::MessageKind;
 use crate::record::BatchHeader;
+use crate::sorted::SortedMap;
 use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::BTreeMap;
 
 /// Milliseconds between two questions without a scrape.
 const ASK_MS: u64 = 10_000;
@@ -74,11 +74,11 @@ pub(crate) struct GroupLag {
     answers_until: Instant,
     is_scrape_waiting: bool,
     /// The questions without an answer, each with the groups that have committed this offset.
-    open: BTreeMap<(LogId, Offset), Vec<Text>>,
+    open: SortedMap<(LogId, Offset), Vec<Text>>,
     /// The last answer for each group and partition.
-    measures: BTreeMap<(Text, LogId), Measure>,
+    measures: SortedMap<(Text, LogId), Measure>,
     /// Reads and searches of batches under way, for other coordinators or this one.
-    reads: BTreeMap<Question, Look>,
+    reads: SortedMap<Question, Look>,
 }
 
 /// The coordinator's broker, the partition's log and the committed offset.
@@ -153,13 +153,13 @@ impl Broker {
         }
         self.group_lag.ask_at = now.monotonic.plus_ms(ASK_MS);
         self.group_lag.answers_until = now.monotonic.plus_ms(ANSWER_MS);
-        let (mut open, mut measures) = (BTreeMap::<_, Vec<Text>>::new(), BTreeMap::new());
+        let (mut open, mut measures) = (SortedMap::<_, Vec<Text>>::new(), SortedMap::new());
         for Commit { group, log_id, offset, .. } in self.commits().take(METRICS_PARTITIONS_MAX) {
             open.entry((log_id, offset)).or_default().push(group.clone());
             let key = (group.clone(), log_id);
             measures.extend(self.group_lag.measures.get(&key).map(|measure| (key, *measure)));
         }
-        let mut questions: BTreeMap<BrokerId, BytesMut> = BTreeMap::new();
+        let mut questions: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         open.retain(|&(log_id, offset), groups| {
             let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { return false };
             let question = questions.entry(leader).or_insert_with(|| BytesMut::from(&[QUESTION][..]));

@@ -5,14 +5,14 @@ use super::Broker;
 use crate::ids::TopicId;
 use crate::output::{Output, Outputs};
 use crate::record::{SchemaRule, TopicIntake, TopicRules};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Topics with a codec or a schema rule, and the changes that the shell does not know yet.
 #[derive(Debug, Default)]
 pub(crate) struct IntakeNews {
     /// Topics with a codec or a schema rule.
-    known: BTreeMap<TopicId, TopicIntake>,
-    news: BTreeMap<TopicId, TopicIntake>,
+    known: SortedMap<TopicId, TopicIntake>,
+    news: SortedMap<TopicId, TopicIntake>,
 }
 
 impl IntakeNews {

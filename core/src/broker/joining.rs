@@ -19,9 +19,9 @@ use crate::limits::BROKERS_MAX;
 use crate::log::Members;
 use crate::output::{Output, Outputs, PeerNews};
 use crate::raft::{MessageKind, NewReplica};
+use crate::sorted::SortedMap;
 use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::BTreeMap;
 
 /// Milliseconds between two questions.
 const ASK_MS: u64 = 300;
@@ -36,7 +36,7 @@ pub(super) struct Joining {
     ask_at: Instant,
     is_warned: bool,
     /// Addresses from answers. They may be newer than this broker's state.
-    heard: BTreeMap<BrokerId, String>,
+    heard: SortedMap<BrokerId, String>,
     /// Whether the host gets [`Output::Peers`] at the end of the round.
     pub has_news: bool,
 }
@@ -126,9 +126,9 @@ impl Broker {
         if !core::mem::take(&mut self.joining.has_news) {
             return;
         }
-        let mut known: BTreeMap<BrokerId, String> =
+        let mut known: SortedMap<BrokerId, String> =
             self.cluster().profiles().map(|(id, own)| (id, own.address.clone())).collect();
-        known.append(&mut self.joining.heard);
+        known.extend(core::mem::take(&mut self.joining.heard));
         let gone = self.cluster().gone_brokers().filter(|broker| !known.contains_key(broker)).collect();
         let addresses = known.into_iter().filter(|(id, address)| *id != self.config.broker && !address.is_empty()).collect();
         out.push(Output::Peers(Box::new(PeerNews { level: self.local.replicas.level(), addresses, gone })));

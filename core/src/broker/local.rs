@@ -10,9 +10,9 @@ use crate::ids::{BrokerId, ListenerId, LogId};
 use crate::mutant::Mutant;
 use crate::partition::{LeaderTable, OfflineTable, Partitions};
 use crate::raft::Replicas;
+use crate::sorted::SortedSet;
 use crate::time::Now;
 use crate::tracked::Tracked;
-use std::collections::BTreeSet;
 
 /// Replicas and metadata of a broker.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(crate) struct Local {
     /// Whether no data folder has room for records.
     pub(crate) is_disk_full: bool,
     /// The logs whose own data folder has none.
-    pub(crate) full_logs: BTreeSet<LogId>,
+    pub(crate) full_logs: SortedSet<LogId>,
     pub(crate) replicas: Replicas,
     pub(crate) controller: Controller,
     pub(crate) partitions: Tracked<Partitions>,

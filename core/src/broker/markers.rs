@@ -30,9 +30,9 @@ use crate::partition::{AppendEnd, Asker};
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::MessageKind;
 use crate::record::EndMarker;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Milliseconds after which a marker without an answer is sent again.
 const REPEAT_MS: u64 = 1_000;
@@ -61,16 +61,16 @@ type Transaction = (LogId, Text);
 /// Markers that are not written yet, and answers about those of other brokers.
 #[derive(Debug, Default)]
 pub(crate) struct Markers {
-    ending: BTreeMap<Transaction, Unfinished>,
+    ending: SortedMap<Transaction, Unfinished>,
     /// When each marker is sent next, and its transaction.
-    unanswered: BTreeMap<Marker, (Instant, Transaction)>,
-    due: BTreeSet<(Instant, Marker)>,
+    unanswered: SortedMap<Marker, (Instant, Transaction)>,
+    due: SortedSet<(Instant, Marker)>,
     /// Transactions whose markers are all written.
     ended: Vec<(Transaction, Producer)>,
     /// Markers that this broker appends to its logs, by the broker that sent them. One that comes again meanwhile is ignored.
-    appending: BTreeSet<(BrokerId, Marker)>,
+    appending: SortedSet<(BrokerId, Marker)>,
     /// Answers to other brokers.
-    answers: BTreeMap<BrokerId, BytesMut>,
+    answers: SortedMap<BrokerId, BytesMut>,
 }
 
 #[derive(Debug)]
@@ -81,7 +81,7 @@ struct Unfinished {
     /// The leadership in which this broker coordinates the transaction.
     coordinator_epoch: LeaderEpoch,
     /// The logs without a marker.
-    logs: BTreeSet<LogId>,
+    logs: SortedSet<LogId>,
 }
 
 impl Markers {
@@ -169,7 +169,7 @@ impl Broker {
         if markers.due.is_empty() && markers.answers.is_empty() && markers.ended.is_empty() {
             return;
         }
-        let mut messages: BTreeMap<BrokerId, BytesMut> = BTreeMap::new();
+        let mut messages: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         for _ in 0..MARKERS_PER_ROUND_MAX {
             let Some((_, marker)) = self.markers.due.first().copied().filter(|(at, _)| *at <= now.monotonic) else { break };
             self.send_marker(now, marker, &mut messages, out);
@@ -187,7 +187,7 @@ impl Broker {
         }
     }
 
-    fn send_marker(&mut self, now: Now, marker: Marker, messages: &mut BTreeMap<BrokerId, BytesMut>, out: &mut Outputs) {
+    fn send_marker(&mut self, now: Now, marker: Marker, messages: &mut SortedMap<BrokerId, BytesMut>, out: &mut Outputs) {
         let Marker { log_id, producer, time_ms } = marker;
         let transaction = self.markers.unanswered[&marker].1.clone();
         let unfinished = &self.markers.ending[&transaction];

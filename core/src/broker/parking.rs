@@ -13,8 +13,8 @@
 
 use crate::api::ReplyTo;
 use crate::ids::ConnectionId;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A parked request.
 #[derive(Debug)]
@@ -31,14 +31,14 @@ pub struct Parked<Work> {
 #[derive(Debug)]
 pub struct Parking<Work> {
     next: u64,
-    slots: BTreeMap<u64, Parked<Work>>,
-    deadlines: BTreeSet<(Instant, u64)>,
-    connections: BTreeMap<ConnectionId, BTreeSet<u64>>,
+    slots: SortedMap<u64, Parked<Work>>,
+    deadlines: SortedSet<(Instant, u64)>,
+    connections: SortedMap<ConnectionId, SortedSet<u64>>,
 }
 
 impl<Work> Default for Parking<Work> {
     fn default() -> Self {
-        Parking { next: 0, slots: BTreeMap::new(), deadlines: BTreeSet::new(), connections: BTreeMap::new() }
+        Parking { next: 0, slots: SortedMap::new(), deadlines: SortedSet::new(), connections: SortedMap::new() }
     }
 }
 
@@ -58,7 +58,7 @@ impl<Work> Parking<Work> {
     /// The greatest number of parked requests that one connection has.
     #[must_use]
     pub fn most_of_a_connection(&self) -> usize {
-        self.connections.values().map(BTreeSet::len).max().unwrap_or(0)
+        self.connections.values().map(SortedSet::len).max().unwrap_or(0)
     }
 
     /// The request, while it waits.
@@ -136,7 +136,7 @@ impl<Work> Parking<Work> {
             let parked = self.slots.get(number).expect("a deadline names a parked request");
             assert_eq!(parked.deadline, Some(*at), "the deadline of request {number} is another");
         }
-        let listed: usize = self.connections.values().map(BTreeSet::len).sum();
+        let listed: usize = self.connections.values().map(SortedSet::len).sum();
         assert_eq!(listed, self.slots.len(), "connections and parked requests disagree");
     }
 }

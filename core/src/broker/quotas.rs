@@ -21,8 +21,8 @@ use crate::limits::PARTITIONS_PER_REQUEST_MAX;
 use crate::output::{Output, Outputs};
 use crate::protocol::ApiKey;
 use crate::security::{Identity, Meters, QuotaKind, Quotas, SecurityNews, Share};
+use crate::sorted::SortedMap;
 use crate::time::Now;
-use std::collections::BTreeMap;
 use twox_hash::XxHash3_64;
 
 /// The kinds that the core enforces. The host enforces the rate of connections.
@@ -39,7 +39,7 @@ pub(super) struct Throttling {
     /// The revision and the quotas from which `clients` follows.
     known: (u64, Quotas),
     /// A hash of each connection's user and client id, and its quotas.
-    clients: BTreeMap<ConnectionId, (u64, Vec<Share>)>,
+    clients: SortedMap<ConnectionId, (u64, Vec<Share>)>,
     /// The time quota of each request in this round.
     timed: Vec<Share>,
 }

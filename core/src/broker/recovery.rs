@@ -23,10 +23,10 @@ use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::Partitions;
 use crate::raft::{RecoveryStep, ReplicasConfig, ReplicasRecovery};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Now;
 use crate::tracked::Tracked;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The setting that bounds the number of fetch sessions.
 const SESSION_SLOTS: &str = "max.incremental.fetch.session.cache.slots";
@@ -135,7 +135,7 @@ impl Recovery {
                     .and_then(|bytes| bytes.try_into().ok())
                     .unwrap_or(FETCH_BYTES_MAX),
                 is_disk_full: false,
-                full_logs: BTreeSet::new(),
+                full_logs: SortedSet::new(),
                 replicas,
                 controller,
                 partitions: Tracked::new(Partitions::new(producer_rules(&self.settings, self.config.mutant))),
@@ -164,10 +164,10 @@ impl Recovery {
             before_registration: Tracked::default(),
             first_leaders: Tracked::default(),
             parking: Tracked::default(),
-            reads: BTreeMap::new(),
+            reads: SortedMap::new(),
             read_next: 0,
-            woken: BTreeSet::new(),
-            deleting: BTreeSet::new(),
+            woken: SortedSet::new(),
+            deleting: SortedSet::new(),
             intakes: IntakeNews::default(),
             compactions,
             retention_at,
@@ -176,12 +176,12 @@ impl Recovery {
             leader_rebalance_at: now.monotonic.plus_ms(BALANCE_FIRST_MS),
             upkeep_at: now.monotonic,
             voters_checked: None,
-            postponed: BTreeSet::new(),
+            postponed: SortedSet::new(),
             folder_rules: Default::default(),
             joining: Default::default(),
             balancing: Default::default(),
             notices: Default::default(),
-            peers_up: std::collections::BTreeSet::new(),
+            peers_up: crate::sorted::SortedSet::new(),
             stopping: Stopping::default(),
             elections_won: 0,
             leader_changes: 0,

@@ -24,8 +24,8 @@ use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::messages::write_txn_markers::WriteTxnMarkersRequest;
 use crate::record::{BatchFault, CheckedBatch};
 use crate::security::{CLUSTER_NAME, ResourceType};
+use crate::sorted::SortedMap;
 use crate::time::Now;
-use std::collections::BTreeMap;
 
 impl Broker {
     /// Decides a request, and answers or parks it.
@@ -55,7 +55,7 @@ impl Broker {
                 self.produce_in_transaction(now, reply, header.client_id, request, batches, out);
             }
             Ask::Produce { request, batches } => {
-                self.produce(now, reply, header.client_id.as_deref(), request, batches, &BTreeMap::new(), out);
+                self.produce(now, reply, header.client_id.as_deref(), request, batches, &SortedMap::new(), out);
             }
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
             Ask::ListOffsets(request) => self.list_offsets(now, reply, request, out),
@@ -110,7 +110,7 @@ impl Broker {
         client_id: Option<&[u8]>,
         request: ProduceRequest,
         batches: Vec<Result<CheckedBatch, BatchFault>>,
-        refused: &BTreeMap<LogId, ErrorCode>,
+        refused: &SortedMap<LogId, ErrorCode>,
         out: &mut Outputs,
     ) {
         let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or(0);

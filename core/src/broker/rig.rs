@@ -19,9 +19,10 @@ use crate::protocol::{Request, decode_response, encode_request};
 use crate::raft::RaftSettings;
 use crate::record::{EndMarker, Intakes};
 use crate::security::{SecurityNews, SecuritySettings};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now, WallTime};
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// Wall time at the start, ms: a week after 2023-11-14T22:13:20Z.
 pub(crate) const START_MS: i64 = 1_700_600_000_000;
@@ -32,8 +33,8 @@ pub(crate) struct Rig {
     /// The settings with which the broker starts next time.
     pub(crate) raft: RaftSettings,
     pub(crate) now: Now,
-    files: BTreeMap<FileName, Vec<u8>>,
-    logs: BTreeSet<LogId>,
+    files: SortedMap<FileName, Vec<u8>>,
+    logs: SortedSet<LogId>,
     /// While set, appends stay without their `Durable`.
     pub(crate) fsync_stalls: bool,
     /// The same, except for the controller's log: topics can be created, and get no leader.
@@ -56,11 +57,11 @@ pub(crate) struct Rig {
     markers: i64,
     number: u64,
     /// Answers by request number; `None` for "no answer".
-    answers: BTreeMap<u64, Option<Bytes>>,
+    answers: SortedMap<u64, Option<Bytes>>,
     /// Whether the broker said that it may be stopped.
     pub(crate) is_stopped: bool,
     /// Requests whose connection was closed.
-    pub(crate) closed: BTreeSet<u64>,
+    pub(crate) closed: SortedSet<u64>,
     /// What the broker told of topics that want a codec of their own.
     pub(crate) intakes: Intakes,
     /// The news about credentials and quotas so far.
@@ -95,8 +96,8 @@ impl Rig {
             broker,
             raft,
             now,
-            files: BTreeMap::new(),
-            logs: BTreeSet::new(),
+            files: SortedMap::new(),
+            logs: SortedSet::new(),
             fsync_stalls: false,
             partitions_stall: false,
             commits_stall: false,
@@ -109,8 +110,8 @@ impl Rig {
             stalled: Vec::new(),
             markers: 0,
             number: 0,
-            answers: BTreeMap::new(),
-            closed: BTreeSet::new(),
+            answers: SortedMap::new(),
+            closed: SortedSet::new(),
             intakes: Intakes::default(),
             security: Vec::new(),
             is_stopped: false,

@@ -10,7 +10,7 @@ use crate::config::TopicSettings;
 use crate::controller::ClusterState;
 use crate::ids::{BrokerId, LogId};
 use crate::raft::Rates;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// A rate of a broker, and the topic's list of the replicas for which it holds.
 type Side = (&'static str, &'static str);
@@ -20,7 +20,7 @@ const FOLLOWER: Side = ("follower.replication.throttled.rate", TopicSettings::TH
 /// The lists of throttled replicas that one look has read. A list may name thousands of them.
 struct Lists<'a> {
     cluster: &'a ClusterState,
-    read: BTreeMap<(&'a str, &'static str), BTreeSet<&'a str>>,
+    read: SortedMap<(&'a str, &'static str), SortedSet<&'a str>>,
 }
 
 impl Lists<'_> {
@@ -38,9 +38,9 @@ impl Broker {
     /// Tells the replication engine which learners are throttled now.
     pub(super) fn update_throttles(&mut self) {
         let (me, upkeep, cluster) = (self.config.broker, self.config.upkeep, self.cluster());
-        let mut lists = Lists { cluster, read: BTreeMap::new() };
-        let mut rates = BTreeMap::new();
-        let mut senders: BTreeMap<BrokerId, BTreeSet<BrokerId>> = BTreeMap::new();
+        let mut lists = Lists { cluster, read: SortedMap::new() };
+        let mut rates = SortedMap::new();
+        let mut senders: SortedMap<BrokerId, SortedSet<BrokerId>> = SortedMap::new();
         for (log_id, assignment) in cluster.changed_assignments() {
             for learner in assignment.members.learners() {
                 let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { continue };

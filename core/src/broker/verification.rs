@@ -34,8 +34,9 @@ use crate::partition::{Source, Verdict};
 use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::{Bytes, ErrorCode};
 use crate::record::{BatchFault, CheckedBatch};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// Milliseconds after which a question has failed. A message between brokers can be lost.
 const ANSWER_MS: u64 = 2_000;
@@ -79,7 +80,7 @@ struct Held {
     reply: ReplyTo,
     writes: Writes,
     claim: Claim,
-    places: BTreeMap<LogId, Place>,
+    places: SortedMap<LogId, Place>,
     /// The question under way.
     question: Option<u64>,
     /// When the question fails, or the next one may be asked. `None`: the request may go on.
@@ -94,14 +95,14 @@ struct Held {
 pub(crate) struct Verification {
     /// The number given last, to a request or a question.
     number: u64,
-    held: BTreeMap<u64, Held>,
+    held: SortedMap<u64, Held>,
     /// Held requests of a producer for a log.
-    queues: BTreeMap<(LogId, i64), VecDeque<u64>>,
+    queues: SortedMap<(LogId, i64), VecDeque<u64>>,
     /// The request of each question without an answer.
-    questions: BTreeMap<u64, u64>,
-    deadlines: BTreeSet<(Instant, u64)>,
+    questions: SortedMap<u64, u64>,
+    deadlines: SortedSet<(Instant, u64)>,
     /// Requests that may go on in this round.
-    woken: BTreeSet<u64>,
+    woken: SortedSet<u64>,
     bytes: usize,
 }
 
@@ -262,7 +263,7 @@ impl Broker {
             Ok(Some(claim)) => {
                 self.write_in_transaction(now, reply, Writes::Batches { client_id, request, batches }, claim, out);
             }
-            Ok(None) => self.produce(now, reply, client_id.as_deref(), request, batches, &BTreeMap::new(), out),
+            Ok(None) => self.produce(now, reply, client_id.as_deref(), request, batches, &SortedMap::new(), out),
             Err(refused) => self.produce(now, reply, client_id.as_deref(), request, batches, &refused, out),
         }
     }
@@ -272,7 +273,7 @@ impl Broker {
         let view = self.local.view_for(now, reply);
         let is_clear = |log_id: &LogId| self.verification.is_free(*log_id, claim.producer.id) && claim.is_known(&view, *log_id);
         if claim.logs.iter().all(is_clear) {
-            return self.write_verified(now, reply, writes, claim.producer, &BTreeMap::new(), out);
+            return self.write_verified(now, reply, writes, claim.producer, &SortedMap::new(), out);
         }
         let is_full = self.verification.bytes + writes.bytes() > HELD_BATCHES_BYTES_MAX && !self.verification.held.is_empty();
         if is_full {
@@ -359,7 +360,7 @@ impl Broker {
 
     fn release_verified(&mut self, now: Now, number: u64, out: &mut Outputs) {
         let Some(Held { reply, writes, claim, places, .. }) = self.verification.remove(number) else { return };
-        let refused: BTreeMap<LogId, ErrorCode> = places
+        let refused: SortedMap<LogId, ErrorCode> = places
             .into_iter()
             .filter_map(|(log_id, place)| if let Place::Refused(error) = place { Some((log_id, error)) } else { None })
             .collect();
@@ -386,7 +387,7 @@ impl Broker {
         reply: ReplyTo,
         writes: Writes,
         producer: Producer,
-        refused: &BTreeMap<LogId, ErrorCode>,
+        refused: &SortedMap<LogId, ErrorCode>,
         out: &mut Outputs,
     ) {
         match writes {

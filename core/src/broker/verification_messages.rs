@@ -18,9 +18,9 @@ use crate::output::Outputs;
 use crate::protocol::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use crate::protocol::{ErrorCode, Message, Reader, Writer};
 use crate::raft::MessageKind;
+use crate::sorted::SortedMap;
 use crate::time::Now;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::BTreeMap;
 
 const QUESTION: u8 = 0;
 const ANSWER: u8 = 1;
@@ -32,7 +32,7 @@ const OF_LEADERS: u64 = 1 << 63;
 #[derive(Debug, Default)]
 pub(crate) struct VerificationQuestions {
     number: u64,
-    asked: BTreeMap<u64, Asked>,
+    asked: SortedMap<u64, Asked>,
 }
 
 #[derive(Debug)]

@@ -5,7 +5,7 @@
 
 use super::effective::broker_text;
 use super::{BrokerLayers, broker_setting, nearest_broker_setting};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Longest time between two heartbeats in milliseconds, so that the controller soon notices a broker that is back.
 const HEARTBEAT_MS_MAX: u64 = 500;
@@ -14,7 +14,7 @@ const HEARTBEAT_MS_MAX: u64 = 500;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BrokerSettings {
     /// The values from the configuration, by name, validated.
-    pub given: BTreeMap<String, String>,
+    pub given: SortedMap<String, String>,
     /// `auto.create.topics.enable`.
     pub auto_create_topics: bool,
     /// `num.partitions`.
@@ -41,7 +41,7 @@ impl BrokerSettings {
     /// # Errors
     /// One sentence about an unknown name (with the most similar known one) or an invalid value.
     pub fn parse(given: &[(String, String)]) -> Result<BrokerSettings, String> {
-        let mut checked = BTreeMap::new();
+        let mut checked = SortedMap::new();
         for (name, value) in given {
             let Some(setting) = broker_setting(name) else {
                 let hint = nearest_broker_setting(name).map(|near| format!("; did you mean {near}?")).unwrap_or_default();

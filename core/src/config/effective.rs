@@ -5,11 +5,11 @@
 //! default from a broker setting in hours, as `retention.ms` does, its synonyms omit that default.
 
 use super::{Setting, broker_setting, topic_setting};
+use crate::sorted::SortedMap;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 /// Names and values of settings.
-pub type Values = BTreeMap<String, String>;
+pub type Values = SortedMap<String, String>;
 
 static NOTHING: Values = Values::new();
 

@@ -67,7 +67,7 @@ fn distance(left: &str, right: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
+    use crate::sorted::SortedSet;
 
     #[test]
     fn every_default_is_a_legal_value() {
@@ -80,8 +80,8 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_synonyms_exist() {
-        assert_eq!(TOPIC_SETTINGS.iter().map(|s| s.name).collect::<BTreeSet<_>>().len(), 33);
-        assert_eq!(BROKER_SETTINGS.iter().map(|s| s.name).collect::<BTreeSet<_>>().len(), 340);
+        assert_eq!(TOPIC_SETTINGS.iter().map(|s| s.name).collect::<SortedSet<_>>().len(), 33);
+        assert_eq!(BROKER_SETTINGS.iter().map(|s| s.name).collect::<SortedSet<_>>().len(), 340);
         for setting in &TOPIC_SETTINGS {
             assert!(
                 setting.is_used || setting.explanation().starts_with("Known to Kafka, without effect here. "),

@@ -8,8 +8,8 @@
 use super::effective::topic_text;
 use super::{BrokerLayers, Values, topic_setting};
 use crate::record::{SchemaRule, SubjectNaming};
+use crate::sorted::SortedMap;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 /// The settings of a topic: its overrides, else this broker's values, else the defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -168,11 +168,11 @@ impl Default for TopicSettings {
 ///
 /// # Errors
 /// Kafka's message for INVALID_CONFIG (40), about the first invalid one.
-pub fn check_overrides(asked: &[(String, Option<String>)]) -> Result<BTreeMap<String, String>, String> {
+pub fn check_overrides(asked: &[(String, Option<String>)]) -> Result<SortedMap<String, String>, String> {
     if let Some((name, _)) = asked.iter().find(|(_, value)| value.is_none()) {
         return Err(format!("Null value not supported for topic configs: {name}"));
     }
-    let mut checked = BTreeMap::new();
+    let mut checked = SortedMap::new();
     for (name, value) in asked {
         let setting = topic_setting(name).ok_or_else(|| format!("Unknown topic config name: {name}"))?;
         checked.insert(name.clone(), setting.check(value.as_deref().unwrap_or_default())?);
@@ -221,7 +221,7 @@ mod tests {
             ("log.retention.minutes".into(), "1".into()),
             ("log.cleanup.policy".into(), "compact".into()),
         ]);
-        let overrides = BTreeMap::from([("max.message.bytes".to_string(), "1000".to_string())]);
+        let overrides = SortedMap::from([("max.message.bytes".to_string(), "1000".to_string())]);
         let got = TopicSettings::resolve(BrokerLayers::of_file(&broker.expect("legal").given), &overrides);
         assert_eq!((got.max_message_bytes, got.retention_ms, got.segment_bytes), (1000, 60_000, 1_073_741_824));
         assert_eq!(got.cleanup_policy, CleanupPolicy { delete: false, compact: true });
@@ -229,7 +229,7 @@ mod tests {
 
     #[test]
     fn an_override_that_does_not_parse_is_ignored() {
-        let overrides = BTreeMap::from([("retention.ms".to_string(), "soon".to_string())]);
+        let overrides = SortedMap::from([("retention.ms".to_string(), "soon".to_string())]);
         assert_eq!(TopicSettings::resolve(BrokerLayers::of_file(&Values::new()), &overrides).retention_ms, 604_800_000);
     }
 }

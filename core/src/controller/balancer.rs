@@ -5,7 +5,7 @@
 //! number of racks that hold a partition, except to empty a broker.
 
 use crate::ids::BrokerId;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// A replica counts for so many bytes beside its records, so that empty partitions spread, too.
 const REPLICA_BYTES: u64 = 1024 * 1024;
@@ -40,10 +40,10 @@ pub struct Move {
 #[derive(Debug)]
 pub struct Planner {
     /// The brokers that take replicas, with their racks.
-    racks: BTreeMap<BrokerId, Option<String>>,
-    weights: BTreeMap<BrokerId, u64>,
+    racks: SortedMap<BrokerId, Option<String>>,
+    weights: SortedMap<BrokerId, u64>,
     loads: Vec<Load>,
-    moves: BTreeMap<usize, Move>,
+    moves: SortedMap<usize, Move>,
 }
 
 impl Load {
@@ -55,10 +55,10 @@ impl Load {
 impl Planner {
     /// `racks` has the brokers that may get replicas.
     #[must_use]
-    pub fn new(racks: BTreeMap<BrokerId, Option<String>>, loads: Vec<Load>) -> Planner {
+    pub fn new(racks: SortedMap<BrokerId, Option<String>>, loads: Vec<Load>) -> Planner {
         let weight = |broker| loads.iter().filter(|load| load.replicas.contains(broker)).map(Load::weight).sum();
         let weights = racks.keys().map(|broker| (*broker, weight(broker))).collect();
-        Planner { racks, weights, loads, moves: BTreeMap::new() }
+        Planner { racks, weights, loads, moves: SortedMap::new() }
     }
 
     /// Moves all replicas off a broker, the largest first, each to the emptiest broker.
@@ -110,7 +110,7 @@ impl Planner {
 
     /// Gives one partition another preferred leader.
     fn even_leaders(&mut self) -> Option<()> {
-        let mut led: BTreeMap<BrokerId, usize> = self.racks.keys().map(|broker| (*broker, 0)).collect();
+        let mut led: SortedMap<BrokerId, usize> = self.racks.keys().map(|broker| (*broker, 0)).collect();
         for first in self.loads.iter().filter_map(|load| load.replicas.first()) {
             led.entry(*first).and_modify(|count| *count += 1);
         }
@@ -139,7 +139,7 @@ impl Planner {
     /// In how many racks a partition is after a move.
     fn racks_after(&self, load: &Load, from: BrokerId, to: BrokerId) -> usize {
         let brokers = load.replicas.iter().map(|broker| if *broker == from { to } else { *broker });
-        brokers.filter_map(|broker| self.racks.get(&broker)?.as_ref()).collect::<BTreeSet<_>>().len()
+        brokers.filter_map(|broker| self.racks.get(&broker)?.as_ref()).collect::<SortedSet<_>>().len()
     }
 
     fn shift(&mut self, at: usize, from: BrokerId, to: BrokerId, reason: String) {

@@ -29,10 +29,11 @@ use crate::limits::PRODUCER_ID_BLOCK;
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::random::{keyed, keyed_uuid};
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use crate::tracked::Tracked;
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Salt of the draws of topic ids.
 const TOPIC_ID: u64 = 0x746f_7069_6320_6964;
@@ -81,9 +82,9 @@ pub(super) struct Lead {
     in_flight: VecDeque<InFlight>,
     next_number: u64,
     waiting: Vec<Waiting>,
-    heard: BTreeMap<BrokerId, Instant>,
+    heard: SortedMap<BrokerId, Instant>,
     /// The highest level that each process knows, with the incarnation that said so.
-    levels: BTreeMap<BrokerId, (u64, u16)>,
+    levels: SortedMap<BrokerId, (u64, u16)>,
     founding: Founding,
     out: Vec<LeadOutput>,
 }
@@ -124,7 +125,7 @@ impl Lead {
             next_number: 0,
             waiting: Vec::new(),
             heard: state.brokers().map(|broker| (broker.registration.id, now)).collect(),
-            levels: BTreeMap::new(),
+            levels: SortedMap::new(),
             founding,
             out: Vec::new(),
         };

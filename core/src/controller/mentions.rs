@@ -1,15 +1,15 @@
 //! Counts how often a request names each topic. A request may name millions, so comparing each with all others would take too
 //! long.
 
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Counts of what is named, and what was taken.
-pub(super) struct Mentions<K>(BTreeMap<K, (usize, bool)>);
+pub(super) struct Mentions<K>(SortedMap<K, (usize, bool)>);
 
 impl<K: Ord> Mentions<K> {
     /// Counts all.
     pub(super) fn of(named: impl Iterator<Item = K>) -> Mentions<K> {
-        let mut counts: BTreeMap<K, (usize, bool)> = BTreeMap::new();
+        let mut counts: SortedMap<K, (usize, bool)> = SortedMap::new();
         named.for_each(|key| counts.entry(key).or_default().0 += 1);
         Mentions(counts)
     }

@@ -15,7 +15,7 @@ use super::request::Refusal;
 use super::state::{BrokerState, ClusterState};
 use crate::ids::{BrokerId, LogId};
 use crate::protocol::ErrorCode;
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// A broker that may get replicas.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -93,7 +93,7 @@ pub(super) fn check_list(state: &ClusterState, replicas: &[BrokerId], present: &
     if replicas.is_empty() {
         return bad("The manual partition assignment includes an empty replica list.".into());
     }
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for broker in replicas {
         if state.broker(*broker).is_none() || !state.is_broker(*broker) {
             return bad(format!("The manual partition assignment includes broker {broker}, but no such broker is registered."));
@@ -143,7 +143,7 @@ fn alternate_racks(live: &[Candidate]) -> Vec<&Candidate> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
+    use crate::sorted::SortedMap;
 
     fn brokers(racks: &[Option<&str>]) -> Vec<Candidate> {
         (1..).zip(racks).map(|(id, rack)| Candidate { id: BrokerId(id), rack: rack.map(str::to_string) }).collect()
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn leaders_and_followers_spread_evenly() {
         let live = brokers(&[None; 4]);
-        let (mut leaders, mut pairs) = (BTreeMap::new(), BTreeMap::new());
+        let (mut leaders, mut pairs) = (SortedMap::new(), SortedMap::new());
         for log_id in 1..=24 {
             let replicas = place(LogId(log_id), 2, &live, &[]);
             *leaders.entry(replicas[0]).or_insert(0) += 1;

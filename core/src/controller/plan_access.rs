@@ -13,7 +13,7 @@ use super::state::ClusterState;
 use crate::limits::{ACL_VISITS_MAX, TOKENS_BYTES_MAX};
 use crate::protocol::ErrorCode;
 use crate::security::{Access, AccessEdit, AccessPart, Acl, AclFilter, token_bytes};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// A change that a client asks for.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -40,7 +40,7 @@ pub(super) fn plan_access(
     }
     check_room(state.access(), &change.edits)?;
     let selected = select(state.access(), &change.filters)?;
-    let removed: BTreeSet<&Acl> = selected.iter().flatten().collect();
+    let removed: SortedSet<&Acl> = selected.iter().flatten().collect();
     let edits = change.edits.iter().cloned().chain(removed.into_iter().cloned().map(AccessEdit::RemoveAcl)).collect();
     Ok((selected, Some(Command::EditAccess { edits, origin })))
 }
@@ -65,7 +65,7 @@ fn select(access: &Access, filters: &[AclFilter]) -> Result<Vec<Vec<Acl>>, Refus
 /// An edit that replaces an entry needs no room, so that users can change their passwords in a full cluster.
 fn check_room(access: &Access, edits: &[AccessEdit]) -> Result<(), Refusal> {
     let expired = edits.iter().filter_map(|edit| if let AccessEdit::ExpireToken(id, None) = edit { Some(id) } else { None });
-    let expired: BTreeSet<&String> = expired.collect();
+    let expired: SortedSet<&String> = expired.collect();
     let tokens = || access.logins().tokens.values().filter(|token| !expired.contains(&token.id));
     let mut added = [0; 4];
     for edit in edits.iter().filter(|edit| edit.bytes() > 0 && !access.has_entry(edit)) {

@@ -16,11 +16,11 @@ use crate::config::{BrokerSettings, Values, check_overrides, check_sizes};
 use crate::ids::{BrokerId, LogId, TopicId};
 use crate::limits::PARTITIONS_PER_REQUEST_MAX;
 use crate::protocol::ErrorCode;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// A checked topic that still needs its brokers.
 struct Checked {
-    configs: BTreeMap<String, String>,
+    configs: SortedMap<String, String>,
     replicas: Replicas,
 }
 
@@ -183,7 +183,7 @@ fn check_assignments(state: &ClusterState, topic: &NewTopic) -> Result<Vec<Vec<B
         return Err(Refusal::new(ErrorCode::InvalidRequest, format!("{prefix} numPartitions was not set to -1.")));
     }
     let bad = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
-    let mut lists: BTreeMap<i32, Vec<BrokerId>> = BTreeMap::new();
+    let mut lists: SortedMap<i32, Vec<BrokerId>> = SortedMap::new();
     for (partition, replicas) in &topic.assignments {
         if lists.contains_key(partition) {
             return bad(format!("Found multiple manual partition assignments for partition {partition}"));

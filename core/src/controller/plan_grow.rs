@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(grow(&mut state, &[growth("c2", 4, None)], false, 1).0, ["c2 ok"]);
         let topic = state.topic("c2").expect("there");
         assert!(topic.partitions.iter().all(|p| p.replicas.len() == 3));
-        let leaders: std::collections::BTreeSet<_> = topic.partitions[1..].iter().map(|p| p.replicas[0]).collect();
+        let leaders: crate::sorted::SortedSet<_> = topic.partitions[1..].iter().map(|p| p.replicas[0]).collect();
         assert_eq!(leaders.len(), 3, "leaders are spread");
     }
 }

@@ -18,7 +18,7 @@ use crate::ids::{BrokerId, LogId};
 use crate::limits::PARTITIONS_PER_REQUEST_MAX;
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Returns the refusal of each partition, in order, and the commands, and applies them to `state`.
 pub(super) fn plan_reassign(
@@ -29,7 +29,7 @@ pub(super) fn plan_reassign(
     let (mut verdicts, mut commands) = (Vec::new(), Vec::new());
     for asked in topics {
         let topic = state.topic(&asked.name);
-        let mut changed = BTreeMap::new();
+        let mut changed = SortedMap::new();
         for (number, target) in &asked.targets {
             let verdict = match topic {
                 // Without a message: the answer would repeat it for millions of partitions.

@@ -18,7 +18,7 @@ use crate::ids::{BrokerId, LogId, Term};
 use crate::log::{Member, majority};
 use crate::mutant::Mutant;
 use crate::raft::VoterChange;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// A replica asks for a change of its log's voters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,7 +34,7 @@ pub struct VoterRequest {
 /// The command for the legal requests of one broker.
 pub(super) fn plan_voters(state: &ClusterState, from: BrokerId, requests: &[VoterRequest], mutant: Mutant) -> Command {
     let decided = requests.iter().filter_map(|request| Some((request.log_id, decide(state, from, request, mutant)?)));
-    Command::Assign(decided.collect::<BTreeMap<_, _>>().into_iter().collect())
+    Command::Assign(decided.collect::<SortedMap<_, _>>().into_iter().collect())
 }
 
 fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: Mutant) -> Option<Assignment> {

@@ -12,8 +12,8 @@
 
 use super::command::RequestId;
 use crate::ids::Index;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
-use std::collections::BTreeMap;
 
 /// Milliseconds after which a question without an answer is sent again: the message or its answer was lost.
 const REPEAT_MS: u64 = 1000;
@@ -25,7 +25,7 @@ const REPEAT_SOON_MS: u64 = 100;
 pub(super) struct Questions<Purpose, Question, Answer> {
     incarnation: u64,
     next_number: u64,
-    open: BTreeMap<u64, Open<Purpose, Question, Answer>>,
+    open: SortedMap<u64, Open<Purpose, Question, Answer>>,
 }
 
 #[derive(Debug)]
@@ -42,7 +42,7 @@ struct Open<Purpose, Question, Answer> {
 impl<Purpose, Question, Answer> Questions<Purpose, Question, Answer> {
     /// No questions yet of this life of the broker.
     pub(super) fn new(incarnation: u64) -> Self {
-        Questions { incarnation, next_number: 0, open: BTreeMap::new() }
+        Questions { incarnation, next_number: 0, open: SortedMap::new() }
     }
 
     /// Adds a question that takes so many bytes in a message.
@@ -87,9 +87,10 @@ impl<Purpose, Question, Answer> Questions<Purpose, Question, Answer> {
 
     /// Takes out the answers that waited until this broker had `applied` so much, in the order of their questions.
     pub(super) fn take_answered(&mut self, applied: Index) -> Vec<(Purpose, Answer)> {
-        let is_ready = |open: &mut Open<_, _, Answer>| open.answer.as_ref().is_some_and(|(index, _)| *index <= applied);
-        let ready = self.open.extract_if(.., |_, open| is_ready(open));
-        ready.filter_map(|(_, open)| Some((open.purpose, open.answer?.1))).collect()
+        let is_ready = |open: &Open<_, _, Answer>| open.answer.as_ref().is_some_and(|(index, _)| *index <= applied);
+        let ready: Vec<u64> = self.open.iter().filter(|(_, open)| is_ready(open)).map(|(number, _)| *number).collect();
+        let taken = ready.iter().filter_map(|number| self.open.remove(number));
+        taken.filter_map(|open| Some((open.purpose, open.answer?.1))).collect()
     }
 
     /// Questions that have expired or must be repeated.

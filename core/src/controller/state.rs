@@ -28,21 +28,22 @@ use super::topic_name::{check_topic_name, collision_key};
 use crate::config::{BrokerLayers, Values};
 use crate::ids::{BrokerId, ClusterBirth, LeaderEpoch, LogId, TopicId};
 use crate::limits::{CLUSTER_STATE_BYTES_MAX, CONFIG_RESOURCES_MAX, DELETED_TOPICS_REMEMBERED};
+use crate::sorted::{SortedMap, SortedSet};
 use access::AccessState;
 use core::ops::Bound;
 use deleted_epochs::DeletedEpochs;
 use elastic::Elastic;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// Brokers, topics, partitions and counters, equal on every broker that applied the same commands.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterState {
     birth: ClusterBirth,
-    brokers: BTreeMap<BrokerId, BrokerState>,
-    topics: BTreeMap<String, TopicState>,
-    names: BTreeMap<TopicId, String>,
-    collisions: BTreeMap<String, String>,
-    logs: BTreeMap<LogId, (TopicId, i32)>,
+    brokers: SortedMap<BrokerId, BrokerState>,
+    topics: SortedMap<String, TopicState>,
+    names: SortedMap<TopicId, String>,
+    collisions: SortedMap<String, String>,
+    logs: SortedMap<LogId, (TopicId, i32)>,
     next_log: LogId,
     next_producer_id: i64,
     deleted: VecDeque<DeletedTopic>,
@@ -50,7 +51,7 @@ pub struct ClusterState {
     elastic: Elastic,
     access: AccessState,
     /// Without empty entries.
-    configs: BTreeMap<ConfigResource, Values>,
+    configs: SortedMap<ConfigResource, Values>,
     /// About the bytes of all topics and settings in a snapshot.
     bytes: usize,
 }
@@ -77,7 +78,7 @@ pub struct TopicState {
     /// Its id.
     pub id: TopicId,
     /// Overrides by name.
-    pub configs: BTreeMap<String, String>,
+    pub configs: SortedMap<String, String>,
     /// Partition n is entry n.
     pub partitions: Vec<PartitionState>,
     /// The request that created it.
@@ -153,7 +154,7 @@ impl TopicState {
 impl PartitionState {
     /// Whether `replicas` has all its replicas, each once.
     pub(super) fn is_order(&self, replicas: &[BrokerId]) -> bool {
-        let sorted = |replicas: &[BrokerId]| replicas.iter().copied().collect::<BTreeSet<_>>();
+        let sorted = |replicas: &[BrokerId]| replicas.iter().copied().collect::<SortedSet<_>>();
         replicas.len() == self.replicas.len() && sorted(replicas) == sorted(&self.replicas)
     }
 
@@ -166,16 +167,16 @@ impl Default for ClusterState {
     fn default() -> Self {
         ClusterState {
             birth: ClusterBirth(0),
-            brokers: BTreeMap::new(),
-            topics: BTreeMap::new(),
-            names: BTreeMap::new(),
-            collisions: BTreeMap::new(),
-            logs: BTreeMap::new(),
+            brokers: SortedMap::new(),
+            topics: SortedMap::new(),
+            names: SortedMap::new(),
+            collisions: SortedMap::new(),
+            logs: SortedMap::new(),
             next_log: LogId(LogId::CONTROLLER.0 + 1),
             next_producer_id: 0,
             deleted: VecDeque::new(),
             deleted_epochs: DeletedEpochs::default(),
-            configs: BTreeMap::new(),
+            configs: SortedMap::new(),
             elastic: Elastic::default(),
             access: AccessState::default(),
             bytes: 0,
@@ -205,7 +206,7 @@ impl ClusterState {
     }
     /// All topics whose names come after this one, ascending.
     pub fn topics_after(&self, name: &str) -> impl Iterator<Item = &TopicState> {
-        self.topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, topic)| topic)
+        self.topics.range::<str>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, topic)| topic)
     }
     /// Two numbers that tell whether topics or partitions have changed. New ones raise the first, and deletions lower the second.
     #[must_use]
@@ -439,7 +440,7 @@ impl ClusterState {
     fn may_add(&self, partitions: &[PartitionState]) -> bool {
         let are_logs_next = (self.next_log.0..).zip(partitions).all(|(next, p)| p.log_id.0 == next);
         let is_good_list = |replicas: &[BrokerId]| {
-            let distinct: BTreeSet<_> = replicas.iter().collect();
+            let distinct: SortedSet<_> = replicas.iter().collect();
             !replicas.is_empty() && distinct.len() == replicas.len() && replicas.iter().all(|b| self.brokers.contains_key(b))
         };
         !partitions.is_empty() && are_logs_next && partitions.iter().all(|p| is_good_list(&p.replicas))

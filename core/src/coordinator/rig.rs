@@ -14,8 +14,8 @@ use crate::partition::AppendEnd;
 use crate::protocol::{Bytes, ErrorCode};
 use crate::random::keyed;
 use crate::record::{BatchBuilder, EndMarker, patch_offset_and_epoch};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now, WallTime};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The log of the partition.
 const LOG: LogId = LogId(7);
@@ -34,8 +34,8 @@ pub struct Rig<C: Coordinator> {
     /// Entries of the log that [`Rig::written_bytes`] has returned.
     seen: usize,
     /// Requests without an answer.
-    open: BTreeSet<u64>,
-    answers: BTreeMap<u64, Result<C::Answer, ErrorCode>>,
+    open: SortedSet<u64>,
+    answers: SortedMap<u64, Result<C::Answer, ErrorCode>>,
     requests: u64,
     /// Answers that are for the broker itself, and not for a client.
     pub for_broker: Vec<C::Answer>,
@@ -178,8 +178,8 @@ impl<C: Coordinator + PartialEq> Rig<C> {
             log: Vec::new(),
             is_foreign: false,
             seen: 0,
-            open: BTreeSet::new(),
-            answers: BTreeMap::new(),
+            open: SortedSet::new(),
+            answers: SortedMap::new(),
             requests: 0,
             for_broker: Vec::new(),
             changes: Vec::new(),
@@ -326,7 +326,7 @@ impl<C: Coordinator + PartialEq> Rig<C> {
     /// The log after a compaction: the last record of each key, and nothing of aborted transactions. `None` while a
     /// transaction is open: then Kafka compacts only what is before it. A coordinator has `read` entries before the compaction.
     fn compacted(&self, read: usize) -> Option<Vec<&Logged>> {
-        let (mut left, mut open) = (BTreeMap::new(), BTreeMap::<i64, Vec<_>>::new());
+        let (mut left, mut open) = (SortedMap::new(), SortedMap::<i64, Vec<_>>::new());
         for (at, logged) in self.log.iter().enumerate() {
             match logged {
                 Logged::Record(record, None) => _ = left.insert(&record.key, at),
@@ -339,7 +339,7 @@ impl<C: Coordinator + PartialEq> Rig<C> {
                 }
             }
         }
-        let places: BTreeSet<usize> = left.into_values().collect();
+        let places: SortedSet<usize> = left.into_values().collect();
         let stays = |(at, logged): &(usize, &Logged)| *at < read || matches!(logged, Logged::Marker(_)) || places.contains(at);
         open.is_empty().then(|| self.log.iter().enumerate().filter(stays).map(|(_, logged)| logged).collect())
     }

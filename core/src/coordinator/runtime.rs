@@ -33,9 +33,10 @@ use crate::mutant::Mutant;
 use crate::partition::AppendEnd;
 use crate::protocol::ErrorCode;
 use crate::record::{BatchHeader, EndMarker, Records, decompress_body};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// Bytes of a record beside its key and value: five varints of at most 5 bytes, one of 10, and its attributes.
 const RECORD_HEADER_BYTES_MAX: usize = 36;
@@ -78,9 +79,9 @@ pub enum Effect<Answer> {
 /// All coordinators of one kind.
 #[derive(Debug)]
 pub struct Runtime<C: Coordinator> {
-    hosted: BTreeMap<LogId, Hosted<C>>,
+    hosted: SortedMap<LogId, Hosted<C>>,
     /// The first deadline of each log that has one.
-    deadlines: BTreeSet<(Instant, LogId)>,
+    deadlines: SortedSet<(Instant, LogId)>,
     /// The number given last, to a write or a read.
     numbers: u64,
     mutant: Mutant,
@@ -104,7 +105,7 @@ struct Active<C: Coordinator> {
     /// Its place in [`Runtime::deadlines`].
     deadline: Option<Instant>,
     /// Questions without an answer.
-    open: BTreeSet<Caller>,
+    open: SortedSet<Caller>,
     /// Writes that are not committed, ascending.
     writes: VecDeque<u64>,
     /// Answers that wait for a write, in the order of the writes.
@@ -115,7 +116,7 @@ impl<C: Coordinator> Runtime<C> {
     /// Hosts nothing.
     #[must_use]
     pub fn new(mutant: Mutant) -> Runtime<C> {
-        Runtime { hosted: BTreeMap::new(), deadlines: BTreeSet::new(), numbers: 0, mutant }
+        Runtime { hosted: SortedMap::new(), deadlines: SortedSet::new(), numbers: 0, mutant }
     }
 
     /// Whether the coordinator of this log is here, loading or active.
@@ -270,7 +271,7 @@ impl<C: Coordinator> Runtime<C> {
             if let Some(caller) = caller {
                 C::forget(&mut active.live, caller);
             }
-            let refused: BTreeSet<Caller> = answers.into_iter().map(|(other, _)| other).chain(caller).collect();
+            let refused: SortedSet<Caller> = answers.into_iter().map(|(other, _)| other).chain(caller).collect();
             return refused.into_iter().map(|caller| active.answer(caller, Err(error))).collect();
         }
         let mut effects: Vec<_> = changes.into_iter().map(Effect::Report).collect();
@@ -361,7 +362,7 @@ impl<C: Coordinator> Runtime<C> {
 impl<C: Coordinator> Active<C> {
     fn new() -> Active<C> {
         let (writes, answers) = (VecDeque::new(), VecDeque::new());
-        Active { live: C::Live::default(), deadline: None, open: BTreeSet::new(), writes, answers }
+        Active { live: C::Live::default(), deadline: None, open: SortedSet::new(), writes, answers }
     }
 
     fn answer(&mut self, caller: Caller, answer: Result<C::Answer, ErrorCode>) -> Effect<C::Answer> {
@@ -377,7 +378,7 @@ fn report<Answer>(groups: usize, change: CoordinatorChange) -> Vec<Effect<Answer
 
 /// Moves a log to the place of its first timer, or of `retry_at`.
 fn reschedule<C: Coordinator>(
-    deadlines: &mut BTreeSet<(Instant, LogId)>,
+    deadlines: &mut SortedSet<(Instant, LogId)>,
     log_id: LogId,
     active: &mut Active<C>,
     retry_at: Option<Instant>,

@@ -6,9 +6,9 @@
 
 use super::{Caller, Context, Coordinator, CoordinatorRecord, Decision};
 use crate::protocol::ErrorCode;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 /// The topic whose partitions hold the counts.
 pub const TOPIC: &str = "__tally";
@@ -16,7 +16,7 @@ pub const TOPIC: &str = "__tally";
 /// Counts by name.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    counts: BTreeMap<Vec<u8>, u64>,
+    counts: SortedMap<Vec<u8>, u64>,
 }
 
 /// A request.
@@ -31,7 +31,7 @@ pub enum Ask {
 }
 
 /// Requests that wait for a count: by name and count.
-pub type Waiting = BTreeMap<(Vec<u8>, u64), Vec<Caller>>;
+pub type Waiting = SortedMap<(Vec<u8>, u64), Vec<Caller>>;
 
 impl Coordinator for Tally {
     type Ask = Ask;

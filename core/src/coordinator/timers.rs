@@ -6,14 +6,14 @@
 //! Invariant: each timer is in the time-ordered queue exactly once. Its place there may be earlier than its deadline, because a
 //! postponed timer moves only when its old place is due.
 
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Deadlines by key.
 #[derive(Debug)]
 pub struct Timers<Key> {
-    timers: BTreeMap<Key, Timer>,
-    places: BTreeSet<(Instant, Key)>,
+    timers: SortedMap<Key, Timer>,
+    places: SortedSet<(Instant, Key)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ struct Timer {
 
 impl<Key> Default for Timers<Key> {
     fn default() -> Self {
-        Timers { timers: BTreeMap::new(), places: BTreeSet::new() }
+        Timers { timers: SortedMap::new(), places: SortedSet::new() }
     }
 }
 

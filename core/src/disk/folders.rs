@@ -7,7 +7,7 @@
 //! Source: KIP-112, KIP-113, KIP-1066; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
 
 use crate::ids::LogId;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// The volume with a data folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -28,9 +28,9 @@ pub struct Folder {
     /// Its volume, if the system says.
     pub volume: Option<Volume>,
     /// Its logs. `None` if it is the only folder, and so has all.
-    pub logs: Option<BTreeSet<LogId>>,
+    pub logs: Option<SortedSet<LogId>>,
     /// The logs that move here, with the bytes that have arrived.
-    pub arriving: BTreeMap<LogId, u64>,
+    pub arriving: SortedMap<LogId, u64>,
 }
 
 /// The host reports the logs of folders that have failed or are full.
@@ -39,7 +39,7 @@ pub enum FolderNews {
     /// The folder of these logs has failed. They stay offline until the broker starts again.
     Offline(Vec<LogId>),
     /// These are all logs whose folder has less free space than its reserve.
-    Full(BTreeSet<LogId>),
+    Full(SortedSet<LogId>),
 }
 
 /// The operator moves a log to another folder, or changes the settings of folders.
@@ -55,7 +55,7 @@ pub enum FolderOrder {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FolderRules {
     /// `cordoned.log.dirs`: paths that get no new logs, or `*`.
-    pub cordoned: BTreeSet<String>,
+    pub cordoned: SortedSet<String>,
     /// `replica.alter.log.dirs.io.max.bytes.per.second`.
     pub move_bytes_per_second: Option<u64>,
 }

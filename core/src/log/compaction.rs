@@ -41,8 +41,8 @@ use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset};
 use crate::mutant::Mutant;
 use crate::record::{BatchHeader, EndMarker, Rewritten, each_record, rewrite};
+use crate::sorted::SortedSet;
 use bytes::{Bytes, BytesMut};
-use std::collections::BTreeSet;
 
 /// Size of one read. A client may have to wait for one step, if the broker has no free processor.
 const CHUNK_BYTES: u64 = 256 * 1024;
@@ -156,10 +156,10 @@ pub struct Compaction {
     pass: u8,
     writer: Writer,
     /// Producers whose last transaction has records in the result.
-    alive: BTreeSet<i64>,
+    alive: SortedSet<i64>,
     result: Vec<ArchivedFile>,
     /// Files on the disk that no record names.
-    made: BTreeSet<FileName>,
+    made: SortedSet<FileName>,
     obsolete: Vec<FileName>,
     damage: Option<String>,
 }
@@ -176,9 +176,9 @@ impl Compaction {
             parts: Vec::new(),
             pass: 0,
             writer: Writer::new(plan.log_id, plan.index, plan.file_bytes_max, 0),
-            alive: BTreeSet::new(),
+            alive: SortedSet::new(),
             result: Vec::new(),
-            made: BTreeSet::new(),
+            made: SortedSet::new(),
             obsolete: Vec::new(),
             damage: None,
             plan,

@@ -18,8 +18,8 @@ use super::manifest::{FILES_MAX, FileRange};
 use super::members::Members;
 use super::promises::{Position, Promises};
 use crate::ids::{BrokerId, ClusterBirth, Index, LogId, Term};
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A record of the meta log. Little-endian: kind u8, then the fields in the order of their declaration. Ids are u64 or i32;
 /// strings and lists begin with a u16 count. Kinds from 23 on are free.
@@ -134,13 +134,13 @@ impl LogMeta {
 /// The result of all records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MetaState {
-    pub logs: BTreeMap<LogId, Box<LogMeta>>,
+    pub logs: SortedMap<LogId, Box<LogMeta>>,
     /// Removed logs. Startup may apply the command that created such a log again, and must not create it. The broker forgets them
     /// when a snapshot of the cluster's state includes the removal (see `Replicas::forget_removed`), so their number is bounded.
-    pub removed: BTreeSet<LogId>,
+    pub removed: SortedSet<LogId>,
     /// Partitions whose replica has left this broker, with the epoch in which it had begun. Startup must not create that replica
     /// again either. An entry ends with its topic, or when the broker gets a new replica.
-    pub left: BTreeMap<LogId, u64>,
+    pub left: SortedMap<LogId, u64>,
     /// The level that the cluster has finalized.
     pub level: u16,
     /// The random id of this data folder. 0 if the folder is older than such ids.

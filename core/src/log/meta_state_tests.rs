@@ -78,7 +78,7 @@ fn a_removed_log_may_be_forgotten() {
     let removed = |id| MetaRecord::Removed { log_id: LogId(id) };
     let logs = vec![LogId(7), LogId(9)];
     let state = folded(&[removed(7), removed(8), removed(9), MetaRecord::Forgotten { logs }]);
-    assert_eq!(state.removed, BTreeSet::from([LogId(8)]));
+    assert_eq!(state.removed, SortedSet::from([LogId(8)]));
     assert_eq!(folded(&state.checkpoint()), state);
 }
 

@@ -21,9 +21,10 @@ use super::producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 use super::producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, TransactionEnd};
 use crate::ids::{Index, Offset};
 use crate::limits::{BATCHES_PER_PRODUCER, PRODUCERS_PER_PARTITION_MAX};
+use crate::sorted::SortedMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crc_fast::crc32_iscsi as crc32c;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 const VERSION: u32 = 2;
 const WITHOUT_TRANSACTIONS: u32 = 1;
@@ -94,7 +95,7 @@ pub(crate) fn decode_producers(mut bytes: Bytes, rules: ProducerRules) -> Option
         return None;
     }
     let time_ms = input.try_get_i64_le().ok()?;
-    let mut producers = BTreeMap::new();
+    let mut producers = SortedMap::new();
     let mut aborted = VecDeque::new();
     match version {
         WITHOUT_TRANSACTIONS => {

@@ -35,7 +35,8 @@ use super::producer_window::{ProducerStatus, ProducerWindow};
 use crate::ids::{Index, Offset};
 use crate::limits::{ABORTED_TRANSACTIONS_MAX, PRODUCERS_KEPT};
 use crate::mutant::Mutant;
-use std::collections::{BTreeMap, VecDeque};
+use crate::sorted::SortedMap;
+use std::collections::VecDeque;
 
 /// When producers expire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,9 +65,9 @@ pub struct AbortedTransaction {
 /// The producers of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerTable {
-    producers: BTreeMap<i64, ProducerWindow>,
+    producers: SortedMap<i64, ProducerWindow>,
     /// The producers with an open transaction, by its first offset.
-    open: BTreeMap<Offset, i64>,
+    open: SortedMap<Offset, i64>,
     aborted: VecDeque<AbortedTransaction>,
     time_ms: i64,
     rules: ProducerRules,
@@ -79,12 +80,12 @@ impl ProducerTable {
     /// A table without producers.
     #[must_use]
     pub fn new(rules: ProducerRules) -> ProducerTable {
-        ProducerTable::found(BTreeMap::new(), VecDeque::new(), 0, rules)
+        ProducerTable::found(SortedMap::new(), VecDeque::new(), 0, rules)
     }
 
     /// A table that was decoded from bytes.
     pub(super) fn found(
-        producers: BTreeMap<i64, ProducerWindow>,
+        producers: SortedMap<i64, ProducerWindow>,
         aborted: VecDeque<AbortedTransaction>,
         time_ms: i64,
         rules: ProducerRules,

@@ -152,7 +152,7 @@ fn consumers_learn_the_aborted_transactions_of_what_they_read() {
     for seed in 0..50 {
         let mut random = Random::stream(seed, 5);
         let mut table = table(100);
-        let mut open: BTreeMap<i64, Offset> = BTreeMap::new();
+        let mut open: SortedMap<i64, Offset> = SortedMap::new();
         let mut all: Vec<(i64, Offset, Offset)> = Vec::new();
         for index in 2..200 {
             let producer = i64::try_from(random.below(5)).expect("small");

@@ -40,8 +40,9 @@ use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset};
 use crate::mutant::Mutant;
 use crate::record::PrivateKind;
+use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Size of one read at startup.
 const CHUNK_BYTES: u64 = 1024 * 1024;
@@ -132,7 +133,7 @@ pub(crate) struct LogScan {
     producer_rules: ProducerRules,
     produced: Vec<ProducerEntry>,
     /// Index files and their lengths, by the first entry of their segment.
-    indexes: BTreeMap<(Index, Offset), u64>,
+    indexes: SortedMap<(Index, Offset), u64>,
     /// If the last requested read was an index file: the entry after which it is named.
     index_asked: Option<Index>,
     /// Whether the log is being copied. Then the scan can't read anything twice.
@@ -154,7 +155,7 @@ impl LogScan {
         let mut found = Vec::new();
         let mut repairs = Repairs::default();
         let mut producers_file = None;
-        let mut indexes = BTreeMap::new();
+        let mut indexes = SortedMap::new();
         for (file, length) in files {
             match *file {
                 FileName::Segment { log_id: owner, base_offset, base_index } if owner == log_id => {
@@ -281,7 +282,7 @@ impl LogScan {
             producers_last: Index(0),
             producer_rules: producers,
             produced: Vec::new(),
-            indexes: BTreeMap::new(),
+            indexes: SortedMap::new(),
             index_asked: None,
             is_copying: false,
             mutant,

@@ -22,8 +22,8 @@
 //! (KIP-951).
 
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Term};
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Milliseconds between two deltas of a leader; also the age a leader hint may reach.
 pub const SPREAD_MS: u64 = 100;
@@ -53,11 +53,11 @@ impl Leadership {
 /// Leadership of all logs, ordered by log.
 #[derive(Clone, Debug, Default)]
 pub struct LeaderTable {
-    logs: BTreeMap<LogId, Leadership>,
+    logs: SortedMap<LogId, Leadership>,
     /// Logs led by this broker whose entry changed since the last delta.
-    unsaid: BTreeSet<LogId>,
+    unsaid: SortedSet<LogId>,
     /// The epoch of the last known leader, of logs that have lost it.
-    lost: BTreeMap<LogId, LeaderEpoch>,
+    lost: SortedMap<LogId, LeaderEpoch>,
 }
 
 impl LeaderTable {

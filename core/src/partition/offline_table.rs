@@ -6,9 +6,9 @@
 //! The message about offline replicas has the ids of their logs, each as a little-endian u64.
 
 use crate::ids::{BrokerId, LogId};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
 use bytes::{Buf, Bytes};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Milliseconds between two messages.
 const REPEAT_MS: u64 = 500;
@@ -18,7 +18,7 @@ const HOLDS_MS: u64 = 4 * REPEAT_MS;
 /// The lists of the other brokers.
 #[derive(Clone, Debug, Default)]
 pub struct OfflineTable {
-    lists: BTreeMap<BrokerId, (Instant, BTreeSet<LogId>)>,
+    lists: SortedMap<BrokerId, (Instant, SortedSet<LogId>)>,
     tell_at: Instant,
 }
 

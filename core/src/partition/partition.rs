@@ -16,7 +16,8 @@ use crate::log::{Members, ProducerRules, ProducerTable, majority};
 use crate::mutant::Mutant;
 use crate::raft::{Proposed, RaftGroup};
 use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
-use std::collections::{BTreeSet, VecDeque};
+use crate::sorted::SortedSet;
+use std::collections::VecDeque;
 
 /// What the producer wants to wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,7 +57,7 @@ pub struct Partition {
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
     /// Parked fetches, by request.
-    pub fetchers: BTreeSet<u64>,
+    pub fetchers: SortedSet<u64>,
     /// What went through it.
     pub traffic: Traffic,
     producers: Producers,
@@ -83,7 +84,7 @@ impl Partition {
             label,
             factor,
             acks: AckQueue::default(),
-            fetchers: BTreeSet::new(),
+            fetchers: SortedSet::new(),
             traffic: Traffic::default(),
             producers: Producers::recovered(ProducerTable::new(producers)),
             pending: VecDeque::new(),

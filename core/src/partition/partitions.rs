@@ -12,16 +12,16 @@
 use super::{Partition, PendingBatch, Producers, Traffic};
 use crate::ids::LogId;
 use crate::log::{ProducerEntry, ProducerRules, ProducerTable};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// All partitions of a broker.
 #[derive(Debug)]
 pub struct Partitions {
-    by_log: BTreeMap<LogId, Box<Partition>>,
+    by_log: SortedMap<LogId, Box<Partition>>,
     /// Producers of logs whose topic is not known yet.
-    early: BTreeMap<LogId, Producers>,
-    collecting: BTreeSet<LogId>,
-    gated: BTreeSet<LogId>,
+    early: SortedMap<LogId, Producers>,
+    collecting: SortedSet<LogId>,
+    gated: SortedSet<LogId>,
     producer_rules: ProducerRules,
     /// What went through all partitions, those that were removed included.
     traffic: Traffic,
@@ -32,10 +32,10 @@ impl Partitions {
     #[must_use]
     pub fn new(producer_rules: ProducerRules) -> Partitions {
         Partitions {
-            by_log: BTreeMap::new(),
-            early: BTreeMap::new(),
-            collecting: BTreeSet::new(),
-            gated: BTreeSet::new(),
+            by_log: SortedMap::new(),
+            early: SortedMap::new(),
+            collecting: SortedSet::new(),
+            gated: SortedSet::new(),
             producer_rules,
             traffic: Traffic::default(),
         }
@@ -133,7 +133,7 @@ impl Partitions {
     }
 
     /// Takes the list of partitions that collect batches.
-    pub fn take_collecting(&mut self) -> BTreeSet<LogId> {
+    pub fn take_collecting(&mut self) -> SortedSet<LogId> {
         std::mem::take(&mut self.collecting)
     }
 

@@ -50,7 +50,8 @@ use crate::limits::BATCHES_PER_PRODUCER;
 use crate::log::{EntryKind, ProducedBatch, ProducerEntry, ProducerRules, ProducerStatus, ProducerTable, sequence_plus};
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use crate::sorted::{SortedMap, SortedSet};
+use std::collections::VecDeque;
 
 /// What to do with an entry that has a producer id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -112,7 +113,7 @@ pub struct Producers {
     /// Number of the delta at the front; they are numbered in the order of the log.
     first: u64,
     /// Each producer's newest delta.
-    newest: BTreeMap<i64, u64>,
+    newest: SortedMap<i64, u64>,
     opening: usize,
 }
 
@@ -126,7 +127,7 @@ impl Producers {
     /// For a log with these committed producers.
     #[must_use]
     pub fn recovered(committed: ProducerTable) -> Producers {
-        Producers { committed, commit: Index(0), deltas: VecDeque::new(), first: 0, newest: BTreeMap::new(), opening: 0 }
+        Producers { committed, commit: Index(0), deltas: VecDeque::new(), first: 0, newest: SortedMap::new(), opening: 0 }
     }
 
     /// The committed producers.
@@ -208,7 +209,7 @@ impl Producers {
     /// All producers by id, ascending, with their newest batch of the present epoch, committed or not.
     pub fn newest(&self) -> impl Iterator<Item = (i64, ProducerStatus, Option<ProducedBatch>)> {
         let committed = self.committed.iter().map(|(id, _)| id);
-        let ids: BTreeSet<i64> = committed.chain(self.newest.keys().copied()).collect();
+        let ids: SortedSet<i64> = committed.chain(self.newest.keys().copied()).collect();
         ids.into_iter().filter_map(|id| {
             let status = self.status(id)?;
             let newest = self.newest_first(id).next().filter(|(epoch, _)| *epoch == status.epoch);
@@ -300,7 +301,7 @@ impl Producers {
             assert!(self.newest.is_empty(), "each producer's newest batch is known");
             return;
         }
-        let mut newest = BTreeMap::new();
+        let mut newest = SortedMap::new();
         let mut last = self.commit;
         for (number, delta) in (self.first..).zip(&self.deltas) {
             let batch = delta.entry.batch;

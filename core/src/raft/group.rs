@@ -65,11 +65,12 @@ use crate::log::{
 };
 use crate::mutant::Mutant;
 use crate::output::Outputs;
+use crate::sorted::SortedSet;
 use crate::time::{Instant, Now};
 use bytes::Bytes;
 use raft::eraftpb::Message;
 use raft::{RawNode, StateRole};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The parts of the engine that a group uses during a visit.
 pub(crate) struct Round<'a> {
@@ -83,7 +84,7 @@ pub(crate) struct Round<'a> {
     /// Groups that the engine visits again when a round of the meta log is durable.
     pub waiting: &'a mut VecDeque<(u64, LogId)>,
     /// Groups that this broker is copying from their leaders.
-    pub copies: &'a mut BTreeSet<LogId>,
+    pub copies: &'a mut SortedSet<LogId>,
     pub cleaner: &'a mut Cleaner,
     pub throttle: &'a mut Throttle,
     pub events: &'a mut Vec<(LogId, LogEvent)>,

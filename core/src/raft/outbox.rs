@@ -7,9 +7,9 @@ use super::frame::FrameBuilder;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::{PEER_FRAME_BYTES_TARGET, PEER_MESSAGE_BYTES_MAX};
 use crate::output::{Output, Outputs, PeerClass};
+use crate::sorted::SortedMap;
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
-use std::collections::BTreeMap;
 
 /// The frames of one peer and class.
 #[derive(Debug, Default)]
@@ -65,7 +65,7 @@ struct PeerFrames {
 /// The frames of a round, by peer.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    peers: BTreeMap<BrokerId, PeerFrames>,
+    peers: SortedMap<BrokerId, PeerFrames>,
     /// Whether any lane has a message.
     has_frames: bool,
 }

@@ -15,8 +15,9 @@ use crate::disk::{DiskAction, FileName};
 use crate::ids::{DiskId, Index, LogId};
 use crate::log::{ReplicaLog, Truncation, Write};
 use crate::output::Outputs;
+use crate::sorted::SortedSet;
 use bytes::Bytes;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 #[derive(Debug)]
 enum Work {
@@ -68,11 +69,11 @@ pub(crate) struct Pipeline {
     /// How many appends, from the front, the log knows as written.
     counted: usize,
     barrier: Option<Barrier>,
-    reads: BTreeSet<DiskId>,
+    reads: SortedSet<DiskId>,
     /// Files to delete when no read that began before this operation is open.
     removals: VecDeque<(DiskId, Vec<FileName>)>,
     /// Open deletions. An install may reuse the names of these files, so it waits for them.
-    removing: BTreeSet<DiskId>,
+    removing: SortedSet<DiskId>,
     writes: u64,
     writes_durable: u64,
     /// Bytes of appends that are not fsynced.
@@ -91,9 +92,9 @@ impl Pipeline {
             flights: VecDeque::new(),
             counted: 0,
             barrier: Some(Barrier { operations, round, truncation: None }),
-            reads: BTreeSet::new(),
+            reads: SortedSet::new(),
             removals: VecDeque::new(),
-            removing: BTreeSet::new(),
+            removing: SortedSet::new(),
             writes: 0,
             writes_durable: 0,
             unsynced: 0,

@@ -58,8 +58,8 @@ use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::limits::{BOOTSTRAP_WAIT_MS, RECALL_AGAIN_MS, RECALL_ITEMS_MAX, RECALL_RETRY_MS};
 use crate::log::{Position, Promises};
 use crate::mutant::Mutant;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of the answers about a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,9 +86,9 @@ struct Inquiry {
     others: Vec<BrokerId>,
     /// Number of the current round.
     round: u32,
-    answers: BTreeMap<BrokerId, Answer>,
+    answers: SortedMap<BrokerId, Answer>,
     /// The start of each voter (a random number) in the last round, if all had answered.
-    lives: Option<BTreeMap<BrokerId, u64>>,
+    lives: Option<SortedMap<BrokerId, u64>>,
     /// The first question goes out at this time or later.
     begins_at: Instant,
     /// Whether a voter answered that the group has a past.
@@ -105,15 +105,15 @@ pub(super) struct Recalls {
     /// A random number that identifies this start of the broker.
     life: u64,
     began_at: Instant,
-    inquiries: BTreeMap<LogId, Inquiry>,
+    inquiries: SortedMap<LogId, Inquiry>,
     /// Questions for the next round of the engine.
-    urgent: BTreeSet<(BrokerId, LogId)>,
+    urgent: SortedSet<(BrokerId, LogId)>,
     ask_at: Instant,
 }
 
 impl Recalls {
     pub(super) fn new(life: u64, now: Instant) -> Recalls {
-        Recalls { life, began_at: now, inquiries: BTreeMap::new(), urgent: BTreeSet::new(), ask_at: now }
+        Recalls { life, began_at: now, inquiries: SortedMap::new(), urgent: SortedSet::new(), ask_at: now }
     }
 
     /// The number that identifies this start of the broker.
@@ -135,7 +135,7 @@ impl Recalls {
     /// false) waits a while, because it may catch up by itself.
     pub(super) fn begin(&mut self, log_id: LogId, others: Vec<BrokerId>, is_mute: bool) {
         let begins_at = if is_mute { self.began_at } else { self.began_at.plus_ms(RECALL_AGAIN_MS) };
-        let answers = BTreeMap::new();
+        let answers = SortedMap::new();
         let inquiry = Inquiry { others, round: 1, answers, lives: None, begins_at, has_past: false, is_asked: false, epoch: 0 };
         self.inquiries.insert(log_id, inquiry);
     }
@@ -223,7 +223,7 @@ impl Recalls {
         folder: u64,
         replica: impl Fn(LogId) -> Option<(bool, Index)>,
     ) -> Vec<(BrokerId, RecallMessage)> {
-        let mut asked: BTreeMap<BrokerId, Vec<Ask>> = BTreeMap::new();
+        let mut asked: SortedMap<BrokerId, Vec<Ask>> = SortedMap::new();
         for (to, log_id) in core::mem::take(&mut self.urgent) {
             let Some(inquiry) = self.inquiries.get(&log_id).filter(|inquiry| inquiry.begins_at <= now) else { continue };
             let Some((is_mute, last)) = replica(log_id) else { continue };

@@ -19,9 +19,10 @@ use crate::ids::{LogId, Term};
 use crate::log::{ControllerRecord, LogScan, Members, MetaFault, MetaLog, MetaState, ScanStep, Scanned, read_meta_file};
 use crate::output::Outputs;
 use crate::random::keyed;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Now;
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The next step of recovery.
 #[derive(Debug, PartialEq, Eq)]
@@ -67,7 +68,7 @@ pub struct ReplicasRecovery {
     config: ReplicasConfig,
     inventory: Inventory,
     /// Files of each group.
-    files: BTreeMap<LogId, Vec<(FileName, u64)>>,
+    files: SortedMap<LogId, Vec<(FileName, u64)>>,
     /// Number and length, newest first.
     meta_files: Vec<(u32, u64)>,
     stage: Stage,
@@ -75,7 +76,7 @@ pub struct ReplicasRecovery {
     /// Groups to scan.
     queue: VecDeque<LogId>,
     scan: Option<(LogId, LogScan)>,
-    scanned: BTreeMap<LogId, Box<Scanned>>,
+    scanned: SortedMap<LogId, Box<Scanned>>,
     /// Whether a later step repairs terms that no election reaches.
     takes_any_term: bool,
 }
@@ -97,7 +98,7 @@ impl ReplicasRecovery {
             })
             .collect();
         meta_files.sort_unstable_by(|a, b| b.cmp(a));
-        let mut files: BTreeMap<LogId, Vec<(FileName, u64)>> = BTreeMap::new();
+        let mut files: SortedMap<LogId, Vec<(FileName, u64)>> = SortedMap::new();
         for (file, length) in &inventory.files {
             if let Some(log_id) = file.log_id() {
                 files.entry(log_id).or_default().push((*file, *length));
@@ -112,7 +113,7 @@ impl ReplicasRecovery {
             state: MetaState::default(),
             queue: VecDeque::new(),
             scan: None,
-            scanned: BTreeMap::new(),
+            scanned: SortedMap::new(),
             takes_any_term: false,
         }
     }
@@ -123,7 +124,7 @@ impl ReplicasRecovery {
     }
 
     /// The state of the meta log, the term of each group's last entry, and the number of the newest meta file.
-    pub(super) fn into_terms(self) -> (MetaState, BTreeMap<LogId, Term>, u32) {
+    pub(super) fn into_terms(self) -> (MetaState, SortedMap<LogId, Term>, u32) {
         let last_terms = self.scanned.iter().map(|(log_id, scanned)| (*log_id, scanned.log.last_term())).collect();
         (self.state, last_terms, self.meta_files.first().map_or(0, |(number, _)| *number))
     }
@@ -195,7 +196,7 @@ impl ReplicasRecovery {
             ))),
             None => Stage::Groups,
         };
-        let absent: BTreeSet<&LogId> = self.inventory.offline.iter().chain(&self.inventory.lost).collect();
+        let absent: SortedSet<&LogId> = self.inventory.offline.iter().chain(&self.inventory.lost).collect();
         self.queue = self.state.logs.keys().filter(|log_id| !absent.contains(log_id)).copied().collect();
     }
 

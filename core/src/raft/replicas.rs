@@ -46,10 +46,11 @@ use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::MessageKind;
 use crate::random::keyed;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// Salt for the random number that identifies this start of the broker.
 const LIFE: u64 = 0x7265_6361_6c6c_6564;
@@ -100,23 +101,23 @@ pub struct Replicas {
     config: ReplicasConfig,
     logger: slog::Logger,
     /// Boxed, because a map keeps half of its places empty.
-    groups: BTreeMap<LogId, Tracked<Box<RaftGroup>>>,
+    groups: SortedMap<LogId, Tracked<Box<RaftGroup>>>,
     /// How many groups the engine has added.
     added: u64,
     sleepers: Sleepers,
-    offline: BTreeMap<LogId, Offline>,
-    removing: BTreeMap<LogId, Removing>,
+    offline: SortedMap<LogId, Offline>,
+    removing: SortedMap<LogId, Removing>,
     /// Groups that this broker had removed when it took a snapshot of the cluster's state, with the snapshot's last entry. The
     /// engine forgets them when the meta log has the snapshot.
-    covered: Option<(Index, BTreeSet<LogId>)>,
+    covered: Option<(Index, SortedSet<LogId>)>,
     /// Folders of groups that the meta log does not know: the broker crashed between the creation and the record. They are empty,
     /// and the controller's log may create the group again.
-    unrecorded: BTreeSet<LogId>,
+    unrecorded: SortedSet<LogId>,
     dirty: Vec<LogId>,
     waiting: VecDeque<(u64, LogId)>,
-    copies: BTreeSet<LogId>,
+    copies: SortedSet<LogId>,
     /// Groups that need a visit before their next tick, by its time.
-    alarms: BTreeSet<(Instant, LogId)>,
+    alarms: SortedSet<(Instant, LogId)>,
     cleaner: Cleaner,
     throttle: Throttle,
     /// Logs that may read ahead for a follower that catches up.
@@ -148,16 +149,16 @@ impl Replicas {
             lost_term: None,
             config,
             logger: slog::Logger::root(slog::Discard, slog::o!()),
-            groups: BTreeMap::new(),
+            groups: SortedMap::new(),
             added: 0,
-            offline: BTreeMap::new(),
-            removing: BTreeMap::new(),
+            offline: SortedMap::new(),
+            removing: SortedMap::new(),
             covered: None,
-            unrecorded: BTreeSet::new(),
+            unrecorded: SortedSet::new(),
             dirty: Vec::new(),
             waiting: VecDeque::new(),
-            copies: BTreeSet::new(),
-            alarms: BTreeSet::new(),
+            copies: SortedSet::new(),
+            alarms: SortedSet::new(),
             sleepers: Sleepers::default(),
             cleaner: Cleaner::default(),
             meta,

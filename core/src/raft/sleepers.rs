@@ -24,9 +24,9 @@ use super::{MessageKind, RaftGroup, ReplicasConfig};
 use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::log::MetaLog;
 use crate::random::keyed_below;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The broker's periodic checks still see a replica for so long after it has gone to sleep. It may have changed just before.
 const WATCHED_MS: u64 = 1_000;
@@ -76,14 +76,14 @@ impl SleepMessage {
 #[derive(Debug, Default)]
 pub(super) struct Sleepers {
     /// The replicas that get ticks.
-    pub awake: BTreeSet<LogId>,
+    pub awake: SortedSet<LogId>,
     /// The other replicas, by the tick at which they wake by themselves.
-    alarms: BTreeSet<(u64, LogId)>,
+    alarms: SortedSet<(u64, LogId)>,
     /// The connected brokers, each with the tick of its last pulse on this connection.
-    pulses: BTreeMap<BrokerId, Option<u64>>,
+    pulses: SortedMap<BrokerId, Option<u64>>,
     ticks: u64,
     /// The replicas that have gone to sleep in the last [`WATCHED_MS`], each with that tick.
-    pub newcomers: BTreeMap<LogId, u64>,
+    pub newcomers: SortedMap<LogId, u64>,
     /// How often a replica has gone to sleep.
     pub sleeps: u64,
 }

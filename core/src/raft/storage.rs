@@ -13,21 +13,21 @@
 
 use crate::ids::{BrokerId, Index, Term};
 use crate::log::{Members, ReplicaLog};
+use crate::sorted::SortedSet;
 use bytes::Bytes;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 
 /// Requests that have to wait for the disk.
 #[derive(Debug, Default)]
 pub(crate) struct Catchup {
     /// First indexes of requested ranges that are not in memory.
-    pub wanted: BTreeSet<Index>,
+    pub wanted: SortedSet<Index>,
     /// Entries that were just read, from this index on. Present only while raft takes them.
     pub ready: Option<(Index, Vec<Bytes>)>,
     /// Peers that need a snapshot.
-    pub snapshot_wanted: BTreeSet<u64>,
+    pub snapshot_wanted: SortedSet<u64>,
     /// The snapshot. Present only while raft takes it.
     pub snapshot: Option<Box<Snapshot>>,
 }

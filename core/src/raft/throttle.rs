@@ -14,9 +14,10 @@
 
 use super::copy_message::{CopyMessage, SnapshotName};
 use crate::ids::{BrokerId, LogId};
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use raft::eraftpb::{Message, MessageType};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Microseconds of an unused rate that a leader may make up for.
 const CREDIT_US: u64 = 200_000;
@@ -60,9 +61,9 @@ struct Queue {
 /// The throttled learners of all logs that a broker leads.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
-    pub(super) rates: BTreeMap<(LogId, BrokerId), Rates>,
-    held: BTreeMap<(LogId, BrokerId), Held>,
-    queues: BTreeMap<BrokerId, Queue>,
+    pub(super) rates: SortedMap<(LogId, BrokerId), Rates>,
+    held: SortedMap<(LogId, BrokerId), Held>,
+    queues: SortedMap<BrokerId, Queue>,
     /// When the bytes to all brokers are paid for.
     paid_at: Instant,
     rests_until: Instant,
@@ -70,7 +71,7 @@ pub(crate) struct Throttle {
 
 impl Throttle {
     /// Replaces all rates, and returns the old ones.
-    pub(super) fn set(&mut self, rates: BTreeMap<(LogId, BrokerId), Rates>) -> BTreeMap<(LogId, BrokerId), Rates> {
+    pub(super) fn set(&mut self, rates: SortedMap<(LogId, BrokerId), Rates>) -> SortedMap<(LogId, BrokerId), Rates> {
         // A debt from a very low rate must not outlast that rate.
         let is_raised = |(key, new): (_, &Rates)| {
             let is_doubled = |old: Option<u64>, new: Option<u64>| old.is_some_and(|old| new.is_none_or(|new| new / 2 > old));
@@ -175,7 +176,7 @@ mod tests {
     /// Sends to one replica for ten seconds at a throttle of 100 MB/s. Returns the last piece, and the megabytes.
     fn send(round_trip_us: u64) -> (u64, u64) {
         let (log_id, to, mut throttle) = (LogId(7), BrokerId(2), Throttle::default());
-        throttle.set(BTreeMap::from([((log_id, to), Rates { leader: Some(100_000_000), follower: None })]));
+        throttle.set(SortedMap::from([((log_id, to), Rates { leader: Some(100_000_000), follower: None })]));
         let (mut now, mut piece, mut sent) = (Instant(1_000_000), 0, 0);
         while now < Instant(11_000_000) {
             piece = throttle.piece_bytes(now, log_id, to).expect("it is throttled");

@@ -7,7 +7,7 @@
 use super::recoding::CodecRule;
 use super::schema_rule::SchemaRule;
 use crate::ids::TopicId;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// A topic whose codec or schema rule has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,8 +25,8 @@ pub struct TopicIntake {
 /// The topics that set a codec or validate schema ids. Most clusters have none.
 #[derive(Debug, Clone, Default)]
 pub struct Intakes {
-    topics: BTreeMap<TopicId, TopicIntake>,
-    names: BTreeMap<String, TopicId>,
+    topics: SortedMap<TopicId, TopicIntake>,
+    names: SortedMap<String, TopicId>,
 }
 
 impl Intakes {

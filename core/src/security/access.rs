@@ -10,8 +10,8 @@
 use super::{Acl, Acls, DelegationToken, Logins, QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas};
 use super::{ScramCredential, ScramMechanism};
 use crate::limits::{ACLS_BYTES_MAX, QUOTAS_BYTES_MAX, TOKENS_BYTES_MAX, USERS_BYTES_MAX};
+use crate::sorted::SortedMap;
 use core::fmt;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// About the bytes of an entry beside its texts.
@@ -200,7 +200,7 @@ impl Access {
 
 /// Sets or removes a value in a map of maps, none of which stays empty. Returns the earlier value.
 fn set<Outer: Ord + Clone, Inner: Ord, T>(
-    all: &mut BTreeMap<Outer, BTreeMap<Inner, T>>,
+    all: &mut SortedMap<Outer, SortedMap<Inner, T>>,
     outer: &Outer,
     inner: Inner,
     value: Option<T>,

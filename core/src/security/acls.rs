@@ -6,15 +6,15 @@
 //! Invariant: the index of ACLs contains no empty map or set.
 
 use super::acl::{Acl, AclFilter, PatternType, ResourceType, WILDCARD};
+use crate::sorted::{SortedMap, SortedSet};
 use core::ops::Bound;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The ACLs of one name or prefix, by principal.
-pub(super) type ByPrincipal = BTreeMap<String, BTreeSet<Acl>>;
+pub(super) type ByPrincipal = SortedMap<String, SortedSet<Acl>>;
 
 /// A set of ACLs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Acls(BTreeMap<(ResourceType, PatternType), BTreeMap<String, ByPrincipal>>);
+pub struct Acls(SortedMap<(ResourceType, PatternType), SortedMap<String, ByPrincipal>>);
 
 impl Acls {
     /// Adds an ACL. Returns whether it is new.
@@ -52,7 +52,7 @@ impl Acls {
 
     /// All ACLs, ascending.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
-        self.0.values().flat_map(BTreeMap::values).flat_map(BTreeMap::values).flatten()
+        self.0.values().flat_map(SortedMap::values).flat_map(SortedMap::values).flatten()
     }
 
     /// The ACLs that a filter selects. A filter with a name visits only the ACLs that it may select.
@@ -67,7 +67,7 @@ impl Acls {
                 places.extend(PatternType::ALL.iter().filter_map(|pattern| self.named(*kind, *pattern, name)));
             }
         }
-        places.into_iter().flat_map(BTreeMap::values).flatten().filter(|acl| filter.matches(acl)).collect()
+        places.into_iter().flat_map(SortedMap::values).flatten().filter(|acl| filter.matches(acl)).collect()
     }
 
     /// The names or prefixes of one kind, from `first` on.
@@ -78,7 +78,7 @@ impl Acls {
         first: &str,
     ) -> impl Iterator<Item = (&String, &ByPrincipal)> {
         let range = (Bound::Included(first), Bound::Unbounded);
-        self.0.get(&(kind, pattern)).map(|names| names.range::<str, _>(range)).into_iter().flatten()
+        self.0.get(&(kind, pattern)).map(|names| names.range::<str>(range)).into_iter().flatten()
     }
 
     /// The ACLs that apply to a resource: those of its name, of its prefixes from the longest on, and of the wildcard.
@@ -86,7 +86,7 @@ impl Acls {
         let mut found = Vec::from_iter(self.named(kind, PatternType::Literal, name));
         if let Some(prefixes) = self.0.get(&(kind, PatternType::Prefixed)) {
             let mut end = Bound::Included(name);
-            while let Some((prefix, acls)) = prefixes.range::<str, _>((Bound::Unbounded, end)).next_back() {
+            while let Some((prefix, acls)) = prefixes.range::<str>((Bound::Unbounded, end)).next_back() {
                 if name.starts_with(prefix) {
                     found.push(acls);
                     end = Bound::Excluded(prefix);

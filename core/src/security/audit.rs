@@ -7,9 +7,9 @@
 use super::{Operation, ResourceType};
 use crate::limits::{AUDIT_DENIALS_MAX, AUDIT_EVENTS_MAX};
 use crate::protocol::ApiKey;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use core::net::IpAddr;
-use std::collections::BTreeMap;
 
 /// Milliseconds after which all users have a new budget.
 const BUDGET_MS: u64 = 10_000;
@@ -63,7 +63,7 @@ pub struct AuditQueue {
     /// How many of them are changes.
     changes: usize,
     /// The denied and the allowed events of each user until `renew_at`.
-    spent: BTreeMap<String, [u32; 2]>,
+    spent: SortedMap<String, [u32; 2]>,
     renew_at: Instant,
     /// Events beyond the budgets. They become one line at `renew_at`.
     unbudgeted: u64,
@@ -107,7 +107,7 @@ impl AuditQueue {
 
     fn renew(&mut self, now: Instant) {
         if now >= self.renew_at {
-            (self.spent, self.renew_at) = (BTreeMap::new(), now.plus_ms(BUDGET_MS));
+            (self.spent, self.renew_at) = (SortedMap::new(), now.plus_ms(BUDGET_MS));
             self.waiting.lost += core::mem::take(&mut self.unbudgeted);
         }
     }

@@ -9,8 +9,8 @@
 
 use super::QuotaKind;
 use crate::limits::QUOTA_METERS_MAX;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
-use std::collections::BTreeMap;
 
 /// One quota of the clients that share it.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -29,7 +29,7 @@ pub struct Share {
 #[derive(Debug, Default)]
 pub struct Meters {
     /// When each meter is back at no use at all.
-    empty_at: BTreeMap<(QuotaKind, u64), Instant>,
+    empty_at: SortedMap<(QuotaKind, u64), Instant>,
     sweep_at: Instant,
 }
 

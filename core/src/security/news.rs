@@ -3,8 +3,8 @@
 
 use super::{DelegationToken, ScramCredential, ScramMechanism};
 use crate::ids::ConnectionId;
+use crate::sorted::SortedMap;
 use core::net::IpAddr;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// One piece of news.
@@ -27,9 +27,9 @@ pub enum SecurityNews {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Logins {
     /// SCRAM credentials by user name. Each user has at least one.
-    pub users: BTreeMap<String, BTreeMap<ScramMechanism, ScramCredential>>,
+    pub users: SortedMap<String, SortedMap<ScramMechanism, ScramCredential>>,
     /// Delegation tokens by id. Some may have expired.
-    pub tokens: BTreeMap<String, DelegationToken>,
+    pub tokens: SortedMap<String, DelegationToken>,
     /// Determines the salts of unknown users, so that all brokers invent the same ones. It comes with the first user. It is not the
     /// cluster's secret: a stranger could test guesses of that against a salt.
     pub decoy_key: Option<[u8; 32]>,
@@ -39,7 +39,7 @@ pub struct Logins {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ConnectionRates {
     /// The quotas of single addresses.
-    pub by_address: BTreeMap<IpAddr, u32>,
+    pub by_address: SortedMap<IpAddr, u32>,
     /// The quota of each other address.
     pub default: Option<u32>,
 }

@@ -5,8 +5,8 @@
 //! The behaviour follows KIP-13, KIP-55, KIP-124, KIP-546, KIP-599, KIP-612.
 
 use super::ConnectionRates;
+use crate::sorted::SortedMap;
 use core::fmt;
-use std::collections::BTreeMap;
 
 /// The rates that have a quota, with their numbers in the controller's log.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -52,7 +52,7 @@ pub struct QuotaValue(u64);
 
 /// All quotas. No entity is without one.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Quotas(pub BTreeMap<QuotaEntity, BTreeMap<QuotaKind, QuotaValue>>);
+pub struct Quotas(pub SortedMap<QuotaEntity, SortedMap<QuotaKind, QuotaValue>>);
 
 /// The quota of a client, and with whom it shares it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -181,7 +181,7 @@ mod tests {
             choices("app").map(|client_id| QuotaEntity { user: user.clone(), client_id, ip: QuotaName::Absent })
         });
         let entities: Vec<_> = entities.take(8).collect();
-        let rate = |number: u8| BTreeMap::from([(QuotaKind::Fetch, QuotaValue::new(number.into()).expect("positive"))]);
+        let rate = |number: u8| SortedMap::from([(QuotaKind::Fetch, QuotaValue::new(number.into()).expect("positive"))]);
         let mut quotas = Quotas(entities.iter().cloned().zip((1..).map(rate)).collect());
         assert_eq!(quotas.of_client(QuotaKind::Produce, "alice", "app"), None);
         let sharing =

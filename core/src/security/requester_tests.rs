@@ -83,7 +83,7 @@ proptest! {
         names in prop::collection::vec(("[aäö*]{1,3}", any::<bool>(), any::<bool>()), 0..20),
         asked in "[aäö*]{0,4}",
     ) {
-        let (mut acls, mut expected) = (Acls::default(), std::collections::BTreeSet::new());
+        let (mut acls, mut expected) = (Acls::default(), crate::sorted::SortedSet::new());
         for (name, is_prefix, is_added) in names {
             let one = acl(&format!("allow User:a read topic {name}{}", if is_prefix { "+" } else { "" }));
             let changed = if is_added { (acls.add(&one), expected.insert(one)) } else { (acls.remove(&one), expected.remove(&one)) };

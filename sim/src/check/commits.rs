@@ -15,7 +15,7 @@ use ottla_core::ids::{TopicId, TopicPartition};
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::stored::offset_commit_key::OffsetCommitKey;
 use ottla_core::protocol::messages::stored::offset_commit_value::OffsetCommitValue;
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// Kafka's codes for commits that the coordinator surely did not perform.
 const REFUSED: [i16; 7] = [3, 22, 25, 27, 82, 100, 113];
@@ -42,7 +42,7 @@ struct Commit {
 pub(crate) struct Commits {
     all: Vec<Commit>,
     /// Commits that a client found in an answer to OffsetFetch.
-    found: BTreeSet<usize>,
+    found: SortedSet<usize>,
     /// Whether offsets may expire during the run.
     pub(crate) can_expire: bool,
 }
@@ -50,13 +50,13 @@ pub(crate) struct Commits {
 /// The offsets of the groups of one log, in the order of its records.
 #[derive(Debug, Default)]
 pub(crate) struct Logged {
-    commits: BTreeSet<usize>,
+    commits: SortedSet<usize>,
     /// For each partition of a group: the highest number of a commit so far.
-    newest: BTreeMap<(Text, Key), usize>,
+    newest: SortedMap<(Text, Key), usize>,
     /// For each group, topic and partition with an offset: the id of the topic.
-    topics: BTreeMap<(Text, Text, i32), TopicId>,
+    topics: SortedMap<(Text, Text, i32), TopicId>,
     /// The newest generation of each group that committed before the log had it.
-    early: BTreeMap<Text, i32>,
+    early: SortedMap<Text, i32>,
 }
 
 impl Logged {

@@ -11,13 +11,13 @@
 
 use super::history::Key;
 use crate::batch::key_of;
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The compacted partitions and their tombstones.
 #[derive(Debug, Default)]
 pub(super) struct Compacted {
-    tombstones: BTreeMap<Key, BTreeSet<u64>>,
-    transactional: BTreeSet<Key>,
+    tombstones: SortedMap<Key, SortedSet<u64>>,
+    transactional: SortedSet<Key>,
     /// Whether tombstones expire during the run.
     pub(super) tombstones_may_go: bool,
 }

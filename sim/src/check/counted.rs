@@ -11,11 +11,11 @@
 use super::breach::{Breach, breach};
 use super::watch::Watch;
 use ottla_core::ids::{BrokerId, Index, LogId, Term};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The highest index that each voter acknowledged to each broker, in the latest term in which it did, by log, voter and broker.
 #[derive(Debug, Default)]
-pub(super) struct Acknowledged(BTreeMap<(LogId, usize, usize), (Term, Index)>);
+pub(super) struct Acknowledged(SortedMap<(LogId, usize, usize), (Term, Index)>);
 
 impl Watch {
     /// A voter acknowledges everything up to `index` to the leader of `term`.

@@ -10,12 +10,12 @@
 
 use super::breach::{Breach, breach};
 use super::history::Key;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The records that reached each group, as stretches of offsets: first offset, and the offset after the last one.
 #[derive(Debug, Default)]
 pub(crate) struct Delivery {
-    stretches: BTreeMap<(String, Key), BTreeMap<i64, i64>>,
+    stretches: SortedMap<(String, Key), SortedMap<i64, i64>>,
 }
 
 impl Delivery {
@@ -70,6 +70,6 @@ mod tests {
         delivery.delivered("g", KEY, 1, 4);
         assert!(delivery.check("g", KEY, 9).is_ok() && delivery.check("g", KEY, 10).is_err());
         assert!(delivery.check("other", KEY, 1).is_err());
-        assert_eq!(delivery.stretches.values().map(BTreeMap::len).collect::<Vec<_>>(), [2]);
+        assert_eq!(delivery.stretches.values().map(SortedMap::len).collect::<Vec<_>>(), [2]);
     }
 }

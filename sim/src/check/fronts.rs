@@ -11,13 +11,13 @@ use super::breach::{Breach, breach};
 use super::watch::Watch;
 use crate::workload::TopicPlan;
 use ottla_core::ids::{Index, LogId, Offset};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The topics and logs whose records no client deletes, each with whether retention applies to it.
 #[derive(Debug, Default)]
 pub(crate) struct Fronts {
-    topics: BTreeMap<String, bool>,
-    logs: BTreeMap<LogId, bool>,
+    topics: SortedMap<String, bool>,
+    logs: SortedMap<LogId, bool>,
 }
 
 impl Fronts {

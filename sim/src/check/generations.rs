@@ -10,7 +10,7 @@ use super::breach::{Breach, breach};
 use crate::wire::groups::{Named, assigned};
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::stored::group_metadata_value::{GroupMetadataValue, Members};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// A member in one generation of a group.
 type Place = (Text, Text, i32);
@@ -18,16 +18,16 @@ type Place = (Text, Text, i32);
 /// What members know of their generations.
 #[derive(Debug, Default)]
 pub(crate) struct Generations {
-    kept: BTreeMap<Place, BTreeSet<Named>>,
-    told: BTreeMap<Place, BTreeSet<Named>>,
+    kept: SortedMap<Place, SortedSet<Named>>,
+    told: SortedMap<Place, SortedSet<Named>>,
 }
 
 /// The generations of the groups of one log, in the order of its records.
 #[derive(Debug, Default)]
 pub(crate) struct Recorded {
     /// The last record of each group.
-    groups: BTreeMap<Text, GroupMetadataValue>,
-    assigned: BTreeMap<Place, BTreeSet<Named>>,
+    groups: SortedMap<Text, GroupMetadataValue>,
+    assigned: SortedMap<Place, SortedSet<Named>>,
 }
 
 impl Recorded {
@@ -53,12 +53,12 @@ impl Recorded {
 
 impl Generations {
     /// A member joined a generation and still consumes these partitions.
-    pub(crate) fn joined(&mut self, group: &Text, member: &Text, generation: i32, kept: BTreeSet<Named>) {
+    pub(crate) fn joined(&mut self, group: &Text, member: &Text, generation: i32, kept: SortedSet<Named>) {
         self.kept.insert((group.clone(), member.clone(), generation), kept);
     }
 
     /// A member got its assignment.
-    pub(crate) fn told(&mut self, group: &Text, member: &Text, generation: i32, assigned: BTreeSet<Named>) {
+    pub(crate) fn told(&mut self, group: &Text, member: &Text, generation: i32, assigned: SortedSet<Named>) {
         self.told.insert((group.clone(), member.clone(), generation), assigned);
     }
 
@@ -69,7 +69,7 @@ impl Generations {
             return Ok(());
         };
         let generation = value.generation;
-        let mut owners: BTreeMap<Named, Text> = BTreeMap::new();
+        let mut owners: SortedMap<Named, Text> = SortedMap::new();
         for member in &value.members {
             let share = assigned(&member.assignment).unwrap_or_default();
             let place = (group.clone(), member.member_id.clone(), generation);
@@ -125,7 +125,7 @@ fn is_same(one: &GroupMetadataValue, other: &GroupMetadataValue) -> bool {
         let share = |member: &Members| {
             (member.group_instance_id.clone().unwrap_or_else(|| member.member_id.clone()), member.assignment.clone())
         };
-        value.members.iter().map(share).collect::<BTreeMap<_, _>>()
+        value.members.iter().map(share).collect::<SortedMap<_, _>>()
     };
     shares(one) == shares(other)
 }

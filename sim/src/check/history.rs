@@ -24,7 +24,7 @@ use super::once::Once;
 use super::witness::Witness;
 use crate::batch::{MARKER, RecordRead};
 use crate::lives::Lives;
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// A partition of one life of a topic (see `lives`).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,12 +50,12 @@ struct Sent {
     floor: i64,
     /// The offset in its acknowledgement, with acks=all.
     acked: Option<i64>,
-    read_at: BTreeSet<i64>,
+    read_at: SortedSet<i64>,
 }
 
 #[derive(Debug, Default)]
 struct PartitionHistory {
-    by_offset: BTreeMap<i64, u64>,
+    by_offset: SortedMap<i64, u64>,
     acked_max: Option<i64>,
     read_end: i64,
     /// Latest offsets from ListOffsets, each with the leader's epoch.
@@ -71,9 +71,9 @@ struct PartitionHistory {
 /// The history of all clients of a run.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    sent: BTreeMap<u64, Sent>,
-    partitions: BTreeMap<Key, PartitionHistory>,
-    frail: BTreeSet<Key>,
+    sent: SortedMap<u64, Sent>,
+    partitions: SortedMap<Key, PartitionHistory>,
+    frail: SortedSet<Key>,
     compacted: Compacted,
     /// Values acknowledged with acks=all.
     pub(crate) acked: u64,
@@ -90,7 +90,7 @@ impl History {
     pub(crate) fn new_value(&mut self, key: Key, least: u64) -> u64 {
         let taken = (least..).zip(self.sent.range(least..)).take_while(|(value, (sent, _))| value == *sent).last();
         let value = taken.map_or(least, |(value, _)| value + 1);
-        self.sent.insert(value, Sent { key, sends: 0, floor: -1, acked: None, read_at: BTreeSet::new() });
+        self.sent.insert(value, Sent { key, sends: 0, floor: -1, acked: None, read_at: SortedSet::new() });
         value
     }
 
@@ -130,7 +130,7 @@ impl History {
     }
 
     /// The values that a producer without idempotence sent again, and that are at several offsets.
-    pub(crate) fn repeated(&self, is_transactional: impl Fn(u64) -> bool) -> BTreeSet<u64> {
+    pub(crate) fn repeated(&self, is_transactional: impl Fn(u64) -> bool) -> SortedSet<u64> {
         let has_places = |sent: &Sent| {
             sent.read_at.len() > 1 || sent.read_at.first().is_some_and(|at| sent.acked.is_some_and(|acked| acked != *at))
         };

@@ -12,7 +12,7 @@ use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::stored::consumer_group_current_member_assignment_value::{
     AssignedPartitions, ConsumerGroupCurrentMemberAssignmentValue,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// A member began to consume a partition while another one did.
 #[derive(Debug)]
@@ -31,9 +31,9 @@ type Place = (Text, Text, i32);
 /// What members know of their partitions.
 #[derive(Debug, Default)]
 pub(crate) struct Holders {
-    consuming: BTreeMap<(Text, TopicPartition), BTreeSet<Text>>,
+    consuming: SortedMap<(Text, TopicPartition), SortedSet<Text>>,
     overlaps: Vec<Overlap>,
-    told: BTreeMap<Place, Vec<BTreeSet<TopicPartition>>>,
+    told: SortedMap<Place, Vec<SortedSet<TopicPartition>>>,
 }
 
 /// A member as the records say.
@@ -41,14 +41,14 @@ pub(crate) struct Holders {
 struct Member {
     epoch: i32,
     /// Each partition that it has or has to give up, and the epoch since which it has it.
-    held: BTreeMap<TopicPartition, i32>,
+    held: SortedMap<TopicPartition, i32>,
 }
 
 /// The members of all groups of one log, in the order of its records.
 #[derive(Debug, Default)]
 pub(crate) struct Members {
-    groups: BTreeMap<Text, BTreeMap<Text, Member>>,
-    assigned: BTreeMap<Place, Vec<BTreeSet<TopicPartition>>>,
+    groups: SortedMap<Text, SortedMap<Text, Member>>,
+    assigned: SortedMap<Place, Vec<SortedSet<TopicPartition>>>,
 }
 
 impl Members {
@@ -69,7 +69,7 @@ impl Members {
     /// No two members hold a partition. Runs after each batch of records.
     pub(super) fn check(&self) -> Result<(), Breach> {
         for (group, members) in &self.groups {
-            let mut owners: BTreeMap<TopicPartition, &Text> = BTreeMap::new();
+            let mut owners: SortedMap<TopicPartition, &Text> = SortedMap::new();
             for (member, partition) in members.iter().flat_map(|(id, member)| member.held.keys().map(move |one| (id, *one))) {
                 if let Some(other) = owners.insert(partition, member) {
                     return breach(
@@ -107,7 +107,7 @@ impl Holders {
     }
 
     /// A member got its assignment.
-    pub(crate) fn told(&mut self, group: &Text, member: &Text, epoch: i32, assigned: BTreeSet<TopicPartition>) {
+    pub(crate) fn told(&mut self, group: &Text, member: &Text, epoch: i32, assigned: SortedSet<TopicPartition>) {
         self.told.entry((group.clone(), member.clone(), epoch)).or_default().push(assigned);
     }
 
@@ -146,7 +146,7 @@ impl Holders {
     ) -> Result<(), Breach> {
         let members = recorded.groups.entry(group.clone()).or_default();
         let epoch = value.member_epoch;
-        let assigned: BTreeMap<TopicPartition, i32> =
+        let assigned: SortedMap<TopicPartition, i32> =
             value.assigned_partitions.iter().flat_map(|topic| since(topic, epoch)).collect();
         let before = members.get(id).map(|member| (member.epoch, member.held.clone())).unwrap_or_default();
         // A member starts at 0 when it joins again, and is at -2 while a static member is away.

@@ -17,7 +17,7 @@ use super::sequences::Produced;
 use crate::batch::crc32c;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{Index, LogId, Offset, Term};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// One entry on the disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,12 +49,12 @@ struct SegmentSeen {
 /// One log of one broker: segments by their base index.
 #[derive(Debug, Default)]
 pub(crate) struct LogMirror {
-    segments: BTreeMap<u64, SegmentSeen>,
+    segments: SortedMap<u64, SegmentSeen>,
     /// Copies of another broker's segments, by base index. They are not part of the log yet.
-    copies: BTreeMap<u64, SegmentSeen>,
+    copies: SortedMap<u64, SegmentSeen>,
     /// Installed copies that still have the names of copies. Until their renames, files with the names of segments belong to the
     /// old log.
-    unnamed: BTreeSet<u64>,
+    unnamed: SortedSet<u64>,
     /// Index of the first kept entry. The broker deleted the entries before it, which count as present.
     start: Index,
     /// First offset of the first kept segment.
@@ -162,7 +162,7 @@ pub(crate) enum LogChange {
 /// All logs of one broker.
 #[derive(Debug, Default)]
 pub(crate) struct NodeMirror {
-    logs: BTreeMap<LogId, LogMirror>,
+    logs: SortedMap<LogId, LogMirror>,
 }
 
 impl NodeMirror {
@@ -186,9 +186,8 @@ impl NodeMirror {
     pub(crate) fn started(&mut self, log_id: LogId, start: Index) -> u64 {
         let Some(mirror) = self.logs.get_mut(&log_id) else { return 0 };
         mirror.start = mirror.start.max(start);
-        let kept = mirror.segments.split_off(&mirror.start.0);
-        let gone = count(mirror.segments.len());
-        mirror.segments = kept;
+        let gone = count(mirror.segments.range(..mirror.start.0).len());
+        mirror.segments.retain(|base, _| *base >= mirror.start.0);
         if let Some(FileName::Segment { base_offset, .. }) = mirror.segments.values().next().map(|segment| segment.file) {
             mirror.start_offset = mirror.start_offset.max(base_offset);
         }
@@ -234,7 +233,7 @@ impl NodeMirror {
     }
 
     /// The segments or copies to which the file belongs, with its base index. `None` if the file does not count.
-    fn files_of(&mut self, file: FileName) -> Option<(LogId, u64, &mut BTreeMap<u64, SegmentSeen>)> {
+    fn files_of(&mut self, file: FileName) -> Option<(LogId, u64, &mut SortedMap<u64, SegmentSeen>)> {
         match file {
             FileName::Segment { log_id, base_index, .. } => {
                 let mirror = self.logs.get_mut(&log_id)?;

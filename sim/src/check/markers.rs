@@ -6,15 +6,15 @@
 use super::breach::{Breach, breach};
 use super::sequences::Produced;
 use ottla_core::ids::{Index, LogId};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The transactions of a committed log.
 #[derive(Debug, Default)]
 pub(crate) struct Markers {
     /// The last marker of each producer without records after it.
-    last: BTreeMap<i64, (Index, i16)>,
+    last: SortedMap<i64, (Index, i16)>,
     /// The first entry of each producer's open transaction.
-    open: BTreeMap<i64, Index>,
+    open: SortedMap<i64, Index>,
 }
 
 impl Markers {

@@ -16,7 +16,7 @@ use crate::views::LogSeen;
 use ottla_core::controller::{Assignment, ClusterState};
 use ottla_core::ids::{BrokerId, Index, LogId, Term};
 use ottla_core::log::{Members, majority};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The controller's last decision about one log.
 #[derive(Debug)]
@@ -35,13 +35,13 @@ pub(super) struct MembersSeen {
     applied: Index,
     /// The finalized level at that entry.
     level: u16,
-    logs: BTreeMap<LogId, Decided>,
+    logs: SortedMap<LogId, Decided>,
     /// The last epoch of each replica that a broker has removed.
-    pub(super) left: BTreeMap<(usize, LogId), u64>,
+    pub(super) left: SortedMap<(usize, LogId), u64>,
     /// Replicas that have acknowledged an entry of their leader's own term.
-    caught_up: BTreeSet<(usize, LogId)>,
+    caught_up: SortedSet<(usize, LogId)>,
     /// Requests for votes that the voter has to refuse: voter, candidate, log and term.
-    outdated: BTreeSet<(usize, usize, LogId, Term)>,
+    outdated: SortedSet<(usize, usize, LogId, Term)>,
 }
 
 fn i23(rule: &str, fact: String) -> Result<(), Breach> {
@@ -88,7 +88,7 @@ impl Watch {
         self.count(log_id, &old, next);
         let story = || format!("log {log_id} went from {old:?} to {new:?}");
         if is_changed {
-            let toggled: BTreeSet<_> =
+            let toggled: SortedSet<_> =
                 old.brokers().chain(new.brokers()).filter(|id| old.is_voter(*id) != new.is_voter(*id)).collect();
             if !toggled.iter().eq(&new.pending) || old.pending.is_some_and(|broker| !toggled.contains(&broker)) {
                 return i23("One vote changes at a time, and is settled before the next", story());

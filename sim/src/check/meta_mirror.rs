@@ -11,7 +11,7 @@ use ottla_core::disk::FileName;
 use ottla_core::ids::{BrokerId, Index, LogId, Offset, Term};
 use ottla_core::log::Members;
 use ottla_core::random::keyed;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The durable promises for one log.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -57,8 +57,8 @@ struct Parsed {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MetaMirror {
     /// Files with a complete durable checkpoint. Other files do not count.
-    parsed: BTreeMap<u32, Parsed>,
-    logs: BTreeMap<LogId, Promised>,
+    parsed: SortedMap<u32, Parsed>,
+    logs: SortedMap<LogId, Promised>,
     /// Logs with a new start since the last call of `take_started`.
     started: Vec<LogId>,
     /// Logs with an installed snapshot since the last call of `take_installed`.
@@ -302,7 +302,7 @@ pub(crate) mod tests {
     pub(crate) fn with_voters(log_id: u64, voters: &[i32]) -> MetaMirror {
         let voters = voters.iter().map(|v| BrokerId(*v)).collect();
         let promised = Promised { term: Term(1), voters, ..Promised::default() };
-        MetaMirror { logs: BTreeMap::from([(LogId(log_id), promised)]), ..MetaMirror::default() }
+        MetaMirror { logs: SortedMap::from([(LogId(log_id), promised)]), ..MetaMirror::default() }
     }
 
     fn frame(salt: u64, sequence: u64, record: &[u8]) -> Vec<u8> {

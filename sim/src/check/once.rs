@@ -5,15 +5,15 @@
 //! responses that clients got. Source: KIP-98.
 
 use super::breach::{Breach, breach};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The values of idempotent producers.
 #[derive(Debug, Default)]
 pub(crate) struct Once {
     /// Values of each producer, in the order of their sequences. One producer writes to one partition.
-    producers: BTreeMap<i64, Vec<u64>>,
+    producers: SortedMap<i64, Vec<u64>>,
     /// Values that every broker must refuse.
-    fenced: BTreeSet<u64>,
+    fenced: SortedSet<u64>,
 }
 
 impl Once {
@@ -36,7 +36,7 @@ impl Once {
     /// records.
     pub(crate) fn finish<'a>(
         &self,
-        offsets: impl Fn(u64) -> Option<&'a BTreeSet<i64>>,
+        offsets: impl Fn(u64) -> Option<&'a SortedSet<i64>>,
         may_be_gone: impl Fn(u64) -> bool,
     ) -> Result<(), Breach> {
         for (producer, values) in &self.producers {
@@ -93,7 +93,7 @@ mod tests {
         let mut once = Once::default();
         once.numbered(7, &[1, 2, 3]);
         once.fence(&[3]);
-        let places: BTreeMap<u64, BTreeSet<i64>> =
+        let places: SortedMap<u64, SortedSet<i64>> =
             places.iter().map(|(value, offsets)| (*value, offsets.iter().copied().collect())).collect();
         once.finish(|value| places.get(&value), |_| is_short).map_or_else(|b| b.check, |()| "none")
     }

@@ -9,8 +9,8 @@
 //! The checks parse no record. They know the meaning of each record from the answer that its registry decided on.
 
 use super::breach::{Breach, breach};
+use ottla_core::sorted::SortedMap;
 use ottla_registry::{Record, Write};
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// One version of a subject.
@@ -60,10 +60,10 @@ pub(crate) struct Schemas {
     readers: usize,
     appends: Vec<Append>,
     /// For each offset with an acknowledged append, its registry.
-    acked: BTreeMap<i64, usize>,
+    acked: SortedMap<i64, usize>,
     /// The records that were read or acknowledged. Compaction removes none of these.
-    log: BTreeMap<i64, Record>,
-    ids: BTreeMap<i64, String>,
+    log: SortedMap<i64, Record>,
+    ids: SortedMap<i64, String>,
     /// The answers to registrations, each with the offset at which it was true.
     registered: Vec<(i64, Version)>,
     /// The first final state, and its registry.

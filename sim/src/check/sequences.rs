@@ -7,7 +7,7 @@
 
 use super::breach::{Breach, breach};
 use ottla_core::ids::{Index, LogId};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The producer's part of a batch header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,7 +40,7 @@ impl Produced {
 
 /// Epoch and next sequence of each producer of a log.
 #[derive(Debug, Default)]
-pub(crate) struct Sequences(BTreeMap<i64, (i16, i64)>);
+pub(crate) struct Sequences(SortedMap<i64, (i16, i64)>);
 
 const SEQUENCES: i64 = 1 << 31;
 

@@ -5,7 +5,7 @@
 use super::breach::{Breach, breach};
 use super::history::Key;
 use crate::wire::transactions::Producer;
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// How a producer ended its transaction, as far as it knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,13 +31,13 @@ pub(crate) struct Transaction {
 pub(crate) struct Transactions {
     pub(super) all: Vec<Transaction>,
     /// The transaction of each value.
-    pub(super) of: BTreeMap<u64, usize>,
+    pub(super) of: SortedMap<u64, usize>,
     /// Values that consumers of committed records got.
-    pub(super) seen: BTreeSet<u64>,
+    pub(super) seen: SortedSet<u64>,
     /// The newest producer of each transactional id that a client knows.
-    newest: BTreeMap<String, Producer>,
+    newest: SortedMap<String, Producer>,
     /// Values that a producer sent first when it was fenced.
-    pub(super) late: BTreeSet<u64>,
+    pub(super) late: SortedSet<u64>,
 }
 
 impl Transactions {

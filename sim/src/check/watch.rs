@@ -30,22 +30,22 @@ use crate::report::Counters;
 use crate::views::LogSeen;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{Index, LogId, Offset, Term};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The facts of one log on which all brokers must agree.
 #[derive(Debug, Default)]
 pub(super) struct LogTruth {
-    pub(super) leaders: BTreeMap<Term, usize>,
+    pub(super) leaders: SortedMap<Term, usize>,
     /// The last term that had a leader when the only replica lost its disk.
     pub(super) lost_term: Option<Term>,
     /// By (index, term): CRC, base offset and the term of the entry before.
-    entries: BTreeMap<(Index, Term), (u32, Offset, Term)>,
+    entries: SortedMap<(Index, Term), (u32, Offset, Term)>,
     /// Committed entries from index 2 on, with the term in which a broker first reported the commit.
     pub(super) committed: Vec<(EntrySeen, Term)>,
     /// Hash of all entries up to a commit index, and the broker that reported it first.
-    pub(super) chains: BTreeMap<Index, (u64, usize)>,
+    pub(super) chains: SortedMap<Index, (u64, usize)>,
     /// Digest of the producer state at a commit index, and the broker that reported it first.
-    pub(super) producers: BTreeMap<Index, (u64, usize)>,
+    pub(super) producers: SortedMap<Index, (u64, usize)>,
     pub(super) sequences: Sequences,
     pub(super) markers: Markers,
 }
@@ -73,8 +73,8 @@ pub(super) struct WatchedNode {
     /// The logs on the disk that it lost, until it has caught up.
     pub(super) lost: Option<NodeMirror>,
     /// Logs of a folder that is given up, until the meta log knows that. Each has the epoch of its members at the loss.
-    pub(super) given_up: BTreeMap<LogId, Option<u64>>,
-    pub(super) said: BTreeMap<LogId, Said>,
+    pub(super) given_up: SortedMap<LogId, Option<u64>>,
+    pub(super) said: SortedMap<LogId, Said>,
     /// Its last claims, so that equal ones need no check. Empty while a new leader is not yet proved.
     pub(super) seen: Vec<LogSeen>,
 }
@@ -102,19 +102,19 @@ impl WatchedNode {
 #[derive(Debug)]
 pub(crate) struct Watch {
     pub(super) nodes: Vec<WatchedNode>,
-    pub(super) truth: BTreeMap<LogId, LogTruth>,
+    pub(super) truth: SortedMap<LogId, LogTruth>,
     /// Logs of deleted topics. Their durable entries no longer bind.
-    pub(super) removed: BTreeSet<LogId>,
+    pub(super) removed: SortedSet<LogId>,
     /// Logs with the records of groups. The offsets of a transaction have its producer, but no sequence of their own.
-    pub(super) of_groups: BTreeSet<LogId>,
-    pub(super) compacted: BTreeSet<LogId>,
+    pub(super) of_groups: SortedSet<LogId>,
+    pub(super) compacted: SortedSet<LogId>,
     /// The acknowledgements of voters to leaders.
     pub(super) acknowledged: Acknowledged,
     /// The votes that brokers gave, by broker, log and term. They bind even after the loss of a disk.
-    pub(super) votes: BTreeMap<(usize, LogId, Term), usize>,
+    pub(super) votes: SortedMap<(usize, LogId, Term), usize>,
     pub(super) members: super::members::MembersSeen,
     /// The name of each log's folder.
-    pub(super) labels: BTreeMap<LogId, String>,
+    pub(super) labels: SortedMap<LogId, String>,
     pub(crate) fronts: super::fronts::Fronts,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
@@ -128,14 +128,14 @@ impl Watch {
     pub(crate) fn new(nodes: usize) -> Watch {
         Watch {
             nodes: (0..nodes).map(|_| WatchedNode::default()).collect(),
-            truth: BTreeMap::new(),
-            removed: BTreeSet::new(),
-            of_groups: BTreeSet::new(),
-            compacted: BTreeSet::new(),
+            truth: SortedMap::new(),
+            removed: SortedSet::new(),
+            of_groups: SortedSet::new(),
+            compacted: SortedSet::new(),
             acknowledged: Acknowledged::default(),
-            votes: BTreeMap::new(),
+            votes: SortedMap::new(),
             members: Default::default(),
-            labels: BTreeMap::new(),
+            labels: SortedMap::new(),
             fronts: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),

@@ -16,7 +16,7 @@ use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;
 use super::watch::Watch;
 use ottla_core::ids::{LogId, Term};
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 
 impl Watch {
     /// Whether all replicas of a broker know their promises, according to its meta log.
@@ -51,7 +51,7 @@ impl Watch {
     }
 
     /// A broker that is down loses these logs, and keeps its meta log. The caller then shows its disk again.
-    pub(crate) fn gave_up(&mut self, node: usize, logs: &BTreeSet<LogId>) {
+    pub(crate) fn gave_up(&mut self, node: usize, logs: &SortedSet<LogId>) {
         self.lose(node, |log_id| logs.contains(&log_id));
         let recorded = logs.iter().filter(|log_id| self.promised(node, **log_id).is_some());
         self.nodes[node].given_up = recorded.map(|log_id| (*log_id, self.decided_epoch(*log_id))).collect();

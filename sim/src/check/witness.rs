@@ -16,8 +16,8 @@ use super::history::Key;
 use super::transactions::End;
 use crate::batch::RecordRead;
 use crate::client::Shared;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_history::{Action, Details, History, Op, Step, Type};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A number that orders the events of one microsecond, too; and the simulated time.
 type Moment = (u64, u64);
@@ -49,13 +49,13 @@ pub(crate) struct Witness {
     pub(crate) now: u64,
     moments: u64,
     /// By their first value.
-    batches: BTreeMap<u64, Batch>,
+    batches: SortedMap<u64, Batch>,
     polls: Vec<Poll>,
     /// The process and the position of each consumer in each partition.
-    consumers: BTreeMap<(usize, Key), (u64, i64)>,
+    consumers: SortedMap<(usize, Key), (u64, i64)>,
     processes: u64,
     /// The confirmed commits, by transaction.
-    commits: BTreeMap<usize, Moment>,
+    commits: SortedMap<usize, Moment>,
 }
 
 /// A batch or a transaction.
@@ -134,12 +134,12 @@ impl Witness {
     pub(crate) fn history(shared: &Shared) -> History {
         let witness = &shared.history.witness;
         let repeated = shared.history.repeated(|value| shared.transactions.of.contains_key(&value));
-        let keys: BTreeSet<Key> = witness.batches.values().map(|batch| batch.key).filter(|key| is_told(shared, *key)).collect();
+        let keys: SortedSet<Key> = witness.batches.values().map(|batch| batch.key).filter(|key| is_told(shared, *key)).collect();
         let mut entries: Vec<(Moment, Op)> = Vec::new();
         let mut add = |at: Moment, process, kind, action| entries.push((at, Op::new(at.1 * 1_000, process, kind, action)));
 
         // A process has one operation at a time, so a client with several batches in flight is several processes.
-        let (mut idle, mut processes) = (BTreeMap::<u64, Vec<(Moment, u64)>>::new(), witness.processes);
+        let (mut idle, mut processes) = (SortedMap::<u64, Vec<(Moment, u64)>>::new(), witness.processes);
         for Write { client, span, outcome, is_transaction, steps } in witness.writes(shared, &keys, &repeated) {
             let idle = idle.entry(client).or_default();
             let process =
@@ -153,7 +153,7 @@ impl Witness {
             add(span.1, process, outcome, action(steps));
         }
 
-        let transactional: BTreeSet<Key> =
+        let transactional: SortedSet<Key> =
             shared.transactions.all.iter().flat_map(|all| &all.values).map(|(key, _)| *key).collect();
         for poll in &witness.polls {
             if !poll.records.is_empty()
@@ -172,10 +172,10 @@ impl Witness {
     }
 
     /// All batches and transactions that clients have sent, by their start.
-    fn writes(&self, shared: &Shared, keys: &BTreeSet<Key>, repeated: &BTreeSet<u64>) -> Vec<Write> {
+    fn writes(&self, shared: &Shared, keys: &SortedSet<Key>, repeated: &SortedSet<u64>) -> Vec<Write> {
         let mut batches: Vec<_> = self.batches.values().filter_map(|batch| Some((batch.span?, batch))).collect();
         batches.sort_by_key(|(span, _)| span.0);
-        let (mut writes, mut transactions) = (Vec::<Write>::new(), BTreeMap::new());
+        let (mut writes, mut transactions) = (Vec::<Write>::new(), SortedMap::new());
         for (span, batch) in batches.into_iter().filter(|(_, batch)| keys.contains(&batch.key)) {
             let send = |(n, value): (i64, &u64)| Step::Send {
                 key: number(batch.key),
@@ -204,14 +204,14 @@ impl Witness {
     }
 
     /// Ends the history with the names of its keys, and with the records and topics that clients deleted.
-    fn add_topics(&self, shared: &Shared, keys: &BTreeSet<Key>, history: &mut History) {
+    fn add_topics(&self, shared: &Shared, keys: &SortedSet<Key>, history: &mut History) {
         let mut add = |action: Action, topic: &str| {
             for kind in [Type::Invoke, Type::Ok] {
                 let details = Details { topic: topic.to_string(), ..Details::default() };
                 history.ops.push(Op::new(self.now * 1_000, 0, kind, action.clone()).with(details));
             }
         };
-        for life in keys.iter().map(|key| key.life).collect::<BTreeSet<_>>() {
+        for life in keys.iter().map(|key| key.life).collect::<SortedSet<_>>() {
             let plan = shared.plan(Key { life, partition: 0 });
             let all: Vec<_> = (0..plan.partitions).map(|partition| number(Key { life, partition })).collect();
             add(Action::CreateTopic(all.clone()), &plan.name);

@@ -6,7 +6,7 @@
 use crate::check::history::Key;
 use crate::wire::{FetchAnswer, FetchPart, SessionAsk};
 use ottla_core::ids::TopicId;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The state of a partition in the session.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ pub(super) struct FetchSession {
     /// Epoch of the next request; 0 opens a session.
     epoch: i32,
     is_by_id: bool,
-    partitions: BTreeMap<Key, Named>,
+    partitions: SortedMap<Key, Named>,
 }
 
 impl FetchSession {

@@ -17,9 +17,9 @@ use ottla_core::ids::{Index, LogId};
 use ottla_core::input::Input;
 use ottla_core::log::ReplicaLog;
 use ottla_core::output::{Output, Outputs};
+use ottla_core::sorted::SortedMap;
 use ottla_core::time::Now;
 use ottla_core::{Broker, Recovery, RecoveryStep};
-use std::collections::BTreeMap;
 
 /// Rounds of the cluster between two checks.
 const ROUNDS: u64 = 1_000;
@@ -53,7 +53,7 @@ impl Cluster {
                     }
                     RecoveryStep::Done => {
                         let mut shadow = recovery.finish(now, &mut outputs);
-                        let found = shadow.logs().map(|(log_id, log)| (log_id, log.settled())).collect::<BTreeMap<_, _>>();
+                        let found = shadow.logs().map(|(log_id, log)| (log_id, log.settled())).collect::<SortedMap<_, _>>();
                         repair(&mut shadow, now, &mut outputs);
                         return Ok((shadow, found));
                     }

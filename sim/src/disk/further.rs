@@ -7,17 +7,17 @@ use super::{DiskChange, DiskEvent, Pending, SimDisk, is_of};
 use crate::dice::{Draw, Stream, draw};
 use ottla_core::disk::{DiskAction, DiskOp, Inventory};
 use ottla_core::ids::LogId;
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 
 /// The logs that the broker can't use.
 #[derive(Debug, Default)]
 pub(super) struct Further {
-    pub offline: BTreeSet<LogId>,
+    pub offline: SortedSet<LogId>,
     /// Whether the next start finds the folder still failed.
     pub is_failed: bool,
     /// Whether the running broker has started without the folder. Then a `CreateLog` is for a new replica.
     pub is_from_start: bool,
-    pub lost: BTreeSet<LogId>,
+    pub lost: SortedSet<LogId>,
 }
 
 impl Further {
@@ -29,7 +29,7 @@ impl Further {
 
 impl SimDisk {
     /// The partitions whose bit is set in `pick`, by the id of the log.
-    pub(crate) fn picked(&self, pick: u64) -> BTreeSet<LogId> {
+    pub(crate) fn picked(&self, pick: u64) -> SortedSet<LogId> {
         self.logs.keys().copied().filter(|log_id| *log_id != LogId::CONTROLLER && pick >> (log_id.0 % 64) & 1 == 1).collect()
     }
 
@@ -39,7 +39,7 @@ impl SimDisk {
     }
 
     /// The folder with these logs fails. Any of their open operations may still happen, and their open fsyncs may fail.
-    pub(crate) fn fail_folder(&mut self, logs: &BTreeSet<LogId>) -> Vec<DiskChange> {
+    pub(crate) fn fail_folder(&mut self, logs: &SortedSet<LogId>) -> Vec<DiskChange> {
         let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX, 14]);
         (self.further.is_failed, self.further.is_from_start) = (true, false);
         self.further.offline.extend(logs.difference(&self.further.lost));
@@ -86,7 +86,7 @@ impl SimDisk {
     }
 
     /// The operator gives up the folder with these logs. The process must have ended.
-    pub(crate) fn lose_folder(&mut self, logs: &BTreeSet<LogId>) {
+    pub(crate) fn lose_folder(&mut self, logs: &SortedSet<LogId>) {
         assert!(self.pending.is_empty(), "only a broker that is down loses a folder");
         self.files.retain(|name, _| !logs.iter().any(|log_id| is_of(*name, *log_id)));
         self.further.offline.retain(|log_id| !logs.contains(log_id));
@@ -96,7 +96,7 @@ impl SimDisk {
     /// What a start finds: nothing of a failed folder but the names of its logs.
     pub(crate) fn listed(&self) -> Inventory {
         let mut inventory = self.inventory();
-        let among = |logs: &BTreeSet<LogId>| inventory.logs.iter().copied().filter(|log_id| logs.contains(log_id)).collect();
+        let among = |logs: &SortedSet<LogId>| inventory.logs.iter().copied().filter(|log_id| logs.contains(log_id)).collect();
         (inventory.offline, inventory.lost) = (among(&self.further.offline), among(&self.further.lost));
         inventory.files.retain(|(name, _)| name.log_id().is_none_or(|log_id| !self.further.offline.contains(&log_id)));
         inventory

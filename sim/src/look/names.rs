@@ -5,8 +5,8 @@ use crate::cluster::broker_id;
 use crate::network::End;
 use ottla_core::controller::ClusterState;
 use ottla_core::ids::{BrokerId, LogId, TopicId};
+use ottla_core::sorted::SortedMap;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
 /// The id under which people know the broker at this place.
 pub(crate) fn number_of(node: usize) -> i32 {
@@ -59,8 +59,8 @@ pub(crate) fn offsets(first: i64, end: i64) -> String {
 /// The names of all logs and topics that a run has had so far.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
-    logs: BTreeMap<LogId, String>,
-    topics: BTreeMap<TopicId, String>,
+    logs: SortedMap<LogId, String>,
+    topics: SortedMap<TopicId, String>,
 }
 
 impl Names {

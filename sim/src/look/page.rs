@@ -12,7 +12,7 @@ use crate::cast::INSPECTOR;
 use crate::network::End;
 use crate::run::recorded::Recorded;
 use ottla_core::ids::LogId;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 use std::fmt::Write as _;
 
 macro_rules! console {
@@ -159,12 +159,12 @@ fn home(lane: Lane) -> (Lane, u8) {
 /// Numbers values in the order of their first use.
 struct Places<T> {
     list: Vec<T>,
-    places: BTreeMap<T, usize>,
+    places: SortedMap<T, usize>,
 }
 
 impl<T> Default for Places<T> {
     fn default() -> Places<T> {
-        Places { list: Vec::new(), places: BTreeMap::new() }
+        Places { list: Vec::new(), places: SortedMap::new() }
     }
 }
 

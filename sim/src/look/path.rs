@@ -16,7 +16,7 @@ use ottla_core::disk::FileName;
 use ottla_core::ids::{LogId, Offset, Term};
 use ottla_core::log::ReplicaLog;
 use ottla_core::raft::Role;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 use std::fmt::Write as _;
 
 /// A broker that runs handles an input within so many microseconds.
@@ -78,11 +78,11 @@ struct Held {
 pub(crate) struct Path {
     partition: String,
     offset: i64,
-    records: BTreeMap<(LogId, Term), Record>,
+    records: SortedMap<(LogId, Term), Record>,
     /// The fingerprints of the batches that a broker acknowledged with this offset.
     acknowledged: Vec<u32>,
     steps: Vec<Step>,
-    held: BTreeMap<(usize, LogId), Held>,
+    held: SortedMap<(usize, LogId), Held>,
     /// The highest log end of any replica of the partition.
     log_end: i64,
 }

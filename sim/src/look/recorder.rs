@@ -31,7 +31,7 @@ use crate::network::End;
 use ottla_core::Broker;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{ConnectionId, DiskId, LogId};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The recorder's knowledge about one life of a broker.
 #[derive(Debug, Default)]
@@ -40,8 +40,8 @@ struct Life {
     next: Round,
     /// Its last round. A pause between two outputs keeps the others for a later step.
     last: Round,
-    replicas: BTreeMap<LogId, Replica>,
-    operations: BTreeMap<DiskId, Operation>,
+    replicas: SortedMap<LogId, Replica>,
+    operations: SortedMap<DiskId, Operation>,
     /// The revision of its topics when the names were read.
     revision: (LogId, usize),
     /// Whether the broker itself ends its process.
@@ -64,8 +64,8 @@ pub(crate) struct Recorder {
     sleeper: Option<usize>,
     /// The round of this step, and its broker.
     round: Option<(usize, Round)>,
-    lives: BTreeMap<usize, Life>,
-    conversations: BTreeMap<ConnectionId, Conversation>,
+    lives: SortedMap<usize, Life>,
+    conversations: SortedMap<ConnectionId, Conversation>,
     /// The brokers whose disks may have changed in this step, each with the event.
     touched: Vec<(usize, usize)>,
 }

@@ -6,7 +6,7 @@ use super::names::{self, broker, brokers, node_of, number_of};
 use super::recorder::Recorder;
 use crate::trace::clock;
 use ottla_core::ids::LogId;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 use std::fmt::Write as _;
 
 /// So many of the last events come before the state.
@@ -21,7 +21,7 @@ pub(crate) fn describe(Recorder { journal, names, .. }: &Recorder, nodes: usize)
     }
     let at = journal.get(last).map_or(0, |entry| entry.at);
     let _ = writeln!(text, "\nThe cluster after event {last}, at {}:", clock(at).trim_start());
-    let replicas: BTreeMap<(usize, LogId), _> =
+    let replicas: SortedMap<(usize, LogId), _> =
         journal.changes.iter().map(|one| ((one.node, one.log_id), &one.replica)).collect();
     let bands: Vec<&Band> = journal.bands.iter().filter(|band| band.covers(last, at)).collect();
     let mut tables = Vec::new();

@@ -12,12 +12,13 @@ use crate::run::log_difference;
 use bytes::{BufMut, Bytes, BytesMut};
 use madsim::net::TcpStream;
 use madsim::time::{Duration, sleep};
-use std::collections::{BTreeMap, VecDeque};
+use ottla_core::sorted::SortedMap;
+use std::collections::VecDeque;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Runs one client.
 pub(super) async fn client(world: SharedWorld, mut client: Actor, id: usize) {
-    let mut streams: BTreeMap<usize, TcpStream> = BTreeMap::new();
+    let mut streams: SortedMap<usize, TcpStream> = SortedMap::new();
     let mut outcome = Outcome::Ready;
     let mut notes: VecDeque<Note> = VecDeque::new();
     loop {
@@ -100,7 +101,7 @@ pub(super) async fn client(world: SharedWorld, mut client: Actor, id: usize) {
 /// Waits for the next reply. After an error or a timeout, the client drops the connection.
 async fn heard(
     world: &SharedWorld,
-    streams: &mut BTreeMap<usize, TcpStream>,
+    streams: &mut SortedMap<usize, TcpStream>,
     broker: usize,
     notes: &mut VecDeque<Note>,
     asked: Result<std::io::Result<Bytes>, madsim::time::error::Elapsed>,
@@ -127,14 +128,14 @@ fn check_reply(world: &SharedWorld, broker: usize, note: &Note, reply: &Bytes) {
     world.judge(verdict);
 }
 
-async fn stream(streams: &mut BTreeMap<usize, TcpStream>, broker: usize) -> std::io::Result<&mut TcpStream> {
-    if let std::collections::btree_map::Entry::Vacant(slot) = streams.entry(broker) {
-        slot.insert(TcpStream::connect(address(broker, 9092)).await?);
+async fn stream(streams: &mut SortedMap<usize, TcpStream>, broker: usize) -> std::io::Result<&mut TcpStream> {
+    if !streams.contains_key(&broker) {
+        streams.insert(broker, TcpStream::connect(address(broker, 9092)).await?);
     }
     Ok(streams.get_mut(&broker).expect("inserted above"))
 }
 
-async fn tell(streams: &mut BTreeMap<usize, TcpStream>, broker: usize, frame: &Bytes) -> std::io::Result<()> {
+async fn tell(streams: &mut SortedMap<usize, TcpStream>, broker: usize, frame: &Bytes) -> std::io::Result<()> {
     let stream = stream(streams, broker).await?;
     let mut bytes = BytesMut::with_capacity(frame.len() + 4);
     bytes.put_u32(u32::try_from(frame.len()).expect("small"));
@@ -144,7 +145,7 @@ async fn tell(streams: &mut BTreeMap<usize, TcpStream>, broker: usize, frame: &B
 }
 
 /// Sends frames and waits for the next reply.
-async fn ask(streams: &mut BTreeMap<usize, TcpStream>, broker: usize, frames: &[Bytes]) -> std::io::Result<Bytes> {
+async fn ask(streams: &mut SortedMap<usize, TcpStream>, broker: usize, frames: &[Bytes]) -> std::io::Result<Bytes> {
     for frame in frames {
         tell(streams, broker, frame).await?;
     }

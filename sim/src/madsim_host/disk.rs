@@ -8,8 +8,8 @@ use futures_util::future::{Either, select};
 use ottla_core::disk::DiskOp;
 use ottla_core::ids::DiskId;
 use ottla_core::input::Input;
+use ottla_core::sorted::SortedMap;
 use ottla_net::Inbox;
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -48,12 +48,13 @@ async fn complete(
     inbox: Inbox,
     mut incoming: UnboundedReceiver<(u64, DiskId, bool)>,
 ) {
-    let mut due: BTreeMap<(u64, u64), (DiskId, bool)> = BTreeMap::new();
+    let mut due: SortedMap<(u64, u64), (DiskId, bool)> = SortedMap::new();
     let mut number = 0;
     loop {
         let now = world.now_us();
-        while let Some(entry) = due.first_entry().filter(|entry| entry.key().0 <= now) {
-            let (id, is_written) = entry.remove();
+        while due.first_key_value().is_some_and(|((at, _), _)| *at <= now)
+            && let Some((_, (id, is_written))) = due.pop_first()
+        {
             if let Some(done) = world.advance(node, life, id, is_written) {
                 inbox.send(Input::Disk(done));
             }

@@ -9,12 +9,15 @@
 
 use crate::wire::groups::{Named, Subscription};
 use ottla_core::protocol::Text;
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// Shares `partitions` among `members`.
-pub(crate) fn assign(members: &BTreeMap<Text, Subscription>, partitions: &BTreeSet<Named>) -> BTreeMap<Text, BTreeSet<Named>> {
+pub(crate) fn assign(
+    members: &SortedMap<Text, Subscription>,
+    partitions: &SortedSet<Named>,
+) -> SortedMap<Text, SortedSet<Named>> {
     let owners = owners(members);
-    let mut shares: BTreeMap<Text, BTreeSet<Named>> = members.keys().map(|member| (member.clone(), BTreeSet::new())).collect();
+    let mut shares: SortedMap<Text, SortedSet<Named>> = members.keys().map(|member| (member.clone(), SortedSet::new())).collect();
     let most = partitions.len().div_ceil(members.len().max(1));
     let mut free = Vec::new();
     for partition in partitions {
@@ -35,8 +38,8 @@ pub(crate) fn assign(members: &BTreeMap<Text, Subscription>, partitions: &BTreeS
 }
 
 /// The members that still consume partitions. The newest generation is right if two members name the same partition.
-fn owners(members: &BTreeMap<Text, Subscription>) -> BTreeMap<&Named, &Text> {
-    let mut owners: BTreeMap<&Named, (i32, &Text)> = BTreeMap::new();
+fn owners(members: &SortedMap<Text, Subscription>) -> SortedMap<&Named, &Text> {
+    let mut owners: SortedMap<&Named, (i32, &Text)> = SortedMap::new();
     for (member, subscription) in members {
         for partition in &subscription.owned {
             let claim = (subscription.generation, member);
@@ -51,7 +54,7 @@ fn owners(members: &BTreeMap<Text, Subscription>) -> BTreeMap<&Named, &Text> {
 mod tests {
     use super::*;
 
-    fn members(owned: &[(&str, i32, &[i32])]) -> BTreeMap<Text, Subscription> {
+    fn members(owned: &[(&str, i32, &[i32])]) -> SortedMap<Text, Subscription> {
         let subscription = |generation, owned: &[i32]| Subscription {
             topics: vec!["t".into()],
             owned: owned.iter().map(|partition| ("t".into(), *partition)).collect(),

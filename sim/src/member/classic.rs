@@ -17,8 +17,8 @@ use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::heartbeat::HeartbeatRequest;
 use ottla_core::protocol::messages::join_group::{self, JoinGroupRequest, JoinGroupResponse};
 use ottla_core::protocol::messages::sync_group::{self, SyncGroupRequest};
+use ottla_core::sorted::SortedSet;
 use ottla_plan::Sharing;
-use std::collections::BTreeSet;
 
 const PROTOCOL_TYPE: &str = "consumer";
 
@@ -31,7 +31,7 @@ const JOIN_VERSION_MAX: i16 = 9;
 pub(super) enum Asked {
     /// With the partitions that the member keeps.
     Join {
-        kept: BTreeSet<Named>,
+        kept: SortedSet<Named>,
     },
     Sync {
         is_leader: bool,
@@ -60,7 +60,7 @@ pub(super) struct Classic {
     protocol: &'static str,
     stage: Stage,
     /// If it leads the group: the partitions that it has shared.
-    led: Option<BTreeSet<Named>>,
+    led: Option<SortedSet<Named>>,
     pub(super) heartbeat_at: u64,
 }
 
@@ -136,7 +136,7 @@ impl Member {
         if self.plan.sharing == Sharing::Eager {
             self.positions.clear();
         }
-        let kept: BTreeSet<Named> = self.positions.keys().cloned().collect();
+        let kept: SortedSet<Named> = self.positions.keys().cloned().collect();
         let least = match self.is_static() {
             // A restarted leader of an older version does not know that it leads, and shares no new partitions (KIP-814).
             true if self.is_final => JOIN_VERSION_MAX,
@@ -231,7 +231,7 @@ impl Member {
         }
     }
 
-    fn joined(&mut self, shared: &mut Shared, kept: BTreeSet<Named>, response: JoinGroupResponse) -> Result<(), Breach> {
+    fn joined(&mut self, shared: &mut Shared, kept: SortedSet<Named>, response: JoinGroupResponse) -> Result<(), Breach> {
         let partitions = self.known_partitions(shared);
         let Some(classic) = &mut self.classic else { return Ok(()) };
         if response.error_code == error::MEMBER_ID_REQUIRED {
@@ -245,7 +245,7 @@ impl Member {
         shared.groups.generations.joined(&group, &response.member_id, response.generation_id, kept);
         let is_leader = response.leader == response.member_id;
         let mut shares = Vec::new();
-        classic.led = is_leader.then(BTreeSet::new);
+        classic.led = is_leader.then(SortedSet::new);
         if is_leader && !response.skip_assignment {
             let members = groups::subscriptions(&response).map_err(|_| malformed())?;
             let of_members = assign(&members, &partitions).into_iter();

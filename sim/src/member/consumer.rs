@@ -17,7 +17,7 @@ use ottla_core::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, request, response::Assignment,
 };
 use ottla_core::protocol::{Text, Uuid};
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 
 /// The member epochs of members that leave: for good, or for a while if they are static.
 const LEAVES: i32 = -1;
@@ -34,7 +34,7 @@ pub(super) struct Consumer {
     /// 0: it has to join.
     pub(super) epoch: i32,
     /// The partitions that it consumes.
-    pub(super) assigned: BTreeSet<Key>,
+    pub(super) assigned: SortedSet<Key>,
     /// Whether the next heartbeat has to name these.
     has_news: bool,
     pub(super) heartbeat_at: u64,
@@ -125,13 +125,13 @@ impl Member {
 
     /// The member gives up partitions and gets others.
     fn assigned(&mut self, shared: &mut Shared, assignment: &Assignment) -> Result<(), Breach> {
-        let mut told = BTreeSet::new();
+        let mut told = SortedSet::new();
         for topic in &assignment.topic_partitions {
             let id = TopicId(topic.topic_id.0);
             told.extend(topic.partitions.iter().map(|partition| TopicPartition { topic: id, partition: *partition }));
         }
         let known = |one: &TopicPartition| Some(Key { life: shared.lives.by_id(one.topic)?, partition: one.partition });
-        let assigned: Option<BTreeSet<Key>> = told.iter().map(known).collect();
+        let assigned: Option<SortedSet<Key>> = told.iter().map(known).collect();
         let group = Text::from(self.plan.group.as_str());
         let Some(consumer) = &mut self.consumer else { return Ok(()) };
         shared.groups.holders.told(&group, &consumer.member, consumer.epoch, told);
@@ -155,7 +155,7 @@ impl Member {
             shared.groups.holders.begins(&group, &consumer.member, consumer.epoch, partition_of(key));
         }
         let name = |key: &Key| (shared.plan(*key).name.clone(), key.partition);
-        let names: BTreeSet<_> = assigned.iter().map(name).collect();
+        let names: SortedSet<_> = assigned.iter().map(name).collect();
         if names.len() != assigned.len() {
             return breach(
                 "group",

@@ -8,7 +8,7 @@ use crate::check::history::Key;
 use crate::client::Shared;
 use crate::wire::groups::Named;
 use crate::wire::{self, FetchAnswers, FetchPart, OffsetTold, SessionAsk, error};
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 
 impl Member {
     /// The assigned partition with this name. Unless the coordinator has named its topic id, that in the newest life of its
@@ -22,7 +22,7 @@ impl Member {
     }
 
     /// All partitions of the group's topics, as Metadata shows them.
-    pub(super) fn known_partitions(&self, shared: &Shared) -> BTreeSet<Named> {
+    pub(super) fn known_partitions(&self, shared: &Shared) -> SortedSet<Named> {
         let of_group = self.leaders.iter().filter(|(key, _)| self.plan.topics.contains(&shared.lives.get(key.life).topic));
         of_group.map(|(key, seen)| (seen.topic.clone(), key.partition)).collect()
     }

@@ -4,7 +4,7 @@
 //! message matters to the queue, not its content.
 
 use super::End;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// How narrow.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,9 +26,9 @@ struct Queue {
 /// All narrow links.
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
-    links: BTreeMap<(End, End), Queue>,
+    links: SortedMap<(End, End), Queue>,
     /// Slow links: end time and further microseconds of each message.
-    slow: BTreeMap<(End, End), (u64, u64)>,
+    slow: SortedMap<(End, End), (u64, u64)>,
     /// Messages that waited, or took their time, for the vacuity counters.
     pub(crate) slowed: u64,
     /// And those that were dropped.

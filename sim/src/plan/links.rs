@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn brokers_reconnect_in_another_order_than_they_were_isolated() {
-        let mut orders = std::collections::BTreeSet::new();
+        let mut orders = ottla_core::sorted::SortedSet::new();
         for n in 0..50 {
             let mut faults = Vec::new();
             swizzle(&mut draw(n, Stream::Faults, &[7]), 3, 1_000_000, 400_000, &mut faults);

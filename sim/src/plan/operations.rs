@@ -12,8 +12,8 @@ mod registries;
 use super::SECOND;
 use super::topics::Changes;
 use crate::dice::{Draw, Stream, draw};
+use ottla_core::sorted::SortedSet;
 use ottla_plan::{Client, ClientKind, Counting, Operation, OperationKind, Plan, Setting};
-use std::collections::BTreeSet;
 
 /// Adds clients and operations to a plan.
 struct Author<'a> {
@@ -21,7 +21,7 @@ struct Author<'a> {
     /// The cluster has probably elected its controller at this time. Earlier operations would only wait.
     ready_at: u64,
     /// The dice of all operations so far. No two have the same, so each has its own values.
-    taken: BTreeSet<u64>,
+    taken: SortedSet<u64>,
 }
 
 /// Number of plain and idempotent clients. They have the first numbers, and the faults of clients hit them.

@@ -7,15 +7,15 @@ use crate::disk::SimDisk;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{Index, LogId};
 use ottla_core::record::{BatchHeader, each_record};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// Key and value of each record, by offset. A tombstone also has the time from which a compaction removes it.
-type Records = BTreeMap<i64, (Option<Vec<u8>>, Option<Vec<u8>>, Option<i64>)>;
+type Records = SortedMap<i64, (Option<Vec<u8>>, Option<Vec<u8>>, Option<i64>)>;
 
 /// Describes the first difference between replicas of a log that one of them has compacted.
 pub(super) fn archive_difference(disks: &[&SimDisk]) -> Option<String> {
     let archived = |file: FileName| if let FileName::Archive { log_id, .. } = file { Some(log_id) } else { None };
-    let logs: BTreeSet<LogId> = disks.iter().flat_map(|disk| disk.files().filter_map(archived)).collect();
+    let logs: SortedSet<LogId> = disks.iter().flat_map(|disk| disk.files().filter_map(archived)).collect();
     for log_id in logs {
         let mut first: Option<(usize, Records)> = None;
         for (node, disk) in disks.iter().enumerate().filter(|(_, disk)| disk.label(log_id).is_some()) {
@@ -42,7 +42,7 @@ pub(super) fn archive_difference(disks: &[&SimDisk]) -> Option<String> {
 
 /// All records of a replica. An error while it has the files of two archives.
 fn records(disk: &SimDisk, log_id: LogId) -> Result<Records, String> {
-    let (mut made, mut records) = (BTreeSet::<Index>::new(), Records::new());
+    let (mut made, mut records) = (SortedSet::<Index>::new(), Records::new());
     for file in disk.files().filter(|file| file.log_id() == Some(log_id)) {
         match file {
             FileName::Archive { pass: 0, made_by, .. } => _ = made.insert(made_by),

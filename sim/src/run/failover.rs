@@ -12,7 +12,7 @@ use crate::dice::{Stream, draw};
 use crate::disk::CrashKind;
 use crate::report::FailureKind;
 use ottla_core::ids::LogId;
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 
 /// Microseconds between two looks at the brokers.
 const LOOK_US: u64 = 50_000;
@@ -40,7 +40,7 @@ impl Run {
         }
         let mut dice = draw(self.cluster.seed, Stream::Checks, &[0, 7]);
         let (_, victim) = *dice.pick(&sleeping);
-        let logs: BTreeSet<LogId> = sleeping.iter().filter(|(_, leader)| *leader == victim).map(|(log_id, _)| *log_id).collect();
+        let logs: SortedSet<LogId> = sleeping.iter().filter(|(_, leader)| *leader == victim).map(|(log_id, _)| *log_id).collect();
         let failover_us = TIMEOUTS_MAX * timeout_us + SLACK_US;
         let is_killed = dice.chance(1, 2);
         let fate = if is_killed { "is killed" } else { "hangs" };

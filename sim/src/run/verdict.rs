@@ -9,8 +9,8 @@ use crate::disk::SimDisk;
 use crate::report::{FailureKind, Report};
 use ottla_core::disk::FileName;
 use ottla_core::ids::{Index, LogId};
+use ottla_core::sorted::SortedMap;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
 impl Run {
     /// Whether all replicas of every log are equal.
@@ -92,7 +92,7 @@ impl Run {
 
 /// Describes the first difference between replicas of a log, or a folder that has another log on another broker.
 pub(crate) fn log_difference(disks: &[&SimDisk]) -> Option<String> {
-    let mut labels: BTreeMap<&str, (LogId, usize)> = BTreeMap::new();
+    let mut labels: SortedMap<&str, (LogId, usize)> = SortedMap::new();
     for (node, disk) in disks.iter().enumerate() {
         for log_id in disk.logs() {
             let label = disk.label(log_id).unwrap_or_default();
@@ -102,9 +102,9 @@ pub(crate) fn log_difference(disks: &[&SimDisk]) -> Option<String> {
             }
         }
     }
-    let mut logs: BTreeMap<LogId, (usize, Segments<'_>)> = BTreeMap::new();
+    let mut logs: SortedMap<LogId, (usize, Segments<'_>)> = SortedMap::new();
     for (node, disk) in disks.iter().enumerate() {
-        let mut mine: BTreeMap<LogId, Segments<'_>> = disk.logs().map(|log_id| (log_id, Segments::default())).collect();
+        let mut mine: SortedMap<LogId, Segments<'_>> = disk.logs().map(|log_id| (log_id, Segments::default())).collect();
         for file in disk.files() {
             if let FileName::Segment { log_id, base_index, .. } = file
                 && let Some((data, _)) = disk.content(file)

@@ -5,9 +5,9 @@
 //! name it. Each argument in a line has a type, such as broker or topic, so one search serves all kinds of faults and operations.
 //! If the simulator rejects the edited test, `sim shrink` skips that edit.
 
+use ottla_core::sorted::SortedSet;
 use ottla_plan::time::SECOND;
 use ottla_plan::{Argument, Field, Plan, Setting, Statement};
-use std::collections::BTreeSet;
 
 /// A change that makes a plan simpler, or leaves it as it is.
 pub(super) type Edit = Box<dyn Fn(&mut Plan) + Sync>;
@@ -46,7 +46,7 @@ pub(super) fn parts(plan: &Plan) -> Vec<Edit> {
     add(&mut edits, |plan| plan.faults.clear());
     add(&mut edits, |plan| plan.settings.retain(|setting, _| !setting.row().is_fault));
     add(&mut edits, |plan| {
-        let busy: BTreeSet<usize> = plan.operations.iter().map(|operation| operation.client).collect();
+        let busy: SortedSet<usize> = plan.operations.iter().map(|operation| operation.client).collect();
         remove_clients(plan, &|id| !busy.contains(&id));
     });
     // Kinds come from their tables, so that a success does not shift the rest of the list.
@@ -114,7 +114,7 @@ fn ranges(count: usize, pieces: usize) -> Vec<std::ops::Range<usize>> {
 /// Shortens the pauses between lines, and the one before the healing.
 pub(super) fn gaps(plan: &Plan) -> Vec<Edit> {
     let lines = plan.faults.iter().map(|fault| fault.at).chain(plan.operations.iter().map(|operation| operation.at));
-    let times: Vec<u64> = lines.chain([0, plan.heal_at]).collect::<BTreeSet<u64>>().into_iter().collect();
+    let times: Vec<u64> = lines.chain([0, plan.heal_at]).collect::<SortedSet<u64>>().into_iter().collect();
     let mut edits = Vec::new();
     for pair in times.windows(2) {
         // A fault needs some time before the healing ends it.
@@ -136,13 +136,13 @@ pub(super) fn settings(plan: &Plan) -> Vec<Edit> {
     let is_free = |setting: &Setting| ![Setting::Brokers, Setting::FirstBrokerId].contains(setting);
     let family = |name: &str| name.split('.').next().unwrap_or_default().to_string();
     add(&mut edits, |plan| plan.configs.clear());
-    let families: BTreeSet<String> = Setting::ALL.iter().map(|setting| family(setting.row().name)).collect();
+    let families: SortedSet<String> = Setting::ALL.iter().map(|setting| family(setting.row().name)).collect();
     for prefix in [String::new()].into_iter().chain(families.into_iter().map(|family| family + ".")) {
         add(&mut edits, move |plan| {
             plan.settings.retain(|it, _| !is_free(it) || it.row().is_fault || !it.row().name.starts_with(&prefix));
         });
     }
-    for prefix in plan.configs.keys().map(|name| family(name)).collect::<BTreeSet<_>>() {
+    for prefix in plan.configs.keys().map(|name| family(name)).collect::<SortedSet<_>>() {
         add(&mut edits, move |plan| plan.configs.retain(|name, _| !name.starts_with(&prefix)));
     }
     for setting in plan.settings.keys().copied().filter(is_free) {

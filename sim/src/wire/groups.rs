@@ -12,7 +12,7 @@ use ottla_core::protocol::messages::offset_fetch::{self, OffsetFetchRequest};
 use ottla_core::protocol::messages::stored::consumer_protocol_assignment::{AssignedPartitions, ConsumerProtocolAssignment};
 use ottla_core::protocol::messages::stored::consumer_protocol_subscription::{ConsumerProtocolSubscription, OwnedPartitions};
 use ottla_core::protocol::{DecodeError, Text, Uuid};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// A partition by the name of its topic.
 pub(crate) type Named = (String, i32);
@@ -165,7 +165,7 @@ pub(crate) fn offsets(frame: Bytes, version: i16) -> Result<Result<Vec<OffsetCom
 pub(crate) struct Subscription {
     pub(crate) topics: Vec<String>,
     /// The partitions that it still consumes (KIP-429).
-    pub(crate) owned: BTreeSet<Named>,
+    pub(crate) owned: SortedSet<Named>,
     /// The generation that gave it those; -1 for none.
     pub(crate) generation: i32,
 }
@@ -194,30 +194,30 @@ impl Subscription {
 }
 
 /// The partitions that the leader of a group gives to a member.
-pub(crate) fn assignment(partitions: &BTreeSet<Named>) -> Bytes {
+pub(crate) fn assignment(partitions: &SortedSet<Named>) -> Bytes {
     let assigned = by_topic(partitions).into_iter().map(|(topic, partitions)| AssignedPartitions { topic, partitions });
     ConsumerProtocolAssignment { assigned_partitions: assigned.collect(), user_data: None }.to_bytes(ASSIGNMENT_VERSION)
 }
 
 /// Reads an [`assignment`]. Empty bytes assign nothing.
-pub(crate) fn assigned(bytes: &Bytes) -> Result<BTreeSet<Named>, DecodeError> {
+pub(crate) fn assigned(bytes: &Bytes) -> Result<SortedSet<Named>, DecodeError> {
     if bytes.is_empty() {
-        return Ok(BTreeSet::new());
+        return Ok(SortedSet::new());
     }
     let message = ConsumerProtocolAssignment::from_bytes(bytes)?;
     Ok(message.assigned_partitions.iter().flat_map(|assigned| named(&assigned.topic, &assigned.partitions)).collect())
 }
 
 /// The members in the answer to JoinGroup of the leader, with their subscriptions.
-pub(crate) fn subscriptions(response: &JoinGroupResponse) -> Result<BTreeMap<Text, Subscription>, DecodeError> {
+pub(crate) fn subscriptions(response: &JoinGroupResponse) -> Result<SortedMap<Text, Subscription>, DecodeError> {
     let member = |member: &ottla_core::protocol::messages::join_group::response::Members| {
         Subscription::decode(&member.metadata).map(|subscription| (member.member_id.clone(), subscription))
     };
     response.members.iter().map(member).collect()
 }
 
-fn by_topic(partitions: &BTreeSet<Named>) -> BTreeMap<Text, Vec<i32>> {
-    let mut topics: BTreeMap<Text, Vec<i32>> = BTreeMap::new();
+fn by_topic(partitions: &SortedSet<Named>) -> SortedMap<Text, Vec<i32>> {
+    let mut topics: SortedMap<Text, Vec<i32>> = SortedMap::new();
     for (topic, partition) in partitions {
         topics.entry(Text::from(topic.as_str())).or_default().push(*partition);
     }

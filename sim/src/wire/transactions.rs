@@ -14,7 +14,7 @@ use ottla_core::protocol::messages::produce::ProduceRequest;
 use ottla_core::protocol::messages::produce::request::{PartitionData, TopicData};
 use ottla_core::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, request as committing};
 use ottla_core::protocol::{Text, Uuid};
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 
 /// The version of AddPartitionsToTxn of clients that add partitions themselves.
 const ADD_VERSION: i16 = 3;
@@ -43,7 +43,7 @@ pub(crate) fn initialised(frame: Bytes, version: i16) -> Result<Result<Producer,
     Ok(if answer.error_code == 0 { Ok((answer.producer_id, answer.producer_epoch)) } else { Err(answer.error_code) })
 }
 
-pub(crate) fn add(id: &str, producer: Producer, topic: &str, partitions: &BTreeSet<i32>, correlation: i32) -> Bytes {
+pub(crate) fn add(id: &str, producer: Producer, topic: &str, partitions: &SortedSet<i32>, correlation: i32) -> Bytes {
     let topics = vec![adding::V3AndBelowTopics { name: Text::from(topic), partitions: partitions.iter().copied().collect() }];
     let request = AddPartitionsToTxnRequest {
         v3_and_below_transactional_id: Text::from(id),
@@ -173,7 +173,7 @@ pub(crate) fn fetched(frame: Bytes, version: i16) -> Result<Committed, Breach> {
         part.aborted_transactions.unwrap_or_default().iter().map(|a| (a.first_offset, a.producer_id)).collect();
     to_come.sort_unstable();
     let mut to_come = to_come.into_iter().peekable();
-    let mut aborted = BTreeSet::new();
+    let mut aborted = SortedSet::new();
     let bytes = part.records.unwrap_or_default().into_bytes();
     committed.end = batch::end(&bytes);
     let read = batch::walk(&bytes, |batch: &BatchSeen, record| {

@@ -16,9 +16,9 @@ use super::producer::Producer;
 use ottla_core::protocol::messages::{create_topics, delete_topics, list_offsets, metadata, offset_for_leader_epoch, produce};
 use ottla_core::protocol::{ErrorCode, Request, Text, Uuid};
 use ottla_core::record::BatchBuilder;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_sim::Shape;
 use ottla_sim::story::{NoAnswer, Ticket, World};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A client waits this long for an answer. An election takes two seconds at most.
 const PATIENCE_MS: u64 = 10_000;
@@ -36,15 +36,15 @@ const CLIENTS: usize = 16;
 pub struct Actor {
     world: Option<World>,
     brokers: i32,
-    down: BTreeSet<i32>,
-    isolated: BTreeSet<i32>,
+    down: SortedSet<i32>,
+    isolated: SortedSet<i32>,
     topics: Vec<String>,
     ids: Vec<Uuid>,
-    open: BTreeMap<String, (i32, Ticket)>,
+    open: SortedMap<String, (i32, Ticket)>,
     sending: usize,
     consumers: Vec<Consumer>,
     /// Transactional producers, by name.
-    producers: BTreeMap<String, Producer>,
+    producers: SortedMap<String, Producer>,
     /// The partitions that consumers got or gave up during the present command.
     news: Vec<String>,
 }

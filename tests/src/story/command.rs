@@ -3,8 +3,8 @@
 //! This parser knows only the form of a line, not the commands. An unknown option is an error, so that the runner never ignores a
 //! misspelt one.
 
+use ottla_core::sorted::{SortedMap, SortedSet};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A parsed line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,8 +13,8 @@ pub struct Command {
     pub verb: String,
     /// The words without `=`.
     pub objects: Vec<String>,
-    options: BTreeMap<String, String>,
-    asked: RefCell<BTreeSet<String>>,
+    options: SortedMap<String, String>,
+    asked: RefCell<SortedSet<String>>,
 }
 
 impl Command {
@@ -25,7 +25,7 @@ impl Command {
     pub fn parse(line: &str) -> Result<Command, String> {
         let mut words = line.split_whitespace();
         let verb = words.next().ok_or("no command")?.to_string();
-        let mut command = Command { verb, objects: Vec::new(), options: BTreeMap::new(), asked: RefCell::default() };
+        let mut command = Command { verb, objects: Vec::new(), options: SortedMap::new(), asked: RefCell::default() };
         for word in words {
             match word.split_once('=') {
                 None => command.objects.push(word.to_string()),

@@ -15,8 +15,8 @@ use ottla_core::protocol::messages::leave_group::{self, LeaveGroupRequest};
 use ottla_core::protocol::messages::metadata::{self, MetadataRequest};
 use ottla_core::protocol::messages::sync_group::{self, SyncGroupRequest, SyncGroupResponse};
 use ottla_core::protocol::{ErrorCode, Text, Uuid};
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_sim::story::{NoAnswer, Ticket, World, assigned, share, subscription};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A partition by the name of its topic.
 pub(super) type Partition = (String, i32);
@@ -94,9 +94,9 @@ pub(super) struct Consumer {
     pub(super) name: String,
     pub(super) settings: Settings,
     /// The offset that it reads next, of each partition that it has. `None`: it begins at the committed offset.
-    pub(super) positions: BTreeMap<Partition, Option<i64>>,
+    pub(super) positions: SortedMap<Partition, Option<i64>>,
     /// The partitions of its topics, by topic id.
-    known: BTreeMap<Uuid, BTreeSet<Partition>>,
+    known: SortedMap<Uuid, SortedSet<Partition>>,
     client: usize,
     process: Process,
     coordinator: Option<i32>,
@@ -119,8 +119,8 @@ impl Consumer {
         Consumer {
             name: name.to_string(),
             settings,
-            positions: BTreeMap::new(),
-            known: BTreeMap::new(),
+            positions: SortedMap::new(),
+            known: SortedMap::new(),
             client,
             process: Process::Ended,
             coordinator: None,
@@ -221,7 +221,7 @@ impl Consumer {
             }
             Stage::Outside => {
                 if self.settings.protocol == Protocol::Eager {
-                    self.keep("revoked", &BTreeSet::new());
+                    self.keep("revoked", &SortedSet::new());
                 }
                 (Asked::Join, world.send(client, to, 9, &self.join()))
             }
@@ -287,7 +287,7 @@ impl Consumer {
         } else if is(&[ErrorCode::RebalanceInProgress]) {
             self.stage = Stage::Outside;
         } else if is(&[ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration, ErrorCode::FencedMemberEpoch]) {
-            self.keep("lost", &BTreeSet::new());
+            self.keep("lost", &SortedSet::new());
             if is(&[ErrorCode::UnknownMemberId]) && self.settings.protocol != Protocol::Consumer {
                 self.ids.push(Text::default());
             }
@@ -305,7 +305,7 @@ impl Consumer {
     }
 
     /// Gives up all partitions but these.
-    fn keep(&mut self, word: &str, share: &BTreeSet<Partition>) {
+    fn keep(&mut self, word: &str, share: &SortedSet<Partition>) {
         let given: Vec<Partition> = self.positions.keys().filter(|partition| !share.contains(*partition)).cloned().collect();
         self.positions.retain(|partition, _| share.contains(partition));
         if !given.is_empty() {
@@ -314,7 +314,7 @@ impl Consumer {
     }
 
     /// Has these partitions from here on. Returns whether it gave up others.
-    fn take(&mut self, now: u64, share: &BTreeSet<Partition>) -> bool {
+    fn take(&mut self, now: u64, share: &SortedSet<Partition>) -> bool {
         let before = self.positions.len();
         self.keep("revoked", share);
         let has_given = self.positions.len() < before;
@@ -408,7 +408,7 @@ impl Consumer {
         (self.epoch, self.stage) = (response.member_epoch, Stage::Stable);
         self.heartbeat_at = now + u64::try_from(response.heartbeat_interval_ms).unwrap_or(0) * 1_000;
         if let Some(assignment) = &response.assignment {
-            let mut share = BTreeSet::new();
+            let mut share = SortedSet::new();
             for topic in &assignment.topic_partitions {
                 let partitions = self.known.get(&topic.topic_id).into_iter().flatten();
                 share.extend(partitions.filter(|(_, partition)| topic.partitions.contains(partition)).cloned());

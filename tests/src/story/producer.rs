@@ -1,7 +1,7 @@
 //! Keeps the state of a transactional producer in a story (a test script): its producer id, epoch and sequence numbers. Kafka's
 //! `TransactionManager` keeps the same state.
 
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The version of the transaction protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,9 +32,9 @@ pub(super) struct Producer {
     pub(super) id: i64,
     pub(super) epoch: i16,
     /// The partitions that the coordinator knows to be part of the present transaction.
-    pub(super) added: BTreeSet<(String, i32)>,
+    pub(super) added: SortedSet<(String, i32)>,
     /// The sequence number of the next record, by partition.
-    pub(super) sequences: BTreeMap<(String, i32), i32>,
+    pub(super) sequences: SortedMap<(String, i32), i32>,
 }
 
 impl Producer {

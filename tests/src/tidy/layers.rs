@@ -13,7 +13,7 @@ use super::{Findings, Tree};
 /// The layers from the bottom up. `output` speaks of disks, peers and what is worked on beside the core; `input` carries
 /// requests, so it lies above `api`.
 pub const LAYERS: &[&[&str]] = &[
-    &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden", "tracked"],
+    &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden", "tracked", "sorted"],
     &["record", "config"],
     &["security", "log"],
     &["output"],

@@ -7,7 +7,7 @@ use crate::client::{Client, Failure, Resource, Target};
 use ottla_core::controller::balancer::{Load, Move, Planner};
 use ottla_core::ids::BrokerId;
 use ottla_core::protocol::messages::describe_log_dirs::DescribeLogDirsRequest;
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 use std::time::{Duration, Instant};
 
 /// Kafka's resource type of a broker.
@@ -124,7 +124,7 @@ impl Moving {
 /// Asks for the replicas of all partitions, and each broker for their sizes.
 fn look(client: &mut Client) -> Result<Planner, Failure> {
     let metadata = client.metadata(None)?;
-    let (mut racks, mut sizes) = (BTreeMap::new(), BTreeMap::<_, u64>::new());
+    let (mut racks, mut sizes) = (SortedMap::new(), SortedMap::<_, u64>::new());
     for broker in &metadata.brokers {
         for folder in client.ask(Target::Broker(broker.node_id), &DescribeLogDirsRequest { topics: None })?.results {
             if !folder.is_cordoned {

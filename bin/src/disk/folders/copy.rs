@@ -7,7 +7,7 @@
 use crate::disk::layout::entries;
 use crate::disk::room::volume_of;
 use crate::disk::{ignore_missing, sync_folder};
-use std::collections::BTreeSet;
+use ottla_core::sorted::SortedSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
@@ -38,7 +38,7 @@ pub(super) struct Pass {
     pub from: PathBuf,
     pub to: PathBuf,
     /// Names of the files that the broker has truncated, deleted or replaced since the last pass began. `None` for the first pass.
-    pub stale: Option<BTreeSet<String>>,
+    pub stale: Option<SortedSet<String>>,
     /// Bytes that stay free in the new folder. Without any, its own replicas would go offline.
     pub reserve: u64,
     pub progress: Arc<Progress>,

@@ -23,9 +23,9 @@ use crate::disk::{Fence, Links, Report, ignore_missing, partitions_in, sync_fold
 use ottla_core::disk::{DiskAction, DiskOp, FileName};
 use ottla_core::ids::LogId;
 use ottla_core::input::Input;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_net::Disk;
 use slog::{info, warn};
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -42,7 +42,7 @@ const REST_BYTES_MAX: u64 = 4 * 1024 * 1024;
 #[derive(Debug, Default)]
 pub(super) struct Moves {
     /// The new folder of each log that has to move, with the path of its copy.
-    wanted: BTreeMap<LogId, (usize, PathBuf)>,
+    wanted: SortedMap<LogId, (usize, PathBuf)>,
     running: Option<Move>,
 }
 
@@ -53,7 +53,7 @@ struct Move {
     from: usize,
     to: usize,
     /// Files that the broker has changed since the last fence.
-    stale: BTreeSet<FileName>,
+    stale: SortedSet<FileName>,
     /// Operations of the log, from step 2 on.
     held: Option<Vec<DiskOp>>,
     progress: Arc<Progress>,
@@ -66,7 +66,7 @@ type Outcome = Receiver<io::Result<u64>>;
 #[derive(Debug)]
 enum Stage {
     /// The next pass waits for the operations that have made these files stale.
-    Fenced(Fence, Option<BTreeSet<String>>),
+    Fenced(Fence, Option<SortedSet<String>>),
     Copying(Outcome),
     Switching(Outcome),
     Deleting(Outcome),
@@ -107,7 +107,7 @@ impl Moves {
     }
 
     /// The logs that move to a folder, with the bytes that have arrived.
-    pub fn arriving(&self, place: usize) -> BTreeMap<LogId, u64> {
+    pub fn arriving(&self, place: usize) -> SortedMap<LogId, u64> {
         let bytes = |log_id: LogId| {
             let running = self.running.as_ref().filter(|running| (running.log_id, running.to) == (log_id, place));
             running.map_or(0, |running| running.progress.bytes.load(Ordering::Relaxed))
@@ -219,7 +219,7 @@ impl Folders {
             self.places[to].spec.path
         );
         let stage = Stage::Fenced(self.disk(from).fence(), None);
-        Some(Move { log_id, name, from, to, stale: BTreeSet::new(), held: None, progress: Arc::default(), stage })
+        Some(Move { log_id, name, from, to, stale: SortedSet::new(), held: None, progress: Arc::default(), stage })
     }
 
     /// Fails if the move can't go on.
@@ -239,7 +239,7 @@ impl Folders {
         self.check(running)?;
         let (is_waiting, disk) = (self.is_waiting(), self.disk(running.from));
         let stale = std::mem::take(&mut running.stale);
-        let stale: BTreeSet<String> =
+        let stale: SortedSet<String> =
             stale.into_iter().filter_map(|file| disk.layout.path(file)).map(|path| name_of(&path)).collect();
         // An append that waits for space would go to the old folder later.
         if behind <= REST_BYTES_MAX && stale.is_empty() && !is_waiting {

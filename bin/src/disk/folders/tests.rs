@@ -26,7 +26,7 @@ struct Fixture {
     scratch: [Scratch; 3],
     issued: u64,
     /// The last stage of each operation, and the news.
-    done: BTreeMap<DiskId, DiskStage>,
+    done: SortedMap<DiskId, DiskStage>,
     news: Vec<FolderNews>,
 }
 
@@ -38,7 +38,7 @@ impl Fixture {
     fn on(scratch: [Scratch; 3], reserve: u64) -> Fixture {
         let (sender, inbox) = Inbox::new();
         let folders = Folders::of_test(&scratch.each_ref().map(Scratch::path), sender, reserve);
-        Fixture { folders, inbox, scratch, issued: 0, done: BTreeMap::new(), news: Vec::new() }
+        Fixture { folders, inbox, scratch, issued: 0, done: SortedMap::new(), news: Vec::new() }
     }
 
     /// With one log of three bytes in this folder.
@@ -118,7 +118,7 @@ impl Fixture {
     }
 
     /// The files of the log as the next start finds them.
-    fn found(&self) -> BTreeMap<FileName, Vec<u8>> {
+    fn found(&self) -> SortedMap<FileName, Vec<u8>> {
         let (layout, inventory) = Layout::scan(self.root(0)).expect("readable");
         let read = |file| fs::read(layout.path(file).expect("it was found")).expect("readable");
         inventory.files.iter().map(|(file, _)| (*file, read(*file))).collect()
@@ -182,7 +182,7 @@ fn the_core_learns_the_logs_of_full_folders() {
 #[test]
 fn a_log_keeps_its_bytes_while_it_moves_and_changes() {
     let (mut fixture, mut random) = (Fixture::with_log_in(0), Random::stream(1, 1));
-    let mut model = BTreeMap::from([(segment(LOG, 1), b"abc".to_vec())]);
+    let mut model = SortedMap::from([(segment(LOG, 1), b"abc".to_vec())]);
     for to in [1, 2, 0, 2, 1, 0] {
         // The first pass takes long enough for many changes.
         fixture.folders.order(FolderOrder::Rules(FolderRules { move_bytes_per_second: Some(20_000), ..FolderRules::default() }));

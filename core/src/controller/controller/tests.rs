@@ -7,20 +7,20 @@ use crate::controller::ConfigResource;
 use crate::controller::{ConfigChange, ConfigTarget, Growth, NewTopic, Reassignment, TopicRef};
 use crate::ids::LogId;
 use crate::limits::GROUP_LABEL_BYTES_MAX;
+use crate::sorted::SortedMap;
 use crate::time::WallTime;
-use std::collections::BTreeMap;
 
 mod snapshots;
 
 struct Cluster {
     now: Now,
-    nodes: BTreeMap<BrokerId, Controller>,
+    nodes: SortedMap<BrokerId, Controller>,
     leader: Option<BrokerId>,
     term: Term,
     log: Vec<Bytes>,
-    applied: BTreeMap<BrokerId, usize>,
+    applied: SortedMap<BrokerId, usize>,
     messages: Vec<(BrokerId, BrokerId, Bytes)>,
-    answers: BTreeMap<u64, ControllerResponse>,
+    answers: SortedMap<u64, ControllerResponse>,
     cut: Vec<BrokerId>,
     next_life: u64,
 }
@@ -29,13 +29,13 @@ impl Cluster {
     fn new(brokers: i32) -> Cluster {
         let mut cluster = Cluster {
             now: Now { monotonic: Instant(1_000_000), wall: WallTime(5) },
-            nodes: BTreeMap::new(),
+            nodes: SortedMap::new(),
             leader: None,
             term: Term(1),
             log: Vec::new(),
-            applied: BTreeMap::new(),
+            applied: SortedMap::new(),
             messages: Vec::new(),
-            answers: BTreeMap::new(),
+            answers: SortedMap::new(),
             cut: Vec::new(),
             next_life: 1,
         };

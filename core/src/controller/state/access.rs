@@ -13,7 +13,8 @@ use super::super::profile::ACCESS_LEVEL;
 use super::{Change, ClusterState};
 use crate::limits::ACCESS_REQUESTS_REMEMBERED;
 use crate::security::{Access, AccessEdit, AccessPart, ScramMechanism};
-use std::collections::{BTreeMap, VecDeque};
+use crate::sorted::SortedMap;
+use std::collections::VecDeque;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct AccessState {
@@ -86,7 +87,7 @@ impl ClusterState {
         state.revision += 1;
         state.acl_revision += u64::from(edits.iter().any(|edit| edit.part() == AccessPart::Acls));
         let logins = state.access.logins();
-        if let Some(first) = logins.users.values().flat_map(BTreeMap::values).next().filter(|_| logins.decoy_key.is_none()) {
+        if let Some(first) = logins.users.values().flat_map(SortedMap::values).next().filter(|_| logins.decoy_key.is_none()) {
             let key = ScramMechanism::Sha256.hmac(&first.server_key, &origin.incarnation.to_le_bytes());
             state.access.set_decoy_key(key.try_into().expect("SHA-256 has 32 bytes"));
         }

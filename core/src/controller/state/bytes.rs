@@ -36,9 +36,9 @@ use super::elastic::Elastic;
 use super::{BrokerState, ClusterState, DeletedTopic, PartitionState, TopicState};
 use crate::config::{Values, values_bytes};
 use crate::ids::{ClusterBirth, LeaderEpoch, LogId, TopicId};
+use crate::sorted::SortedMap;
 use bytes::Bytes;
 use crc_fast::crc32_iscsi as crc32c;
-use std::collections::BTreeMap;
 
 const VERSION: u32 = 1;
 const HEADER_BYTES: usize = 8;
@@ -179,7 +179,7 @@ pub(super) fn of_values(settings: &Values) -> usize {
     4 * settings.len() + values_bytes(settings)
 }
 
-fn values(configs: Vec<(String, String)>) -> BTreeMap<String, String> {
+fn values(configs: Vec<(String, String)>) -> SortedMap<String, String> {
     configs.into_iter().collect()
 }
 

@@ -13,14 +13,14 @@
 use super::super::bytes_io::{ByteReader, ByteWriter};
 use crate::ids::LeaderEpoch;
 use crate::limits::DELETED_NAMES_REMEMBERED;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The highest epochs of deleted topics.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct DeletedEpochs {
-    names: BTreeMap<String, DeletedName>,
+    names: SortedMap<String, DeletedName>,
     /// The same names by the number of their deletion.
-    order: BTreeMap<u64, String>,
+    order: SortedMap<u64, String>,
     /// Number of the next deletion.
     next: u64,
     /// The highest epoch of all names that were forgotten.
@@ -35,7 +35,7 @@ struct DeletedName {
 
 impl Default for DeletedEpochs {
     fn default() -> Self {
-        DeletedEpochs { names: BTreeMap::new(), order: BTreeMap::new(), next: 0, forgotten_epoch_max: LeaderEpoch::NONE }
+        DeletedEpochs { names: SortedMap::new(), order: SortedMap::new(), next: 0, forgotten_epoch_max: LeaderEpoch::NONE }
     }
 }
 

@@ -13,15 +13,16 @@ use crate::disk::FolderRules;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::BROKERS_MAX;
 use crate::log::Member;
+use crate::sorted::SortedMap;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Elastic {
     pub level: u16,
-    pub profiles: BTreeMap<BrokerId, Profile>,
+    pub profiles: SortedMap<BrokerId, Profile>,
     /// Of the logs whose members have ever changed.
-    pub assignments: BTreeMap<LogId, Assignment>,
+    pub assignments: SortedMap<LogId, Assignment>,
     /// Unregistered brokers and their data folders, the oldest first.
     pub unregistered: VecDeque<(BrokerId, u128)>,
 }
@@ -220,7 +221,7 @@ impl ClusterState {
         }
         let Some(known) = self.brokers.remove(&broker) else { return Change::Ignored };
         self.elastic.profiles.remove(&broker);
-        self.set_configs(&ConfigResource::Broker(broker), BTreeMap::new());
+        self.set_configs(&ConfigResource::Broker(broker), SortedMap::new());
         self.elastic.unregistered.push_back((broker, known.registration.directory));
         if self.elastic.unregistered.len() > BROKERS_MAX {
             self.elastic.unregistered.pop_front();

@@ -11,7 +11,7 @@
 use super::{BrokerState, ClusterState, PartitionState, TopicState};
 use crate::ids::{BrokerId, LeaderEpoch};
 use crate::limits::{FIRST_LEADER_EPOCH_MAX, LEADER_EPOCHS_AHEAD};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 impl BrokerState {
     /// No partition that this broker led has had an epoch above this one. Replicas that began anew may have reached epochs that
@@ -34,7 +34,7 @@ impl ClusterState {
 
     /// No leader of this topic has had an epoch above this one.
     pub(in crate::controller) fn epoch_max_of(&self, topic: &TopicState) -> LeaderEpoch {
-        let replicas: BTreeSet<BrokerId> = topic.partitions.iter().flat_map(|p| p.replicas.iter().copied()).collect();
+        let replicas: SortedSet<BrokerId> = topic.partitions.iter().flat_map(|p| p.replicas.iter().copied()).collect();
         let told = replicas.iter().filter_map(|id| self.brokers.get(id)).map(BrokerState::epoch_max).max();
         told.unwrap_or(LeaderEpoch::NONE).max(ahead_of(topic.earlier_epoch_max))
     }

@@ -16,15 +16,15 @@ use super::{Answer, Ask, Question, Turn, classic, commit, expiry, listing, offse
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorRecord, Decision, Timers};
 use crate::protocol::Text;
 use crate::record::EndMarker;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Groups by id.
 #[derive(Debug, Default, PartialEq)]
 pub struct Groups {
-    pub(super) groups: BTreeMap<Text, Group>,
+    pub(super) groups: SortedMap<Text, Group>,
     /// Group, topic and partition of each offset in an open transaction, by producer id.
-    transactions: BTreeMap<i64, BTreeSet<(Text, Text, i32)>>,
+    transactions: SortedMap<i64, SortedSet<(Text, Text, i32)>>,
 }
 
 /// A group, as its records say.

@@ -18,7 +18,7 @@ use crate::protocol::messages::offset_delete::{self, OffsetDeleteRequest, Offset
 use crate::protocol::messages::offset_fetch::{request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
 use crate::record::EndMarker;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The first version of OffsetCommit and OffsetFetch that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
@@ -26,7 +26,7 @@ const TOPIC_IDS_FROM: i16 = 10;
 /// Committed offsets of a group, by topic and partition.
 #[derive(Debug, Default, PartialEq)]
 pub struct Offsets {
-    topics: ByTopic<BTreeMap<i32, OffsetCommitValue>>,
+    topics: ByTopic<SortedMap<i32, OffsetCommitValue>>,
     /// Offsets in open transactions.
     pub pending: Pending,
 }
@@ -123,7 +123,7 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
     let is_unstable = |topic: &str, number| is_stable && offsets.is_some_and(|offsets| offsets.pending.has(topic, number));
     let cluster = turn.context.cluster;
     if let Some(topics) = request.topics {
-        let mut mentions: BTreeMap<(Text, u128, i32), usize> = BTreeMap::new();
+        let mut mentions: SortedMap<(Text, u128, i32), usize> = SortedMap::new();
         for asked in topics {
             let found = topic(cluster, client.version, &asked.name, asked.topic_id);
             let error = found.err().filter(|error| *error == ErrorCode::UnknownTopicId);

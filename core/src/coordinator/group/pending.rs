@@ -14,12 +14,12 @@
 
 use super::record::OffsetCommitValue;
 use crate::protocol::Text;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The pending offsets of a group, by topic and partition.
 #[derive(Debug, Default, PartialEq)]
 pub struct Pending {
-    topics: BTreeMap<Text, BTreeMap<i32, Vec<PendingOffset>>>,
+    topics: SortedMap<Text, SortedMap<i32, Vec<PendingOffset>>>,
 }
 
 #[derive(Debug, PartialEq)]

@@ -23,7 +23,7 @@ use super::end::CLIENT_EPOCH_MAX;
 use super::transactions::Step;
 use super::{Answer, Producer, State, Transaction, TransactionVersion};
 use crate::protocol::ErrorCode;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Decides. `fresh` is an unused producer id, with the epoch in which a new transactional id begins.
 pub fn init(known: Option<&Transaction>, timeout_ms: i32, former: Option<Producer>, fresh: Producer, now_ms: i64) -> Step {
@@ -65,7 +65,7 @@ fn started(producer: Producer, timeout_ms: i32, now_ms: i64) -> Step {
         previous_producer_id: producer.id,
         next_producer_id: -1,
         timeout_ms,
-        partitions: BTreeMap::new(),
+        partitions: SortedMap::new(),
         started_ms: -1,
         updated_ms: now_ms,
         version: TransactionVersion::V0,

@@ -9,7 +9,7 @@ use crate::coordinator::pattern::Pattern;
 use crate::protocol::messages::list_transactions::ListTransactionsRequest;
 use crate::protocol::messages::{describe_transactions, list_transactions};
 use crate::protocol::{ErrorCode, Text};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// States that Kafka knows and no client sees.
 const INNER_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
@@ -20,7 +20,7 @@ pub struct Filter {
     states: Vec<State>,
     /// Names of states that do not exist.
     pub unknown_states: Vec<Text>,
-    producer_ids: BTreeSet<i64>,
+    producer_ids: SortedSet<i64>,
     /// Transactions that have lasted no longer than this are left out. A negative number is no filter.
     longer_than_ms: i64,
     pattern: Option<Pattern>,

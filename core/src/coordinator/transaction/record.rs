@@ -16,7 +16,7 @@ use crate::ids::LogId;
 use crate::protocol::messages::stored::transaction_log_key::TransactionLogKey;
 use crate::protocol::messages::stored::transaction_log_value::{TransactionLogValue, TransactionPartitions};
 use crate::protocol::{Bytes, Reader, Text, Writer};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The type of the key.
 const TRANSACTION_LOG: i16 = 0;
@@ -69,7 +69,7 @@ fn to_value(transaction: &Transaction) -> TransactionLogValue {
     }
 }
 
-fn by_topic(partitions: &BTreeMap<NamedPartition, Option<LogId>>) -> Vec<TransactionPartitions> {
+fn by_topic(partitions: &SortedMap<NamedPartition, Option<LogId>>) -> Vec<TransactionPartitions> {
     let mut topics: Vec<TransactionPartitions> = Vec::new();
     for ((topic, number), log_id) in partitions {
         if topics.last().is_none_or(|last| last.topic != *topic) {
@@ -90,7 +90,7 @@ fn by_topic(partitions: &BTreeMap<NamedPartition, Option<LogId>>) -> Vec<Transac
 
 fn from_value(value: TransactionLogValue) -> Option<Transaction> {
     let state = *State::ALL.get(usize::try_from(value.transaction_status).ok()?)?;
-    let mut partitions = BTreeMap::new();
+    let mut partitions = SortedMap::new();
     for topic in value.transaction_partitions.into_iter().flatten() {
         let log_ids = topic.log_ids.into_iter().chain(core::iter::repeat(0));
         for (number, log_id) in topic.partition_ids.into_iter().zip(log_ids) {

@@ -6,7 +6,7 @@ use super::TransactionVersion;
 use crate::coordinator::Producer;
 use crate::ids::LogId;
 use crate::protocol::Text;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// A partition by the name of its topic.
 pub type NamedPartition = (Text, i32);
@@ -27,7 +27,7 @@ pub struct Transaction {
     /// How long a transaction may take.
     pub timeout_ms: i32,
     /// The partitions of the transaction, each with its log. A record of Kafka does not name the log.
-    pub partitions: BTreeMap<NamedPartition, Option<LogId>>,
+    pub partitions: SortedMap<NamedPartition, Option<LogId>>,
     /// When the transaction started; -1 before the first one.
     pub started_ms: i64,
     /// The time of the last record. It ascends even if the clock does not, because markers have it: see [`super::Ending::time_ms`].
@@ -93,7 +93,7 @@ impl Transaction {
             producer: if is_rotated { Producer { id: self.next_producer_id, epoch: 0 } } else { self.producer },
             previous_producer_id: self.producer.id,
             next_producer_id: -1,
-            partitions: BTreeMap::new(),
+            partitions: SortedMap::new(),
             ..self
         }
     }

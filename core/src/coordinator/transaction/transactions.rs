@@ -9,8 +9,8 @@ use super::{Answer, Ask, Ending, Producer, Question, State, Transaction, end, in
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorChange, CoordinatorRecord, Decision, Timers};
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
+use crate::sorted::SortedMap;
 use crate::time::Instant;
-use std::collections::BTreeMap;
 
 /// Milliseconds after which the broker is asked again for the markers of a transaction. It repeats lost messages itself; this is
 /// for the case that it did not get the question.
@@ -19,7 +19,7 @@ const MARKERS_AGAIN_MS: u64 = 5_000;
 /// Transactional ids with their states.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Transactions {
-    ids: BTreeMap<Text, Transaction>,
+    ids: SortedMap<Text, Transaction>,
 }
 
 /// The result of a question about one transactional id.

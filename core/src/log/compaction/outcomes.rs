@@ -6,15 +6,15 @@
 use crate::ids::Offset;
 use crate::limits::COMPACTED_ABORTS_MAX;
 use crate::record::EndMarker;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Transactions that were aborted, and those without a marker.
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
     /// First offset of each transaction without a marker, by producer.
-    open: BTreeMap<i64, Offset>,
+    open: SortedMap<i64, Offset>,
     /// First offset of each aborted transaction, by producer and offset of the marker.
-    aborted: BTreeMap<(i64, Offset), Offset>,
+    aborted: SortedMap<(i64, Offset), Offset>,
 }
 
 impl Outcomes {

@@ -6,8 +6,8 @@ use crate::ids::Term;
 use crate::log::batch::encode_private;
 use crate::log::{Archive, CompactionNeeds, ReadPlan, ReplicaLog, Until};
 use crate::record::{BatchBuilder, Codec, PrivateKind, patch_offset_and_epoch};
+use crate::sorted::SortedMap;
 use proptest::prelude::*;
-use std::collections::BTreeMap;
 
 const LOG: LogId = LogId(7);
 
@@ -17,14 +17,14 @@ type Read = (i64, Vec<u8>, Option<Vec<u8>>);
 /// A replica with its files.
 struct Replica {
     log: ReplicaLog,
-    files: BTreeMap<FileName, Vec<u8>>,
+    files: SortedMap<FileName, Vec<u8>>,
     table_bytes: usize,
     mutant: Mutant,
 }
 
 impl Replica {
     fn new(segment_bytes: u64, table_bytes: usize) -> Replica {
-        Replica { log: ReplicaLog::born(LOG, segment_bytes, 0), files: BTreeMap::new(), table_bytes, mutant: Mutant::None }
+        Replica { log: ReplicaLog::born(LOG, segment_bytes, 0), files: SortedMap::new(), table_bytes, mutant: Mutant::None }
     }
 
     fn append(&mut self, data: Bytes) -> Index {
@@ -70,8 +70,8 @@ impl Replica {
                 }
                 CompactionStep::Remove(files) => files.iter().for_each(|file| _ = self.files.remove(file)),
                 CompactionStep::Done(files) => {
-                    let made: BTreeSet<FileName> = files.iter().map(|file| file.range.file(LOG)).collect();
-                    assert_eq!(compaction.made().into_iter().collect::<BTreeSet<_>>(), made, "drafts are gone");
+                    let made: SortedSet<FileName> = files.iter().map(|file| file.range.file(LOG)).collect();
+                    assert_eq!(compaction.made().into_iter().collect::<SortedSet<_>>(), made, "drafts are gone");
                     let start = self.log.start_at(compaction.until()).expect("a border");
                     let mut old = self.log.set_archive(Archive { files, is_hidden: false });
                     old.extend(self.log.set_start(start));
@@ -120,7 +120,7 @@ impl Replica {
 
 /// The newest record of each key, in the order of the log.
 fn newest(all: &[Read]) -> Vec<Read> {
-    let last: BTreeMap<&[u8], i64> = all.iter().map(|(offset, key, _)| (&key[..], *offset)).collect();
+    let last: SortedMap<&[u8], i64> = all.iter().map(|(offset, key, _)| (&key[..], *offset)).collect();
     all.iter().filter(|(offset, key, _)| last[&key[..]] == *offset).cloned().collect()
 }
 

@@ -14,8 +14,9 @@ use crate::log::archive_list::ArchiveList;
 use crate::log::batch::{Batch, BatchError};
 use crate::log::log_start::LogStart;
 use crate::log::manifest::FileRange;
+use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Size of one read.
 const CHUNK_BYTES: u64 = 1024 * 1024;
@@ -54,7 +55,7 @@ impl ArchiveScan {
         list: &ArchiveList,
         start: &LogStart,
         files: &[(FileName, u64)],
-        indexes: &mut BTreeMap<(Index, Offset), u64>,
+        indexes: &mut SortedMap<(Index, Offset), u64>,
         repairs: &mut Repairs,
     ) -> ArchiveScan {
         let bases: Vec<Offset> = list.files.iter().map(|range| range.base_offset).collect();

@@ -23,9 +23,10 @@ use crate::mutant::Mutant;
 use crate::output::Output;
 use crate::raft::disk_queue::Owner;
 use crate::random::keyed;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Appends of a compaction that are on their way to the disk, about 1 MiB together.
 const APPENDS_MAX: usize = 16;
@@ -53,7 +54,7 @@ struct Job {
     /// Files that it reads. They stay until it ends.
     sources: Vec<FileName>,
     /// Appends that are not durable.
-    appends: BTreeMap<DiskId, FileName>,
+    appends: SortedMap<DiskId, FileName>,
     /// A step that reads or deletes a file of the pass before, and waits for the appends to it.
     held: Option<CompactionStep>,
     /// The operation that it has completed or still performs: when it began, and its size.
@@ -176,7 +177,7 @@ impl RaftGroup {
                 number: needs.number,
                 sources: compaction.reads(),
                 held: None,
-                appends: BTreeMap::new(),
+                appends: SortedMap::new(),
                 place: Place::Here(Box::new(compaction)),
                 since: round.now.monotonic,
                 bytes: 0,

@@ -27,10 +27,10 @@ use crate::raft::MessageKind;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
 use crate::raft::disk_queue::Owner;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
-use std::collections::BTreeMap;
 
 /// Base offset and base index of a segment.
 type Place = (Offset, Index);
@@ -108,8 +108,8 @@ pub(super) struct Copies {
     taken: Option<Box<Taken>>,
     installing: Option<Box<Installing>>,
     /// Copied files, with their durable lengths and the hash over all entries before them.
-    files: BTreeMap<Place, (u64, u64)>,
-    operations: BTreeMap<DiskId, Operation>,
+    files: SortedMap<Place, (u64, u64)>,
+    operations: SortedMap<DiskId, Operation>,
     /// The last entry of a snapshot that raft has taken but does not count as applied yet.
     unapplied: Option<Index>,
     /// When the replica deletes the files of an unfinished copy.

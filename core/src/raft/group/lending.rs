@@ -21,11 +21,11 @@ use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
 use crate::raft::disk_queue::Owner;
+use crate::sorted::SortedSet;
 use crate::time::Instant;
 use bytes::Bytes;
 use raft::eraftpb::Snapshot;
 use raft::{ProgressState, SnapshotStatus};
-use std::collections::BTreeSet;
 
 /// A requested part of a segment.
 #[derive(Debug, Clone, Copy)]
@@ -50,7 +50,7 @@ struct Loan {
 #[derive(Debug, Default)]
 pub(super) struct Lending {
     /// Raft ids of peers that need a snapshot.
-    wanted: BTreeSet<u64>,
+    wanted: SortedSet<u64>,
     /// The manifest, until all its entries are in the page cache.
     offer: Option<Box<Manifest>>,
     loans: Vec<Loan>,

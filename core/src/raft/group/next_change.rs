@@ -18,8 +18,8 @@ use crate::ids::{BrokerId, Term};
 use crate::log::{Promises, majority};
 use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
+use crate::sorted::SortedSet;
 use crate::time::Instant;
-use std::collections::BTreeSet;
 
 /// Election timeouts after which a silent voter loses its vote although the others are a majority. A restart is shorter.
 const SILENT_TIMEOUTS: u64 = 5;
@@ -62,7 +62,7 @@ pub struct Goal<'a> {
     /// `replica.lag.time.max.ms`.
     pub lag_ms_max: u64,
     /// The brokers to which this one has connections.
-    pub connected: &'a BTreeSet<BrokerId>,
+    pub connected: &'a SortedSet<BrokerId>,
 }
 
 impl Goal<'_> {

@@ -10,16 +10,16 @@ use crate::disk::{DiskAction, FileName};
 use crate::ids::{DiskId, Index, LogId};
 use crate::output::Outputs;
 use crate::raft::disk_queue::{DiskQueue, Owner};
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The files beside one log's segments.
 #[derive(Debug, Default)]
 pub(super) struct SideFiles {
     /// Files with producer state that are durable, by the last entry that the state includes.
-    producers: BTreeSet<Index>,
+    producers: SortedSet<Index>,
     /// Writes of such files.
-    writes: BTreeMap<DiskId, Index>,
+    writes: SortedMap<DiskId, Index>,
     /// The write of a segment's index.
     index: Option<DiskId>,
 }

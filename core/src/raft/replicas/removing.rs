@@ -8,7 +8,7 @@ use crate::log::MetaRecord;
 use crate::output::Outputs;
 use crate::raft::RaftGroup;
 use crate::raft::disk_queue::Owner;
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// A replica that is being removed.
 #[derive(Debug)]
@@ -84,7 +84,7 @@ impl Replicas {
             core::mem::take(&mut self.unrecorded).into_iter().filter(|log_id| self.recorded_members(*log_id).is_none());
         let (gone, left) = unrecorded.partition(is_gone);
         self.unrecorded = left;
-        let gone: BTreeSet<LogId> = gone;
+        let gone: SortedSet<LogId> = gone;
         for log_id in gone {
             self.remove_folder(log_id, out);
         }

@@ -4,15 +4,15 @@
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};
 use crate::raft::throttle::{Held, Rates};
+use crate::sorted::SortedMap;
 use crate::time::Now;
-use std::collections::BTreeMap;
 
 /// Learners that lack only a little share a round of releases, up to so many bytes. Otherwise a thousand of them never catch up.
 const ROUND_BYTES: u64 = 256 * 1024;
 
 impl Replicas {
     /// Sets all throttled learners of the logs that this broker leads.
-    pub fn set_throttles(&mut self, rates: BTreeMap<(LogId, BrokerId), Rates>) {
+    pub fn set_throttles(&mut self, rates: SortedMap<(LogId, BrokerId), Rates>) {
         let before = self.throttle.set(rates);
         let freed = before.keys().filter(|key| !self.throttle.rates.contains_key(key));
         let freed = freed.map(|key| (key, self.config.raft.inflight_max));

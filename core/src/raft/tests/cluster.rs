@@ -16,9 +16,9 @@ use crate::raft::{
 };
 use crate::random::{Random, keyed};
 use crate::record::{BatchHeader, CheckedBatch, RecordFacts};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now, WallTime};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Hashes an output with all its bytes. Printing the bytes instead would take most of a run's time.
 fn digest_of(output: &Output) -> u64 {
@@ -87,7 +87,7 @@ pub(super) struct Cluster {
     pub nodes: Vec<Option<Node>>,
     pub disks: Vec<MemDisk>,
     pub messages: Vec<(BrokerId, BrokerId, PeerClass, Bytes)>,
-    pub cut_links: BTreeSet<(i32, i32)>,
+    pub cut_links: SortedSet<(i32, i32)>,
     /// Whether the network loses one frame in fifty.
     pub loses_frames: bool,
     pub trace: u64,
@@ -97,9 +97,9 @@ pub(super) struct Cluster {
     lives: u64,
     seed: u64,
     pub mutant: Mutant,
-    leaders: BTreeMap<(LogId, Term), BrokerId>,
-    chains: BTreeMap<(LogId, Index), u64>,
-    pub acked: BTreeMap<Index, Term>,
+    leaders: SortedMap<(LogId, Term), BrokerId>,
+    chains: SortedMap<(LogId, Index), u64>,
+    pub acked: SortedMap<Index, Term>,
     pub commands: Vec<Vec<Bytes>>,
     /// The highest log start that each broker ever reported.
     pub starts: Vec<Offset>,
@@ -121,7 +121,7 @@ impl Cluster {
             nodes: Vec::new(),
             disks: Vec::new(),
             messages: Vec::new(),
-            cut_links: BTreeSet::new(),
+            cut_links: SortedSet::new(),
             loses_frames: true,
             trace: 0,
             settings: RaftSettings {
@@ -134,9 +134,9 @@ impl Cluster {
             lives: 0,
             seed,
             mutant,
-            leaders: BTreeMap::new(),
-            chains: BTreeMap::new(),
-            acked: BTreeMap::new(),
+            leaders: SortedMap::new(),
+            chains: SortedMap::new(),
+            acked: SortedMap::new(),
             commands: vec![Vec::new(); voters.len()],
             starts: vec![Offset(0); voters.len()],
             truncations: 0,

@@ -4,8 +4,8 @@
 use crate::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};
 use crate::ids::{DiskId, LogId};
 use crate::random::Random;
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct MemFile {
@@ -25,8 +25,8 @@ impl MemFile {
 
 #[derive(Debug, Default)]
 pub(super) struct MemDisk {
-    pub files: BTreeMap<FileName, MemFile>,
-    pub groups: BTreeSet<LogId>,
+    pub files: SortedMap<FileName, MemFile>,
+    pub groups: SortedSet<LogId>,
     pub pending: Vec<DiskOp>,
     pub syncs: Vec<(DiskId, FileName, usize)>,
     /// No fsync completes.

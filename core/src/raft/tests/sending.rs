@@ -15,10 +15,10 @@ use crate::raft::copy_message::CopyMessage;
 use crate::raft::frame::{FrameBuilder, PeerMessage, decode};
 use crate::raft::{NewReplica, Proposal, RaftSettings, Rates, Replicas, ReplicasConfig, ReplicasRecovery, Role};
 use crate::record::PrivateKind;
+use crate::sorted::SortedMap;
 use crate::time::{Instant, Now, WallTime};
 use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
-use std::collections::BTreeMap;
 
 pub(super) const NOW: Now = Now { monotonic: Instant(1_000_000), wall: WallTime(0) };
 pub(super) const PEER: BrokerId = BrokerId(1);
@@ -154,7 +154,7 @@ impl Alone {
     }
 
     /// Completes all operations. Reads get the bytes that were appended to `files`.
-    fn complete_with(&mut self, files: &mut BTreeMap<FileName, Vec<u8>>) {
+    fn complete_with(&mut self, files: &mut SortedMap<FileName, Vec<u8>>) {
         while !self.disk.is_empty() {
             let DiskOp { id, action } = self.disk.remove(0);
             let mut stage = DiskStage::Durable;
@@ -370,7 +370,7 @@ fn a_leader_reads_ahead_for_a_follower_that_catches_up_unless_it_is_throttled() 
     for (rates, expected) in [(None, vec![5, 6, 7, 8]), (Some(Rates { leader: Some(1), follower: None }), vec![5])] {
         let mut alone = Alone::leader();
         alone.replicas.peer_down(NOW, PEER);
-        let mut files: BTreeMap<FileName, Vec<u8>> = BTreeMap::new();
+        let mut files: SortedMap<FileName, Vec<u8>> = SortedMap::new();
         for index in 3..23 {
             let entry = Proposal::Command(Bytes::from(vec![7; PEER_APPEND_BYTES_MAX - 1000]));
             alone.replicas.propose(GROUP, vec![entry]).expect("it leads");
@@ -392,7 +392,7 @@ fn a_leader_reads_ahead_for_a_follower_that_catches_up_unless_it_is_throttled() 
 #[test]
 #[ignore = "slow; `.ci/run test` runs it"]
 fn only_four_logs_of_a_broker_read_ahead_at_once() {
-    let (mut alone, mut files) = (Alone::leader(), BTreeMap::new());
+    let (mut alone, mut files) = (Alone::leader(), SortedMap::new());
     let logs: Vec<LogId> = (1..=6).map(|number| LogId(GROUP.0 + number)).collect();
     for log_id in logs.iter().copied() {
         let members = crate::log::Members::first(&[BrokerId(0), PEER, OTHER]);

@@ -6,8 +6,8 @@ use crate::ids::{BrokerId, Index, Offset};
 use crate::log::{ReadPlan, RecordRun};
 use crate::mutant::Mutant;
 use crate::raft::LogEvent;
+use crate::sorted::SortedSet;
 use bytes::{Bytes, BytesMut};
-use std::collections::BTreeSet;
 
 pub(super) fn write(cluster: &mut Cluster, count: usize) {
     let before = cluster.acked.len();
@@ -333,7 +333,7 @@ fn producer_state_survives_a_restart() {
     cluster.crash(0, false);
     cluster.start(0).expect("its disk is fine");
     let found = &cluster.nodes[0].as_ref().expect("it runs").found;
-    let mut remembered: BTreeSet<(i64, Index)> = BTreeSet::new();
+    let mut remembered: SortedSet<(i64, Index)> = SortedSet::new();
     for (number, event) in found.iter().enumerate() {
         if let LogEvent::Producers(table) = event {
             assert_eq!(number, 0, "the first event of a group");

@@ -7,7 +7,7 @@
 use crate::limits::SCRAM_SHAPES_MAX;
 use crate::random::keyed;
 use crate::security::{Logins, ScramCredential, ScramMechanism};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// The things that a stranger can tell about a credential, apart from the randomness of its salt.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,12 +33,12 @@ const USUAL: Shape = Shape { iterations: *ScramMechanism::ITERATIONS.start(), sa
 /// The source of decoys.
 pub(super) struct Decoys {
     key: [u8; 32],
-    shapes: BTreeMap<ScramMechanism, BTreeSet<Shape>>,
+    shapes: SortedMap<ScramMechanism, SortedSet<Shape>>,
 }
 
 impl Decoys {
     pub(super) fn new(key: [u8; 32], logins: &Logins) -> Decoys {
-        let mut shapes: BTreeMap<ScramMechanism, BTreeSet<Shape>> = BTreeMap::new();
+        let mut shapes: SortedMap<ScramMechanism, SortedSet<Shape>> = SortedMap::new();
         for (mechanism, ScramCredential { salt, iterations, .. }) in logins.users.values().flatten() {
             let is_javas = (20..=26).contains(&salt.len()) && salt.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'z'));
             let known = shapes.entry(*mechanism).or_default();
@@ -110,7 +110,7 @@ mod tests {
 
     fn decoys(key: u8, shapes: impl IntoIterator<Item = (Vec<u8>, i32)>) -> Decoys {
         let user = |(number, (salt, iterations)): (usize, (Vec<u8>, i32))| {
-            (format!("{number:03}"), BTreeMap::from([(SHA_256, ScramCredential::new(SHA_256, b"x", &salt, iterations))]))
+            (format!("{number:03}"), SortedMap::from([(SHA_256, ScramCredential::new(SHA_256, b"x", &salt, iterations))]))
         };
         Decoys::new([key; 32], &Logins { users: shapes.into_iter().enumerate().map(user).collect(), ..Logins::default() })
     }
@@ -126,9 +126,9 @@ mod tests {
     fn decoys_have_the_shapes_of_the_real_credentials() {
         let decoys = decoys(1, [(vec![200; 70], 8192), (vec![b'X'; 30], 5000), (b"1kx9v0c3m2l5z8q7w4e6r1t0yu".to_vec(), 4096)]);
         let all: Vec<_> = (0..100).map(|name| decoys.of_user(SHA_256, &name.to_string())).collect();
-        let seen: BTreeSet<_> =
+        let seen: SortedSet<_> =
             all.iter().map(|decoy| (decoy.iterations, decoy.salt.len().max(25), decoy.salt.is_ascii())).collect();
-        assert_eq!(seen, BTreeSet::from([(4096, 25, true), (4096, 26, true), (5000, 30, true), (8192, 70, false)]));
+        assert_eq!(seen, SortedSet::from([(4096, 25, true), (4096, 26, true), (5000, 30, true), (8192, 70, false)]));
         assert!(all.iter().all(|decoy| decoy.salt.len() != 26 || decoy.salt[0] == b'1'), "as 130 bits in base 36");
     }
 

@@ -6,8 +6,8 @@
 use super::decoy::Decoys;
 use super::scram_text::to_base64;
 use crate::security::{Identity, Logins, Proof, ScramCredential, ScramMechanism, TokenKey};
+use crate::sorted::SortedMap;
 use crate::time::WallTime;
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 /// The credentials.
@@ -16,7 +16,7 @@ pub struct Keyring {
     token_key: Option<TokenKey>,
     decoys: Decoys,
     /// The credentials of each token, for SHA-256 and SHA-512.
-    derived: BTreeMap<String, Arc<[OnceLock<ScramCredential>; 2]>>,
+    derived: SortedMap<String, Arc<[OnceLock<ScramCredential>; 2]>>,
 }
 
 /// The name in a SCRAM login.

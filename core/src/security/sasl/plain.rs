@@ -8,14 +8,14 @@
 
 use super::exchange::{OTHER_USER, Turn, loggable};
 use crate::security::{Identity, Proof};
+use crate::sorted::SortedMap;
 use core::fmt;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeMap;
 use subtle::ConstantTimeEq;
 
 /// Users with their passwords.
 #[derive(Clone, Default)]
-pub struct PlainUsers(BTreeMap<Vec<u8>, Password>);
+pub struct PlainUsers(SortedMap<Vec<u8>, Password>);
 
 /// The hash of a password, so that a comparison does not even depend on its length. It has no `==`.
 #[derive(Clone, Default)]

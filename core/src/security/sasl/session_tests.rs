@@ -12,9 +12,9 @@ use crate::protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, Sasl
 use crate::protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use crate::protocol::{Bytes, Request, decode_response, encode_request};
 use crate::security::{DelegationToken, Identity, Logins, Proof, ScramCredential, ScramMechanism, TokenKey};
+use crate::sorted::SortedMap;
 use crate::time::{Instant, Now, WallTime};
 use proptest::prelude::*;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const SHA_256: ScramMechanism = ScramMechanism::Sha256;
@@ -49,8 +49,8 @@ fn logins() -> Logins {
         expiry_ms: TOKEN_EXPIRY_MS,
         max_ms: i64::MAX,
     };
-    let users = ["alice", "a=b,c"].map(|name| (name.to_string(), BTreeMap::from([(SHA_256, credential.clone())])));
-    Logins { users: users.into(), tokens: BTreeMap::from([("job".to_string(), token)]), decoy_key: None }
+    let users = ["alice", "a=b,c"].map(|name| (name.to_string(), SortedMap::from([(SHA_256, credential.clone())])));
+    Logins { users: users.into(), tokens: SortedMap::from([("job".to_string(), token)]), decoy_key: None }
 }
 
 fn keyring(logins: Logins, before: Option<&Keyring>) -> Option<Keyring> {

@@ -2,10 +2,10 @@
 //! the goals. A page of the manual has the same text.
 
 use ottla_core::mutant::Mutant;
+use ottla_core::sorted::SortedMap;
 use ottla_sim::campaign::mutant_of;
 use ottla_sim::files;
 use ottla_sim::shrink::{FAULTS_GOAL, OPERATIONS_GOAL, is_small};
-use std::collections::BTreeMap;
 
 /// Number of searches for each bug.
 pub const BASES: u64 = 5;
@@ -138,7 +138,7 @@ pub fn renew_page(row: &Row) -> Result<(), String> {
 fn renewed(page: &str, row: &Row) -> Option<String> {
     let (before, rest) = page.split_once(MARKERS.0)?;
     let (table, after) = rest.split_once(MARKERS.1)?;
-    let rows: BTreeMap<u32, Row> =
+    let rows: SortedMap<u32, Row> =
         table.lines().filter_map(Row::read).chain([row.clone()]).map(|row| (row.bug.number(), row)).collect();
     Some([before, MARKERS.0, &text(&rows.into_values().collect::<Vec<_>>(), SHRINK_SECONDS), MARKERS.1, after].concat())
 }

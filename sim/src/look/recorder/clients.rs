@@ -7,7 +7,7 @@ use crate::look::requests::{Request, Response};
 use crate::network::End;
 use bytes::Bytes;
 use ottla_core::ids::{ConnectionId, LogId, RequestNumber};
-use std::collections::BTreeMap;
+use ottla_core::sorted::SortedMap;
 
 /// The open requests of one connection.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub(super) struct Conversation {
     node: usize,
     /// Number of requests so far.
     sent: u64,
-    open: BTreeMap<u64, Exchange>,
+    open: SortedMap<u64, Exchange>,
 }
 
 #[derive(Debug)]
@@ -31,7 +31,7 @@ struct Exchange {
 impl Recorder {
     /// A client opens a connection.
     pub(crate) fn connected(&mut self, connection: ConnectionId, client: usize, node: usize) {
-        self.conversations.insert(connection, Conversation { client, node, sent: 0, open: BTreeMap::new() });
+        self.conversations.insert(connection, Conversation { client, node, sent: 0, open: SortedMap::new() });
     }
 
     /// A client sends a request frame, without its size.

@@ -4,8 +4,8 @@ use super::{Actor, Lines, PATIENCE_MS, error_name, hint, silent};
 use crate::story::Command;
 use ottla_core::protocol::messages::fetch;
 use ottla_core::record::{BatchHeader, EndMarker, Records, decompress_body, verify_batch};
+use ottla_core::sorted::SortedSet;
 use ottla_sim::story::NoAnswer;
-use std::collections::BTreeSet;
 
 /// The last version in which topics have names. It names the leader, too.
 const FETCH: i16 = 12;
@@ -110,7 +110,7 @@ impl Actor {
 pub(super) fn fetched(answer: fetch::response::Partitions, has_markers: bool) -> Result<Fetched, String> {
     let mut to_come = answer.aborted_transactions.unwrap_or_default();
     to_come.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
-    let mut aborted = BTreeSet::new();
+    let mut aborted = SortedSet::new();
     let mut fetched = Fetched { runs: Vec::new(), next: 0 };
     let records = answer.records.unwrap_or_default().into_bytes();
     let mut bytes = &records[..];

@@ -16,11 +16,11 @@ use ottla_core::protocol::messages::fetch;
 use ottla_core::protocol::messages::offset_commit::{self, OffsetCommitRequest};
 use ottla_core::protocol::messages::offset_fetch::{self, OffsetFetchRequest};
 use ottla_core::protocol::{ErrorCode, Request, Text};
+use ottla_core::sorted::SortedMap;
 use ottla_sim::story::assigned;
-use std::collections::BTreeMap;
 
 /// Committed offsets with their metadata.
-type Committed = BTreeMap<Partition, (i64, Text)>;
+type Committed = SortedMap<Partition, (i64, Text)>;
 
 /// A group has this long to share its partitions after a change.
 const SETTLE_MS: u64 = 120_000;
@@ -143,7 +143,7 @@ impl Actor {
         let consumer = self.consumer(name)?;
         let (group, positions) = (consumer.settings.group.clone(), consumer.positions.clone());
         let new: Vec<&Partition> = positions.iter().filter(|(_, next)| next.is_none()).map(|(partition, _)| partition).collect();
-        let committed = if new.is_empty() { BTreeMap::new() } else { self.offsets(&group, Some(&new))? };
+        let committed = if new.is_empty() { SortedMap::new() } else { self.offsets(&group, Some(&new))? };
         let mut lines = Vec::new();
         for (partition, position) in positions {
             let mut next = position.or_else(|| committed.get(&partition).map(|(offset, _)| *offset)).unwrap_or(0);
@@ -283,7 +283,7 @@ impl Actor {
         if code(&response) != 0 {
             return Err(format!("broker {at} answers: {}", error_name(code(&response))));
         }
-        let mut offsets = BTreeMap::new();
+        let mut offsets = SortedMap::new();
         for topic in response.groups.into_iter().flat_map(|group| group.topics) {
             if let Some(refused) = topic.partitions.iter().find(|one| one.error_code != 0) {
                 return Ok(Err(((topic.name.to_string(), refused.partition_index), refused.error_code)));

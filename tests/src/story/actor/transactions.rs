@@ -13,7 +13,7 @@ use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_core::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse, request as committing};
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::record::BatchBuilder;
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::sorted::{SortedMap, SortedSet};
 
 impl Actor {
     fn producer(&mut self, name: &str) -> Result<&mut Producer, String> {
@@ -43,7 +43,7 @@ impl Actor {
             return Ok(vec![format!("{name}: {}", error_name(answer.error_code))]);
         }
         let (id, epoch) = (answer.producer_id, answer.producer_epoch);
-        let (added, sequences) = (BTreeSet::new(), BTreeMap::new());
+        let (added, sequences) = (SortedSet::new(), SortedMap::new());
         self.producers.insert(name.clone(), Producer { transactional_id, protocol, id, epoch, added, sequences });
         Ok(vec![format!("{name}: producer epoch {epoch}")])
     }

@@ -15,8 +15,8 @@ use super::member::Member;
 use crate::limits::{CLASSIC_GROUP_BYTES_MAX, CLASSIC_MEMBERS_MAX};
 use crate::protocol::messages::join_group::request::Protocols;
 use crate::protocol::{ErrorCode, Text};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type of consumers. The coordinator understands their metadata.
 pub const CONSUMER: &str = "consumer";
@@ -33,19 +33,19 @@ pub struct ClassicGroup {
     /// The protocol of this generation.
     pub(super) protocol: Option<Text>,
     pub(super) leader: Option<Text>,
-    pub(super) members: BTreeMap<Text, Member>,
+    pub(super) members: SortedMap<Text, Member>,
     /// Member ids of static members, by instance id.
-    pub(super) instances: BTreeMap<Text, Text>,
+    pub(super) instances: SortedMap<Text, Text>,
     /// Member ids that the coordinator gave out with MEMBER_ID_REQUIRED, and that have not joined yet.
-    pub(super) pending: BTreeSet<Text>,
+    pub(super) pending: SortedSet<Text>,
     /// Number of members that support a protocol.
-    supporters: BTreeMap<Text, usize>,
+    supporters: SortedMap<Text, usize>,
     /// Number of members that are ready, see [`Member::is_ready`].
     pub(super) ready: usize,
     /// About the memory of all members.
     bytes: usize,
     /// Topics that the members of this generation subscribe to. `None`: unknown.
-    pub(super) topics: Option<BTreeSet<Text>>,
+    pub(super) topics: Option<SortedSet<Text>>,
 }
 
 /// Kafka's states of a group.
@@ -97,10 +97,10 @@ impl ClassicGroup {
             protocol_type,
             protocol: None,
             leader: None,
-            members: BTreeMap::new(),
-            instances: BTreeMap::new(),
-            pending: BTreeSet::new(),
-            supporters: BTreeMap::new(),
+            members: SortedMap::new(),
+            instances: SortedMap::new(),
+            pending: SortedSet::new(),
+            supporters: SortedMap::new(),
             ready: 0,
             bytes: 0,
             topics: None,
@@ -128,7 +128,7 @@ impl ClassicGroup {
     }
 
     /// All members, ascending by id.
-    pub fn members(&self) -> &BTreeMap<Text, Member> {
+    pub fn members(&self) -> &SortedMap<Text, Member> {
         &self.members
     }
 
@@ -247,7 +247,7 @@ impl ClassicGroup {
     /// The protocol that most members prefer, among those that all support; with equal votes the first by name. O(n).
     pub fn elected_protocol(&self) -> Option<Text> {
         let is_common = |protocol: &&Protocols| self.supporters.get(&protocol.name) == Some(&self.members.len());
-        let mut votes: BTreeMap<&Text, usize> = BTreeMap::new();
+        let mut votes: SortedMap<&Text, usize> = SortedMap::new();
         for member in self.members.values() {
             if let Some(favourite) = member.protocols.iter().find(is_common) {
                 *votes.entry(&favourite.name).or_default() += 1;
@@ -280,7 +280,7 @@ impl ClassicGroup {
         assert_eq!(self.ready, members().filter(|member| member.is_ready).count());
         assert!(members().all(|member| member.is_ready || member.caller.is_none()));
         assert_eq!(self.bytes, members().map(Member::bytes).sum::<usize>());
-        let mut supporters: BTreeMap<Text, usize> = BTreeMap::new();
+        let mut supporters: SortedMap<Text, usize> = SortedMap::new();
         for protocol in members().flat_map(|member| &member.protocols) {
             *supporters.entry(protocol.name.clone()).or_default() += 1;
         }

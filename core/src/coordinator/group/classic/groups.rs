@@ -13,13 +13,13 @@ use super::group::ClassicGroup;
 use super::turn::{GroupTurn, Waiting};
 use crate::coordinator::{Caller, Timers};
 use crate::protocol::{ErrorCode, Text};
+use crate::sorted::SortedMap;
 use crate::time::Instant;
-use std::collections::BTreeMap;
 
 /// Groups by id.
 #[derive(Debug, Default)]
 pub struct ClassicGroups {
-    groups: BTreeMap<Text, ClassicGroup>,
+    groups: SortedMap<Text, ClassicGroup>,
     waiting: Waiting,
 }
 

@@ -6,7 +6,7 @@
 use crate::coordinator::{Caller, MemberName};
 use crate::protocol::messages::join_group::request::Protocols;
 use crate::protocol::{Bytes, Text};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// About the memory of a member beside its texts and bytes.
 const MEMBER_BYTES: usize = 512;
@@ -66,7 +66,7 @@ impl Member {
 
 /// The protocols of a request, each name once. The first one of a name counts.
 pub fn distinct(mut protocols: Vec<Protocols>) -> Vec<Protocols> {
-    let mut names = BTreeSet::new();
+    let mut names = SortedSet::new();
     protocols.retain(|protocol| names.insert(protocol.name.clone()));
     protocols
 }

@@ -10,7 +10,7 @@ use crate::protocol::messages::join_group::request::Protocols;
 use crate::protocol::messages::stored::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use crate::protocol::messages::stored::group_metadata_value::Members as StoredMember;
 use crate::protocol::{Bytes, Reader, Text};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 impl ClassicGroup {
     /// The group as the last record says. Its members have a whole session timeout to find the new coordinator. If there are more
@@ -112,12 +112,12 @@ impl ClassicGroup {
 
 /// The topics that consumers subscribe to. `None` if the members are no consumers, or one has metadata that is no subscription.
 /// O(n), once in each generation.
-pub fn topics_of(group: &ClassicGroup) -> Option<BTreeSet<Text>> {
+pub fn topics_of(group: &ClassicGroup) -> Option<SortedSet<Text>> {
     if group.protocol_type != CONSUMER {
         return None;
     }
     let protocol = group.protocol.as_deref().unwrap_or_default();
-    let (mut topics, mut last) = (BTreeSet::new(), Bytes::new());
+    let (mut topics, mut last) = (SortedSet::new(), Bytes::new());
     for member in group.members.values() {
         let metadata = member.metadata(protocol);
         // Most members of a group subscribe to the same topics.

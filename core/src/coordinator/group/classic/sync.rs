@@ -12,7 +12,7 @@ use crate::limits::CLASSIC_GROUP_BYTES_MAX;
 use crate::protocol::messages::sync_group::request::Assignments;
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use crate::protocol::{Bytes, ErrorCode, Text};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The first version whose clients must name protocol type and protocol (KIP-559).
 const PROTOCOL_REQUIRED_FROM: i16 = 5;
@@ -90,7 +90,7 @@ impl ClassicGroup {
     /// The leader has assigned: the group is stable, and all waiting members get their assignments. A member that the leader left
     /// out gets an empty one. O(n log n).
     fn assign(&mut self, turn: &mut GroupTurn<'_, '_>, assignments: Vec<Assignments>) {
-        let mut by_member: BTreeMap<Text, Bytes> = assignments.into_iter().map(|one| (one.member_id, one.assignment)).collect();
+        let mut by_member: SortedMap<Text, Bytes> = assignments.into_iter().map(|one| (one.member_id, one.assignment)).collect();
         let mut waiting = Vec::new();
         for (id, member) in &mut self.members {
             member.assignment = by_member.remove(id).unwrap_or_default();

@@ -11,13 +11,13 @@ use crate::coordinator::{Caller, Context, CoordinatorChange, Why};
 use crate::protocol::messages::join_group::JoinGroupResponse;
 use crate::protocol::messages::sync_group::SyncGroupResponse;
 use crate::protocol::{ErrorCode, Text};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// A timer that only looks again runs at most this often, also if the members have timeouts of 0.
 pub const LOOK_AGAIN_MS: u64 = 1000;
 
 /// Clients that wait, each with its group and member.
-pub type Waiting = BTreeMap<Caller, (Text, Text)>;
+pub type Waiting = SortedMap<Caller, (Text, Text)>;
 
 /// A decision about one group.
 #[derive(Debug)]

@@ -26,7 +26,7 @@ use crate::protocol::messages::stored::consumer_group_member_metadata_value::{Cl
 use crate::protocol::messages::stored::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use crate::protocol::messages::stored::group_metadata_value::Members;
 use crate::protocol::{ErrorCode, Text};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 use std::sync::Arc;
 
 /// The records that make a consumer group of a classic one.
@@ -88,7 +88,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
     let target = |member: &Member| member.assigned.iter().map(|(partition, _)| partition).collect::<Partitions>();
     let mut written = vec![records::no_classic_group(id)];
     written.extend(all().map(|(member_id, member)| records::wishes(id, member_id, member)));
-    let topics: BTreeSet<&Text> = all().flat_map(|(_, member)| &member.subscription.topics).collect();
+    let topics: SortedSet<&Text> = all().flat_map(|(_, member)| &member.subscription.topics).collect();
     let is_assigned = |topic: &TopicState| {
         (0..).take(topic.partitions.len()).all(|partition| assigned.contains(TopicPartition { topic: topic.id, partition }))
     };
@@ -181,7 +181,7 @@ pub fn allows(context: &Context<'_>, policies: &[&str]) -> bool {
 /// For each member, the partitions that it owns although they are in no assignment. A claim has the generation in which the member
 /// got the partitions. If two members claim one, the later generation counts, as in Kafka's sticky assignor.
 fn moving(claims: &[(i32, Vec<TopicPartition>)], assigned: &Partitions) -> Vec<Vec<TopicPartition>> {
-    let mut owners = BTreeMap::new();
+    let mut owners = SortedMap::new();
     for (member, (generation, owned)) in claims.iter().enumerate() {
         for partition in owned.iter().filter(|partition| !assigned.contains(**partition)) {
             let owner = owners.entry(*partition).or_insert((*generation, member));

@@ -18,7 +18,7 @@ use super::subscriptions::{Matched, Subscriptions, discount};
 use crate::coordinator::group::{Record, Turn};
 use crate::ids::TopicPartition;
 use crate::protocol::{Text, Uuid};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The epoch of a group without a record of it, and of its empty target assignment.
 const FIRST_EPOCH: i32 = 1;
@@ -37,21 +37,21 @@ pub struct ConsumerGroup {
     pub(super) assignment_epoch: i32,
     /// When it was made, in milliseconds since 1970. 0: unknown.
     pub(super) assignment_timestamp: i64,
-    pub(super) members: BTreeMap<Text, Member>,
+    pub(super) members: SortedMap<Text, Member>,
     /// The target assignment by member.
-    pub(super) targets: BTreeMap<Text, Partitions>,
+    pub(super) targets: SortedMap<Text, Partitions>,
     /// Static members by instance id.
-    pub(super) instances: BTreeMap<Text, Text>,
+    pub(super) instances: SortedMap<Text, Text>,
     pub(super) subscriptions: Subscriptions,
     /// Whether the log has a record of partitions, which Kafka wrote before 4.1.
     pub(super) has_partition_metadata: bool,
     /// How many members hold a partition; no entry: none.
-    holders: BTreeMap<TopicPartition, usize>,
+    holders: SortedMap<TopicPartition, usize>,
     /// How many members have all partitions of their target, by epoch.
-    settled: BTreeMap<i32, usize>,
+    settled: SortedMap<i32, usize>,
     /// The number of members with the classic protocol, and of those that support each of its protocols.
     classic: usize,
-    supporters: BTreeMap<Text, usize>,
+    supporters: SortedMap<Text, usize>,
     /// About the memory of all members, without their subscriptions.
     bytes: usize,
     is_deleted: bool,
@@ -64,15 +64,15 @@ impl Default for ConsumerGroup {
             metadata_hash: 0,
             assignment_epoch: FIRST_EPOCH,
             assignment_timestamp: 0,
-            members: BTreeMap::new(),
-            targets: BTreeMap::new(),
-            instances: BTreeMap::new(),
+            members: SortedMap::new(),
+            targets: SortedMap::new(),
+            instances: SortedMap::new(),
             subscriptions: Subscriptions::default(),
             has_partition_metadata: false,
-            holders: BTreeMap::new(),
-            settled: BTreeMap::new(),
+            holders: SortedMap::new(),
+            settled: SortedMap::new(),
             classic: 0,
-            supporters: BTreeMap::new(),
+            supporters: SortedMap::new(),
             bytes: 0,
             is_deleted: false,
         }

@@ -10,7 +10,7 @@ use super::subscriptions::Subscriptions;
 use crate::coordinator::Context;
 use crate::protocol::Text;
 use crate::security::Requester;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 use std::sync::Arc;
 
 /// The topic hashes and running searches of the groups that have members.
@@ -18,12 +18,12 @@ use std::sync::Arc;
 pub struct Live {
     racks: Racks,
     /// The state of the cluster that a group's metadata hash describes, and the group's epoch.
-    seen: BTreeMap<Text, (Revision, i32)>,
+    seen: SortedMap<Text, (Revision, i32)>,
     /// Searches for topics in progress.
-    pub searches: BTreeMap<Text, Search>,
+    pub searches: SortedMap<Text, Search>,
     /// With an authorizer, a search finds only topics that this member of the group may describe: the last one that sent a
     /// heartbeat.
-    pub searchers: BTreeMap<Text, Arc<Requester>>,
+    pub searchers: SortedMap<Text, Arc<Requester>>,
 }
 
 impl Live {

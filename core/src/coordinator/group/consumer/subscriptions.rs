@@ -6,7 +6,7 @@
 //! The subscriptions may name topics that do not exist. This file does not check that.
 
 use crate::protocol::Text;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 use std::sync::Arc;
 
 /// About the memory of a topic in a subscription beside its name.
@@ -36,12 +36,12 @@ pub struct Matched {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Subscriptions {
     /// The number of members with each subscription.
-    members: BTreeMap<Arc<Subscription>, usize>,
+    members: SortedMap<Arc<Subscription>, usize>,
     /// The number of members with each regular expression.
-    patterns: BTreeMap<Text, usize>,
-    matched: BTreeMap<Text, Matched>,
+    patterns: SortedMap<Text, usize>,
+    matched: SortedMap<Text, Matched>,
     /// In how many subscriptions and matches each topic is.
-    topics: BTreeMap<Text, usize>,
+    topics: SortedMap<Text, usize>,
     /// About the memory of all subscriptions.
     bytes: usize,
 }
@@ -151,12 +151,12 @@ impl Subscriptions {
     }
 }
 
-fn count(topics: &mut BTreeMap<Text, usize>, names: &[Text]) {
+fn count(topics: &mut SortedMap<Text, usize>, names: &[Text]) {
     names.iter().for_each(|name| *topics.entry(name.clone()).or_default() += 1);
 }
 
 /// Counts one less. Returns whether that was the last one.
-pub fn discount<Key: Ord>(counts: &mut BTreeMap<Key, usize>, key: &Key) -> bool {
+pub fn discount<Key: Ord>(counts: &mut SortedMap<Key, usize>, key: &Key) -> bool {
     match counts.get_mut(key) {
         Some(count) if *count > 1 => {
             *count -= 1;

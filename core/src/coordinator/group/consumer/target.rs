@@ -12,8 +12,8 @@ use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::group::Record;
 use crate::ids::{BrokerId, TopicId, TopicPartition};
 use crate::protocol::Text;
+use crate::sorted::{SortedMap, SortedSet};
 use core::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The members of a group, as they will be after the present decision. Ascending by id.
@@ -87,12 +87,12 @@ impl<'a> Members<'a> {
     /// The question for the assignor, and the present owners.
     fn problem(&self, subscriptions: &Subscriptions, cluster: &ClusterState) -> (Problem, Owners) {
         // Members with equal subscriptions share one, so its address identifies it.
-        let mut numbers: BTreeMap<*const Subscription, usize> = BTreeMap::new();
+        let mut numbers: SortedMap<*const Subscription, usize> = SortedMap::new();
         let mut wanted: Vec<Vec<&TopicState>> = Vec::new();
         let mut members = Vec::with_capacity(self.members.len());
         let racks = Racks::of(cluster, &self.members);
-        let instances: BTreeMap<&Text, usize> = {
-            let instances: BTreeSet<&Text> = self.members.iter().filter_map(|(_, member)| member.instance.as_ref()).collect();
+        let instances: SortedMap<&Text, usize> = {
+            let instances: SortedSet<&Text> = self.members.iter().filter_map(|(_, member)| member.instance.as_ref()).collect();
             instances.into_iter().zip(0..).collect()
         };
         for (_, member) in &self.members {
@@ -104,7 +104,7 @@ impl<'a> Members<'a> {
             let instance = member.instance.as_ref().map(|instance| instances[instance]);
             members.push(Candidate { subscription, rack, instance });
         }
-        let by_id: BTreeMap<TopicId, &TopicState> = wanted.iter().flatten().map(|topic| (topic.id, *topic)).collect();
+        let by_id: SortedMap<TopicId, &TopicState> = wanted.iter().flatten().map(|topic| (topic.id, *topic)).collect();
         let mut end = 0;
         let topics = by_id.values().map(|topic| {
             let start = end;
@@ -138,7 +138,7 @@ impl<'a> Members<'a> {
 
 /// The assignor that most of these members prefer; among equals the first by name.
 pub fn preferred_assignor<'a>(members: impl Iterator<Item = &'a Member>) -> Option<&'a Text> {
-    let mut counts: BTreeMap<&Text, usize> = BTreeMap::new();
+    let mut counts: SortedMap<&Text, usize> = SortedMap::new();
     members.filter_map(|member| member.assignor.as_ref()).for_each(|name| *counts.entry(name).or_default() += 1);
     counts.into_iter().max_by_key(|(name, count)| (*count, Reverse(*name))).map(|(name, _)| name)
 }
@@ -146,13 +146,13 @@ pub fn preferred_assignor<'a>(members: impl Iterator<Item = &'a Member>) -> Opti
 /// Numbers of racks; empty if no member has a rack.
 #[derive(Debug)]
 struct Racks<'a> {
-    numbers: BTreeMap<&'a str, u16>,
-    brokers: BTreeMap<BrokerId, u16>,
+    numbers: SortedMap<&'a str, u16>,
+    brokers: SortedMap<BrokerId, u16>,
 }
 
 impl<'a> Racks<'a> {
     fn of(cluster: &'a ClusterState, members: &[(&Text, &Member)]) -> Racks<'a> {
-        let mut racks = Racks { numbers: BTreeMap::new(), brokers: BTreeMap::new() };
+        let mut racks = Racks { numbers: SortedMap::new(), brokers: SortedMap::new() };
         if members.iter().all(|(_, member)| member.rack.is_none()) {
             return racks;
         }
@@ -170,7 +170,7 @@ impl<'a> Racks<'a> {
             return Vec::new();
         }
         let racks = |replicas: &[BrokerId]| {
-            let racks: BTreeSet<u16> = replicas.iter().filter_map(|broker| self.brokers.get(broker).copied()).collect();
+            let racks: SortedSet<u16> = replicas.iter().filter_map(|broker| self.brokers.get(broker).copied()).collect();
             racks.into_iter().collect()
         };
         topic.partitions.iter().map(|partition| racks(&partition.replicas)).collect()

@@ -8,7 +8,7 @@ use crate::ids::{TopicId, TopicPartition};
 use crate::protocol::messages::consumer_group_heartbeat::request::TopicPartitions;
 use crate::protocol::messages::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use crate::protocol::{ErrorCode, Text};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 mod changes;
 mod classic;
@@ -28,12 +28,12 @@ struct Consumer {
     topics: Vec<&'static str>,
     pattern: Option<&'static str>,
     epoch: i32,
-    owned: BTreeSet<TopicPartition>,
+    owned: SortedSet<TopicPartition>,
 }
 
 impl Consumer {
     fn new(id: &'static str, topics: &[&'static str]) -> Consumer {
-        Consumer { id, instance: None, topics: topics.to_vec(), pattern: None, epoch: 0, owned: BTreeSet::new() }
+        Consumer { id, instance: None, topics: topics.to_vec(), pattern: None, epoch: 0, owned: SortedSet::new() }
     }
 
     /// A request with the fields that a client always sends.
@@ -77,7 +77,7 @@ impl Consumer {
 
     fn take(&mut self, answer: &ConsumerGroupHeartbeatResponse) {
         if error(answer) != ErrorCode::None {
-            (self.epoch, self.owned) = (0, BTreeSet::new());
+            (self.epoch, self.owned) = (0, SortedSet::new());
             return;
         }
         self.epoch = answer.member_epoch;
@@ -90,7 +90,7 @@ impl Consumer {
     fn leave(&mut self, rig: &mut Rig) {
         self.epoch = -1;
         assert_eq!(error(&self.plain(rig)), ErrorCode::None);
-        (self.epoch, self.owned) = (0, BTreeSet::new());
+        (self.epoch, self.owned) = (0, SortedSet::new());
     }
 
     /// Its partitions of the topic.

@@ -8,7 +8,7 @@ use crate::protocol::messages::describe_groups::response::Groups as Described;
 use crate::protocol::messages::heartbeat::HeartbeatResponse;
 use crate::protocol::messages::offset_commit::OffsetCommitResponse;
 use crate::protocol::{Message, Reader, Uuid, Writer};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 struct Probe {
     rig: Rig,
@@ -16,7 +16,7 @@ struct Probe {
     rows: Vec<(&'static str, i16, &'static str)>,
     next: usize,
     /// Ids by their names in Kafka's answers.
-    ids: BTreeMap<String, String>,
+    ids: SortedMap<String, String>,
 }
 
 impl Probe {
@@ -29,7 +29,7 @@ impl Probe {
             let mut next = || columns.next().expect("three columns");
             (next(), next().parse().expect("a version"), next())
         });
-        Probe { rig, rows: rows.collect(), next: 0, ids: BTreeMap::new() }
+        Probe { rig, rows: rows.collect(), next: 0, ids: SortedMap::new() }
     }
 
     fn id(&self, name: &str) -> Text {

@@ -3,8 +3,8 @@
 
 use super::*;
 use crate::coordinator::group::Record;
+use crate::sorted::SortedMap;
 use proptest::prelude::*;
-use std::collections::BTreeMap;
 
 const CLIENTS: usize = 6;
 const PARTITIONS: u8 = 5;
@@ -54,7 +54,7 @@ struct World {
     rig: Rig,
     clients: [Client; CLIENTS],
     /// Owners by generation and partition.
-    owners: BTreeMap<(i32, u8), usize>,
+    owners: SortedMap<(i32, u8), usize>,
     generation: i32,
 }
 
@@ -67,7 +67,7 @@ impl World {
     fn new() -> World {
         // Groups without offsets would be deleted meanwhile.
         let settings = [("group.initial.rebalance.delay.ms", "2000"), ("offsets.retention.check.interval.ms", "1000000000")];
-        World { rig: Rig::new(&settings), clients: Default::default(), owners: BTreeMap::new(), generation: 0 }
+        World { rig: Rig::new(&settings), clients: Default::default(), owners: SortedMap::new(), generation: 0 }
     }
 
     fn step(&mut self, event: Event) {

@@ -8,8 +8,9 @@
 //! If two members have equally many partitions, the assignor chooses the one that comes first in its list of members.
 
 use super::{Owners, Problem};
+use crate::sorted::SortedSet;
 use core::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
 
 /// The number of partitions of each member.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub struct Loads {
     counts: Vec<usize>,
     subscriptions: Vec<usize>,
     /// Count and number of each member, by subscription.
-    orders: Vec<BTreeSet<(usize, usize)>>,
+    orders: Vec<SortedSet<(usize, usize)>>,
 }
 
 /// The subscribers of one topic.
@@ -35,7 +36,7 @@ impl Loads {
             counts[*owner] += 1;
         }
         let subscriptions: Vec<usize> = problem.members.iter().map(|member| member.subscription).collect();
-        let mut orders = vec![BTreeSet::new(); problem.subscriptions.len()];
+        let mut orders = vec![SortedSet::new(); problem.subscriptions.len()];
         for (member, count) in counts.iter().enumerate() {
             orders[subscriptions[member]].insert((*count, member));
         }

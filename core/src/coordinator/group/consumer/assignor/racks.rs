@@ -6,7 +6,7 @@
 //! of partitions. If all partitions are already rack-local, the assignor swaps nothing.
 
 use super::Problem;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Partitions that are tried for one swap. More than one is needed only if members have different subscriptions.
 const TRIES_MAX: usize = 8;
@@ -54,7 +54,7 @@ pub fn move_closer(
 
 /// Partitions that members can give away without loss: by the rack of the member, and the other rack that has a replica.
 #[derive(Debug, Default)]
-struct Offers(BTreeMap<(u16, Option<u16>), Vec<usize>>);
+struct Offers(SortedMap<(u16, Option<u16>), Vec<usize>>);
 
 impl Offers {
     /// `rack` is that of the member, `racks` are those of the replicas.

@@ -8,7 +8,7 @@
 //! Source: Kafka `RangeAssignor`.
 
 use super::{Owners, Problem, racks};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Assigns all partitions.
 pub fn range(problem: &Problem) -> Owners {
@@ -19,7 +19,7 @@ pub fn range(problem: &Problem) -> Owners {
     for (place, member) in order.iter().enumerate() {
         places_by_subscription[problem.members[*member].subscription].push(place);
     }
-    let mut alike: BTreeMap<(Vec<usize>, usize), Vec<usize>> = BTreeMap::new();
+    let mut alike: SortedMap<(Vec<usize>, usize), Vec<usize>> = SortedMap::new();
     for (topic, subscriptions) in problem.subscriptions_by_topic().into_iter().enumerate() {
         alike.entry((subscriptions, problem.topics[topic].partitions.len())).or_default().push(topic);
     }

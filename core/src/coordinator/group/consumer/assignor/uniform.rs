@@ -15,8 +15,9 @@
 
 use super::loads::{Loads, Subscribers};
 use super::{Owners, Problem, racks};
+use crate::sorted::SortedMap;
 use core::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BinaryHeap;
 
 /// Passes over all topics that balance the members. One is enough if all have the same subscription. Each further one can halve
 /// the imbalance. The last two are for racks.
@@ -70,7 +71,7 @@ fn balance(problem: &Problem, topic: usize, subscriptions: &[usize], loads: &mut
     if owners[partitions.clone()].iter().flatten().all(is_balanced) {
         return 0;
     }
-    let mut held: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    let mut held: SortedMap<usize, Vec<usize>> = SortedMap::new();
     for partition in partitions {
         if let Some(owner) = owners[partition] {
             held.entry(owner).or_default().push(partition);

@@ -8,7 +8,7 @@ use crate::protocol::messages::leave_group::{LeaveGroupRequest, request::Members
 use crate::protocol::messages::stored::consumer_protocol_assignment::{AssignedPartitions, ConsumerProtocolAssignment};
 use crate::protocol::messages::stored::consumer_protocol_subscription::{ConsumerProtocolSubscription, OwnedPartitions};
 use crate::protocol::messages::sync_group::{SyncGroupRequest, request::Assignments};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// The version of subscriptions and assignments.
 const VERSION: i16 = 1;
@@ -125,7 +125,7 @@ impl Classic {
             return;
         }
         (self.id, self.generation) = (answer.member_id, answer.generation_id);
-        let mut shares: BTreeMap<Text, Vec<i32>> =
+        let mut shares: SortedMap<Text, Vec<i32>> =
             answer.members.iter().map(|member| (member.member_id.clone(), vec![])).collect();
         for (partition, member) in (0..partitions).zip(answer.members.iter().cycle()) {
             shares.entry(member.member_id.clone()).or_default().push(partition);

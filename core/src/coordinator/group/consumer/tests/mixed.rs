@@ -291,7 +291,7 @@ fn a_deleted_group_has_a_tombstone_for_each_of_its_records() {
     assert_eq!(settle(&mut rig, &mut [&mut consumer], &mut []), [4]);
     consumer.leave(&mut rig);
     rig.call(2, Question::DeleteGroup(GROUP.into()));
-    let mut keys = BTreeSet::new();
+    let mut keys = SortedSet::new();
     for record in rig.written_bytes().into_iter().rev() {
         assert!(!keys.insert(record.key.clone()) || record.value.is_none(), "{:?}", Record::decode(&record));
     }

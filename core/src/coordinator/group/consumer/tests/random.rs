@@ -54,7 +54,7 @@ fn check(rig: &Rig, consumers: &[Consumer], classics: &[Classic], topics: &[Topi
         .iter()
         .filter(|one| knows(&one.id, one.generation))
         .flat_map(|one| one.owned.iter().map(|partition| TopicPartition { topic: topics[0], partition: *partition }));
-    let mut owned = BTreeSet::new();
+    let mut owned = SortedSet::new();
     for partition in of_consumers.chain(of_classics) {
         assert!(owned.insert(partition), "{partition:?} has two owners: {consumers:#?} {classics:#?}");
     }
@@ -89,7 +89,7 @@ proptest! {
                     if consumers[member].epoch > 0 {
                         consumers[member].epoch = -1;
                         consumers[member].plain(&mut rig);
-                        (consumers[member].epoch, consumers[member].owned) = (0, BTreeSet::new());
+                        (consumers[member].epoch, consumers[member].owned) = (0, SortedSet::new());
                     }
                 }
                 Event::Subscribe(member, to) => {
