@@ -74,7 +74,7 @@ fn a_sorted_map_answers_as_a_b_tree_does() {
         }
         if step % 701 == 0 {
             let (gap, mut asked) = (key..key + 3 * RUN_MAX as u64, Vec::new());
-            let keeps = |key: &u64| !gap.contains(key) && key % 3 == 0;
+            let keeps = |key: &u64| !gap.contains(key) && key.is_multiple_of(3);
             map.retain(|key, _| (asked.push(*key), keeps(key)).1);
             assert!(asked.iter().eq(model.keys()));
             model.retain(|key, _| keeps(key));
