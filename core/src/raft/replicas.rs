@@ -100,7 +100,7 @@ pub struct GroupRevision {
 pub struct Replicas {
     config: ReplicasConfig,
     logger: slog::Logger,
-    /// Boxed, because a map keeps half of its places empty.
+    /// Boxed, because a map moves its values, and keeps up to half of its places empty.
     groups: SortedMap<LogId, Tracked<Box<RaftGroup>>>,
     /// How many groups the engine has added.
     added: u64,

@@ -1,8 +1,8 @@
 //! [`ByTopic`] is a small map whose keys are topic names, in sorted order. It holds a group's committed offsets for each topic.
 //!
 //! `ByTopic`, a map keyed by topic name, is a sorted vector to save memory: most groups read one topic, and a coordinator may
-//! have 100,000 groups. A `SortedMap` would allocate room for eleven topics at once, which would take a quarter of the memory that
-//! a group uses. A look-up costs O(log n), and adding or removing a topic costs O(n).
+//! have 100,000 groups. A `SortedMap` would allocate room for four topics at once.
+//! A look-up costs O(log n), and adding or removing a topic costs O(n).
 
 use crate::protocol::Text;
 
