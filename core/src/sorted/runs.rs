@@ -5,6 +5,8 @@
 
 use core::cmp::Ordering;
 use core::slice;
+use core::sync::atomic::AtomicUsize;
+use core::sync::atomic::Ordering::Relaxed;
 
 /// A full run splits in half. Each split or join moves the list of runs, which is 16 to 64 times shorter than the sequence.
 pub(super) const RUN_MAX: usize = 64;
@@ -23,18 +25,32 @@ pub(super) struct Runs<T> {
 }
 
 /// The runs before the last one.
-#[derive(Clone)]
 struct Earlier<T> {
     runs: Vec<Vec<T>>,
     /// Elements in these runs.
     len: usize,
+    /// The run of the last search, where the next one looks first. It never changes a result. Atomic, because threads share maps.
+    recent: AtomicUsize,
+}
+
+impl<T: Clone> Clone for Earlier<T> {
+    fn clone(&self) -> Earlier<T> {
+        Earlier { runs: self.runs.clone(), len: self.len, recent: AtomicUsize::new(0) }
+    }
 }
 
 impl<T> Earlier<T> {
     /// The number of the run in which an element belongs. Most sequences never get here, so their callers stay small.
     #[inline(never)]
     fn run_of(&self, compare: &impl Fn(&T) -> Ordering) -> usize {
-        self.runs.partition_point(|run| compare(&run[run.len() - 1]).is_lt())
+        let is_before = |run: &Vec<T>| compare(&run[run.len() - 1]).is_lt();
+        let (lower, upper) = self.runs.split_at(self.recent.load(Relaxed).min(self.runs.len()));
+        if lower.last().is_none_or(is_before) && !upper.first().is_some_and(is_before) {
+            return lower.len();
+        }
+        let number = self.runs.partition_point(is_before);
+        self.recent.store(number, Relaxed);
+        number
     }
 }
 
@@ -91,7 +107,7 @@ impl<T> Runs<T> {
             place = self.split(place);
         }
         let run = match self.earlier.as_deref_mut() {
-            Some(Earlier { runs, len }) if place.0 < runs.len() => {
+            Some(Earlier { runs, len, .. }) if place.0 < runs.len() => {
                 *len += 1;
                 &mut runs[place.0]
             }
@@ -127,7 +143,8 @@ impl<T> Runs<T> {
     /// Splits the run of a place in half, and returns the new name of that place.
     #[cold]
     fn split(&mut self, (number, position): Place) -> Place {
-        let earlier = self.earlier.get_or_insert_with(|| Box::new(Earlier { runs: Vec::new(), len: 0 }));
+        let earlier =
+            self.earlier.get_or_insert_with(|| Box::new(Earlier { runs: Vec::new(), len: 0, recent: AtomicUsize::new(0) }));
         if number == earlier.runs.len() {
             earlier.len += RUN_MAX / 2;
         }
