@@ -4,6 +4,7 @@
 //! The main loop makes no decisions itself, and knows no async runtime: the binary and the simulator run it over different
 //! [`Host`]s. Each pass takes all waiting inputs up to a bound. So batches grow under load, and an idle broker answers at once.
 
+mod alarm;
 mod gateway;
 mod look;
 mod start;
@@ -47,6 +48,7 @@ pub struct Node<H: Host> {
     broker: Broker,
     disk: H::Disk,
     inbox: InboxReceiver,
+    alarm: alarm::Alarm,
     clients: Shards,
     reception: Arc<Reception>,
     peers: Peers,
@@ -162,7 +164,7 @@ impl<H: Host> Node<H> {
     /// Waits for the next fact or the next deadline.
     async fn wait(&mut self) -> Option<Fact> {
         let Some(deadline) = self.broker.next_deadline() else { return self.inbox.0.next().await };
-        match select(self.inbox.0.next(), pin!(self.host.sleep_until(deadline.at))).await {
+        match select(self.inbox.0.next(), pin!(self.alarm.ring_at(&self.host, deadline.at))).await {
             Either::Left((fact, _)) => fact,
             Either::Right(_) => None,
         }

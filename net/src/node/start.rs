@@ -61,6 +61,7 @@ impl<H: Host> Node<H> {
             broker,
             disk,
             inbox,
+            alarm: Default::default(),
             clients,
             reception,
             peers,
