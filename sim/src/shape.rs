@@ -72,6 +72,7 @@ impl Shape {
                 commit_news_ms: plan.get(Setting::RaftCommitNewsMs),
                 idle_ticks: plan.get(Setting::RaftIdleTicks),
                 sleep_ticks: plan.get(Setting::RaftSleepTicks),
+                starts_without_writes: plan.is(Setting::RaftStartsWithoutWrites),
             },
             settings: plan.configs.clone().into_iter().collect(),
             net: NetSettings {

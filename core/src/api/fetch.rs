@@ -277,7 +277,7 @@ impl FetchJob {
             ..Answer::default()
         };
         if wanted.last_fetched_epoch >= 0 {
-            let (epoch, end) = log.epoch_end(LeaderEpoch(wanted.last_fetched_epoch));
+            let (epoch, end) = raft.epoch_end(LeaderEpoch(wanted.last_fetched_epoch));
             if end == Offset::NONE {
                 return Err(ErrorCode::OffsetOutOfRange);
             }

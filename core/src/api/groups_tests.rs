@@ -307,6 +307,8 @@ fn a_compaction_during_a_load_loses_no_offset_and_brings_none_back() {
         rig.ask(&DeleteGroupsRequest { groups_names: vec![three[2].as_str().into()] }, 2);
     }
     rig.read_stalls_from = Some(COORDINATOR_LOAD_BYTES);
+    // The deletion of an old recovery point would wait for the stalled read, and the compaction for that deletion.
+    rig.raft.recovery_point_bytes = u64::MAX;
     let mut rig = rig.restart();
     rig.advance(30_000);
     assert_eq!(rig.broker.status().compactions.count, 1);

@@ -194,7 +194,8 @@ fn a_leader_epoch_that_is_over_is_fenced() {
 fn between_an_election_and_its_first_commit_no_offset_is_told() {
     // KIP-207: the new leader may not know the newest commit yet.
     let mut rig = filled();
-    rig.commits_stall = true;
+    // As a leader with followers, which has to commit a no-op first.
+    (rig.commits_stall, rig.raft.starts_without_writes) = (true, false);
     let mut rig = rig.restart();
     for timestamp in [-1, -2, -3, START_MS] {
         if timestamp != -3 {
@@ -390,4 +391,13 @@ fn partitions_of_one_request_are_searched_one_after_the_other() {
     let told = rig.answer::<ListOffsetsRequest>(number, 11).expect("answered").topics.remove(0).partitions;
     let told: Vec<_> = told.iter().map(|part| (part.partition_index, part.timestamp - START_MS, part.offset)).collect();
     assert_eq!(told, [(2, 2, 0), (0, 0, 0), (1, 1, 0)]);
+}
+
+#[test]
+fn a_client_learns_the_end_of_an_epoch_in_which_the_only_replica_appended_nothing() {
+    let rig = filled();
+    let first = rig.epoch("lo");
+    let rig = rig.restart();
+    let quiet = rig.epoch("lo");
+    assert_eq!(end_of(&mut rig.restart(), "lo", 0, -1, quiet), (0, first, 6));
 }

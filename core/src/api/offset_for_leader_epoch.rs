@@ -44,7 +44,7 @@ fn one(view: &View<'_>, topic: &str, asked: &request::Partitions) -> response::P
             response::Partitions { leader_epoch: asked.leader_epoch, end_offset: raft.log().log_end().0, ..answer }
         }
         Ok((_, raft)) => {
-            let (epoch, end) = raft.log().epoch_end(LeaderEpoch(asked.leader_epoch));
+            let (epoch, end) = raft.epoch_end(LeaderEpoch(asked.leader_epoch));
             response::Partitions { leader_epoch: epoch.0, end_offset: end.0, ..answer }
         }
     }

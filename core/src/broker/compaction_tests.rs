@@ -67,7 +67,7 @@ fn look_up(rig: &mut Rig, timestamp: i64) -> (i64, i64) {
 #[test]
 fn the_newest_record_of_each_key_stays_at_its_offset() {
     let mut rig = Rig::new();
-    rig.topic("c", 1, &COMPACT);
+    rig.topic("c", 1, &[COMPACT[0], COMPACT[1], ("min.cleanable.dirty.ratio", "0.3")]);
     for (number, key) in ["a", "b", "a", "c", "b", "a"].iter().enumerate() {
         put(&mut rig, START_MS + i64::try_from(number).expect("small"), &[(key, Some(&number.to_string()))]);
     }

@@ -199,7 +199,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     ro("default.replication.factor", Int, "1").at_least(1).used("Number of replicas of a new topic, unless the client sets it."),
     rw("ssl.truststore.password", Password, NULL).used("Password of a PKCS#12 trust store."),
     rw("group.share.assignment.interval.ms", Int, "1000"),
-    rw("log.preallocate", Boolean, "false").idle("Segment files grow as the broker writes them."),
+    rw("log.preallocate", Boolean, "false").idle("The broker preallocates only busy segments."),
     rw("sasl.kerberos.principal.to.local.rules", List, "DEFAULT"),
     ro("remote.log.reader.max.pending.tasks", Int, "100"),
     ro("transactional.id.expiration.ms", Int, "604800000").at_least(1).used("Milliseconds after which a transactional id expires if its producer has no transaction."),

@@ -37,7 +37,7 @@ pub static TOPIC_SETTINGS: [Setting; 33] = [
     rw("min.compaction.lag.ms", Long, "0").synonym("log.cleaner.min.compaction.lag.ms").at_least(0).used("With cleanup.policy=compact, a record stays at least for this time, in milliseconds."),
     rw("message.timestamp.type", Text, "CreateTime").synonym("log.message.timestamp.type").one_of(TIMESTAMP_TYPE).used("Timestamp of records: from the producer (CreateTime) or from the leader's clock (LogAppendTime)."),
     rw("local.retention.bytes", Long, "-2").synonym("log.local.retention.bytes").at_least(-2).idle("There is no tiered storage."),
-    rw("preallocate", Boolean, "false").synonym("log.preallocate").idle("Segment files grow as the broker writes them."),
+    rw("preallocate", Boolean, "false").synonym("log.preallocate").idle("The broker preallocates only busy segments."),
     rw("index.interval.bytes", Int, "4096").synonym("log.index.interval.bytes").at_least(0).idle("The broker keeps the index in memory and chooses its interval itself."),
     rw("min.cleanable.dirty.ratio", Double, "0.5").synonym("log.cleaner.min.cleanable.ratio").between(0, 1).used("With cleanup.policy=compact, the broker compacts a partition when the new segments are a larger part of it than this."),
     rw("unclean.leader.election.enable", Boolean, "false").synonym("unclean.leader.election.enable").used("Lets a replica that is not in sync lead when the in-sync replicas are down. The partition then loses the records that this replica lacks."),

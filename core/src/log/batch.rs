@@ -51,7 +51,7 @@ impl Batch {
         keyed(before, &[index.0, self.term.0, u64::from(self.crc)])
     }
 
-    /// Whether it is the empty entry with which a leader begins. Each term has one, and all logs have the same one at the same
+    /// Whether it is the empty entry with which a leader begins. A term has at most one, and all logs have the same one at the same
     /// offset.
     pub(crate) fn is_noop(&self) -> bool {
         self.is_private && self.length == record::private_length(0)

@@ -71,6 +71,11 @@ impl Epochs {
         }
     }
 
+    /// Frees spare memory.
+    pub(crate) fn rest(&mut self) {
+        self.rows.shrink_to_fit();
+    }
+
     fn last(&self) -> Row {
         *self.rows.last().expect("the birth row is never removed")
     }

@@ -1,5 +1,5 @@
 //! At startup, a broker rebuilds the Raft state of all its logs from a local file, the *meta log*. For each log, that state has
-//! the replica set, term, vote, recovery point (*durable mark*) and unfinished truncations.
+//! the replica set, term, vote, *durable mark* and unfinished truncations.
 //!
 //! A *truncation* removes entries that the leader does not have (Raft section 5.3). The broker first writes the record
 //! `TruncationOpened` to the meta log, and changes no segment until that is durable. A second record (`TruncationClosed`) follows

@@ -41,6 +41,7 @@ use super::tail::{Tail, TailEntry};
 use crate::disk::FileName;
 use crate::ids::{Index, LeaderEpoch, LogId, Offset, Term};
 use bytes::Bytes;
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 /// An append to one file.
@@ -215,10 +216,13 @@ impl ReplicaLog {
         self.unsettled.get(usize::try_from(number).ok()?)
     }
 
-    /// Kafka's OffsetForLeaderEpoch: the largest epoch at or below `epoch`, and its end offset. (-1, -1) if there is none.
-    #[must_use]
-    pub fn epoch_end(&self, epoch: LeaderEpoch) -> (LeaderEpoch, Offset) {
-        self.epochs.epoch_end(epoch, self.start.offset, self.log_end)
+    /// The largest epoch at or below `epoch`, and its end offset. (-1, -1) if there is none. The next entry will have the term `next`.
+    pub(crate) fn epoch_end(&self, epoch: LeaderEpoch, next: Term) -> (LeaderEpoch, Offset) {
+        let mut epochs = Cow::Borrowed(&self.epochs);
+        if next > self.last_term() {
+            epochs.to_mut().append(next, Index(self.last_index.0 + 1), self.log_end);
+        }
+        epochs.epoch_end(epoch, self.start.offset, self.log_end)
     }
 
     /// Epoch of the record at `offset`.
@@ -403,6 +407,7 @@ impl ReplicaLog {
     pub(crate) fn rest(&mut self) {
         self.tail.rest(self.written_index);
         self.unsettled.shrink_to_fit();
+        self.epochs.rest();
         self.segments.shrink_to_fit();
         self.segments.iter_mut().rev().take(1).for_each(|active| active.rows.shrink_to_fit());
     }

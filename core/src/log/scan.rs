@@ -2,11 +2,11 @@
 //!
 //! At startup, the scan reads the segments in order. It checks each batch for its structure, its CRC, gaps in the offsets, and
 //! ascending Raft terms. The first error ends the log:
-//! - If the error is at or below the recovery point (the *durable mark*), the disk is damaged, and the broker must not start.
-//! - Above the recovery point, a crash has interrupted writes that the broker never acknowledged (a *torn tail*). The scan
+//! - If the error is at or below the *durable mark*, the disk is damaged, and the broker must not start.
+//! - Above the durable mark, a crash has interrupted writes that the broker never acknowledged (a *torn tail*). The scan
 //!   truncates them and everything after them.
 //!
-//! At startup, the scan reads the entries above the recovery point directly from the disk. The page cache might show entries that
+//! At startup, the scan reads the entries above the durable mark directly from the disk. The page cache might show entries that
 //! a failed fsync never wrote, and that no later fsync will write. If a crash interrupted a truncation (see `meta_state`), the
 //! log ends where that truncation begins. The scan changes no file: it plans repairs, which run before the first append.
 //!
@@ -554,6 +554,7 @@ impl LogScan {
             }
         }
         self.producers.forget_aborted_before(self.log.log_start());
+        self.log.rest();
         Scanned {
             log: self.log,
             truncate: self.truncate,

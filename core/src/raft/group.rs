@@ -27,6 +27,7 @@ mod events;
 mod lending;
 mod membership;
 mod next_change;
+mod only_voter;
 mod probing;
 mod promises;
 mod ready;
@@ -362,7 +363,7 @@ impl RaftGroup {
         self.raw.raft.state == StateRole::Leader
     }
 
-    /// Whether it leads and has committed an entry of its own term, so that it may serve clients.
+    /// Whether it leads and knows all commits of earlier terms, so that it may serve clients.
     #[must_use]
     pub fn is_serving(&self) -> bool {
         self.is_serving && self.is_leader() && self.shown.term == self.term()

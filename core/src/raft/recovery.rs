@@ -6,7 +6,7 @@
 //! takes part in Raft only after its repairs and a fresh checkpoint of the broker's Raft state are durable.
 //!
 //! After a failed fsync, the page cache may show bytes that never reached the disk, and the next fsync succeeds without writing
-//! them. So the broker reads its file of Raft state, and all entries above each log's recovery point, directly from the disk. See
+//! them. So the broker reads its file of Raft state, and all entries above each log's durable mark, directly from the disk. See
 //! `core/decisions/2026-12-17-a-start-reads-past-the-page-cache.md`.
 
 use super::group::Start;
@@ -245,29 +245,33 @@ impl ReplicasRecovery {
                 meta.vote = None;
             }
         }
-        if self.state.logs.is_empty() && self.state.removed.is_empty() && self.state.folder == 0 {
+        let is_empty = self.state.logs.is_empty() && self.state.removed.is_empty();
+        if is_empty && self.state.folder == 0 {
             let key = [FOLDER, now.monotonic.0, now.wall.0.unsigned_abs(), u64::from(self.config.broker.0.unsigned_abs())];
             self.state.folder = keyed(self.config.seed, &key) | 1;
         }
         let newest = self.meta_files.first().map_or(0, |(number, _)| *number);
         let old = self.meta_files.iter().map(|(number, _)| FileName::Meta(*number)).collect();
-        let meta = MetaLog::new(self.state.clone(), newest + 1, old, self.config.seed, self.config.raft.meta_bytes_max);
+        let meta = MetaLog::new(self.state, newest + 1, old, self.config.seed, self.config.raft.meta_bytes_max);
         let mut replicas = Replicas::new(now, self.config.clone(), meta);
         for log_id in &self.inventory.logs {
-            if self.state.is_removed(*log_id) {
+            if replicas.meta_state().is_removed(*log_id) {
                 replicas.remove_folder(*log_id, out);
-            } else if !self.state.logs.contains_key(log_id) {
+            } else if !replicas.meta_state().logs.contains_key(log_id) {
                 replicas.found_unrecorded(*log_id);
             }
         }
         for (logs, why) in [(&self.inventory.offline, Offline::Failed), (&self.inventory.lost, Offline::Lost { told: None })] {
-            for log_id in logs.iter().filter(|log_id| self.state.logs.contains_key(log_id)) {
-                replicas.found_offline(*log_id, why);
+            for log_id in logs {
+                if replicas.meta_state().logs.contains_key(log_id) {
+                    replicas.found_offline(*log_id, why);
+                }
             }
         }
         for (log_id, scanned) in self.scanned {
-            let meta = &self.state.logs[&log_id];
-            let mut repairs = vec![DiskAction::CreateLog { log_id, label: meta.label.clone() }];
+            let meta = &replicas.meta_state().logs[&log_id];
+            let has_folder = self.config.raft.starts_without_writes && scanned.log.segments() > 0;
+            let mut repairs = Vec::from_iter((!has_folder).then(|| DiskAction::CreateLog { log_id, label: meta.label.clone() }));
             repairs.extend(scanned.truncate.into_iter().map(|(file, length)| DiskAction::Truncate { file, length }));
             if !scanned.remove.is_empty() {
                 repairs.push(DiskAction::Remove { files: scanned.remove });
@@ -276,9 +280,6 @@ impl ReplicasRecovery {
                 repairs.push(DiskAction::Rename { files: scanned.rename });
             }
             let operations = repairs.len();
-            for action in repairs {
-                replicas.repair(log_id, action, out);
-            }
             let start = Start {
                 log: scanned.log,
                 term: meta.term,
@@ -303,10 +304,13 @@ impl ReplicasRecovery {
                 promises: meta.promises,
                 born_with: meta.born_with.clone(),
             };
+            for action in repairs {
+                replicas.repair(log_id, action, out);
+            }
             replicas.add(log_id, start);
         }
         // A broker that is none of the first voters gets its replica when it has joined.
-        if self.state.logs.is_empty() && self.state.removed.is_empty() && self.config.voters.contains(&self.config.broker) {
+        if is_empty && self.config.voters.contains(&self.config.broker) {
             let controller = NewReplica::of_controller(Members::first(&self.config.voters));
             // The disk of a new cluster is empty, and so is a lost disk. Only the other brokers know which it is.
             if self.config.voters == [self.config.broker] {

@@ -41,7 +41,7 @@ use super::{LogEvent, LogView, Proposal, ProposeError, Proposed, RaftGroup, Repl
 use crate::disk::{DiskAction, FileName};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, Index, LogId, Term};
-use crate::log::{MetaLog, MetaRecord, ProducerTable, Promises};
+use crate::log::{MetaLog, MetaRecord, MetaState, ProducerTable, Promises};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::MessageKind;
@@ -182,6 +182,11 @@ impl Replicas {
         self.sleepers.awake.insert(id);
         assert!(before.is_none(), "a group is added once: {id}");
         self.touch(id);
+    }
+
+    /// The Raft state of all logs, as the meta log has it.
+    pub(super) fn meta_state(&self) -> &MetaState {
+        self.meta.state()
     }
 
     /// Starts a repair of a group's files. The group waits for it before its first append.

@@ -44,6 +44,9 @@ pub struct RaftSettings {
     pub idle_ticks: u64,
     /// Ticks after which a sleeping group wakes by itself; each group adds up to as many again.
     pub sleep_ticks: u64,
+    /// A start does not create existing folders again, and the only replica of a partition leads without a no-op. Only the
+    /// simulator turns this off, so that its saved plans keep their timing.
+    pub starts_without_writes: bool,
 }
 
 impl Default for RaftSettings {
@@ -66,6 +69,7 @@ impl Default for RaftSettings {
             commit_news_ms: 4,
             idle_ticks: 30,
             sleep_ticks: 6_000,
+            starts_without_writes: true,
         }
     }
 }

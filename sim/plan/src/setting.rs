@@ -127,6 +127,8 @@ settings! {
         "Ticks without a new entry after which a raft group goes to sleep.";
     RaftSleepTicks "raft.sleep_ticks" Number 20, 1, MILLION, CALM,
         "Ticks after which a sleeping raft group wakes by itself.";
+    RaftStartsWithoutWrites "raft.starts_without_writes" Flag 0, 0, 1, CALM,
+        "After a restart, the only replica of a partition leads without a write to its log.";
     NetDelayMin "net.delay_min" Time 50, 1, 10_000, CALM,
         "Shortest delay of a message.";
     NetDelayMax "net.delay_max" Time 300, 1, 10 * SECOND, CALM,

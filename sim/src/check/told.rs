@@ -12,7 +12,7 @@ use super::watch::Watch;
 use ottla_core::ids::{Index, LeaderEpoch, LogId, Offset};
 
 impl Watch {
-    /// I18: a leader answers with the latest offset only after it has committed in its own term. So the offset is at least the
+    /// I18: a leader answers with the latest offset only after it knows all earlier commits. So the offset is at least the
     /// end of all records that were committed in earlier terms.
     pub(crate) fn latest_told(&mut self, node: usize, log_id: LogId, epoch: i32, offset: i64) -> Result<(), Breach> {
         let Some(truth) = self.truth.get(&log_id).filter(|_| !self.removed.contains(&log_id)) else { return Ok(()) };

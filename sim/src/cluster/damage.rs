@@ -1,7 +1,7 @@
 //! Damages bytes on a simulated disk, but only bytes that the broker has recorded as fsynced. A broker that reads these bytes
 //! must notice the damage.
 //!
-//! The simulator never damages bytes above a log's recovery point, because a broker could not tell that from a write that a crash
+//! The simulator never damages bytes above a log's durable mark, because a broker could not tell that from a write that a crash
 //! interrupted. It also never flips a bit in the first 17 bytes of a batch (offset, length, leader epoch and magic byte), because
 //! the CRC does not cover them.
 

@@ -211,6 +211,7 @@ fn raft(plan: &mut Plan, theme: Theme) {
             [Setting::NetLossPpm, Setting::NetFlipPpm, Setting::NetReplayPpm].into_iter().any(|rate| plan.get(rate) > 0);
         plan.set(Setting::RaftSleepTicks, if is_lossy { dice.between(3, 10) } else { LONG_SLEEP_TICKS });
     }
+    plan.set(Setting::RaftStartsWithoutWrites, u64::from(dice.below(4) != 0));
 }
 
 /// The usual delays of network, disks and brokers.

@@ -9,7 +9,7 @@
 //! Invariant: a log has at most one index file for a recovery point, apart from files that are being deleted. That file describes
 //! committed entries only.
 //!
-//! Source: Kafka's `recovery-point-offset-checkpoint`; `core/decisions/2026-12-26-the-disk-engine-follows-measurements.md`.
+//! Source: `core/decisions/2026-12-26-the-disk-engine-follows-measurements.md`.
 
 use super::ReplicaLog;
 use crate::disk::FileName;
@@ -31,14 +31,15 @@ pub(super) struct RecoveryPoint {
 }
 
 impl ReplicaLog {
-    /// Makes the last entry the next recovery point, if the active segment has grown by `bytes` since the last one.
-    pub(crate) fn plan_recovery_point(&mut self, bytes: u64) {
-        let Some(segment) = self.segments.last() else { return };
+    /// Makes the last entry the next recovery point, if the active segment has grown by `bytes` since the last one. Returns
+    /// whether it planned one.
+    pub(crate) fn plan_recovery_point(&mut self, bytes: u64) -> bool {
+        let Some(segment) = self.segments.last() else { return false };
         let before = self.recovery_point.as_ref().filter(|point| point.segment == segment.base_index);
         let is_far = segment.length.saturating_sub(before.map_or(0, |point| point.position)) >= bytes;
         let is_inside = self.log_end > segment.base_offset && self.last_index > segment.base_index;
         if !is_far || !is_inside || before.is_some_and(|point| point.due.is_some()) {
-            return;
+            return false;
         }
         let last = self.last_index;
         let terms = self.epochs.began(segment.base_index, Index(last.0 + 1));
@@ -48,6 +49,7 @@ impl ReplicaLog {
         let point =
             RecoveryPoint { segment: segment.base_index, position: segment.length, due: Some((last, file, data)), written };
         self.recovery_point = Some(Box::new(point));
+        true
     }
 
     /// The planned recovery point, if it is committed and its segment is still the active one.

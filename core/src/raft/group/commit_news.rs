@@ -14,7 +14,7 @@ use raft::ProgressState;
 #[derive(Debug, Default)]
 pub(super) struct CommitNews {
     pub at: Option<Instant>,
-    /// The sum of the commit indexes in the last requests. The leader does not repeat them: heartbeats do.
+    /// A fingerprint (the sum) of the commit indexes sent last, so that the leader sends them only once.
     told: u64,
 }
 

@@ -234,8 +234,9 @@ impl RaftGroup {
             return false;
         }
         self.retry += 1;
-        if self.is_only_voter() && self.has_followers() && !config.mutant.is(Mutant::OnlyVoterLeadsEarly) {
-            self.elect_itself();
+        let has_learners = self.is_only_voter() && self.has_followers() && !config.mutant.is(Mutant::OnlyVoterLeadsEarly);
+        if has_learners || self.may_skip_noop(config) {
+            self.elect_itself(config);
         } else {
             let _ = self.raw.campaign();
         }

@@ -59,7 +59,7 @@ pub enum LogEvent {
         /// The leader, if known.
         leader: Option<BrokerId>,
     },
-    /// The leader has committed an entry of its own term, so it may tell clients offsets (KIP-207).
+    /// The leader knows all commits of earlier terms, so it may tell clients offsets (KIP-207).
     Serving,
     /// Entries up to here are in the page cache. Answers producers with acks=1.
     Written(Index),

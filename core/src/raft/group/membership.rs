@@ -76,18 +76,6 @@ impl RaftGroup {
         self.members.voters().eq([self.me])
     }
 
-    /// The only voter leads when its own vote is durable. Raft would not wait, and after a crash this replica could give the
-    /// vote of the same term to a new voter.
-    pub(super) fn elect_itself(&mut self) {
-        let raft = &mut self.raw.raft;
-        if raft.state != raft::StateRole::Candidate {
-            raft.become_candidate();
-        } else if self.recorded == (raft.term, raft.id) {
-            raft.become_leader();
-            raft.bcast_append();
-        }
-    }
-
     /// A controller whose removal is not settled runs for leader if the others find none. It may have the only copy of committed
     /// entries after one of them lost its disk, and without a leader nobody can give its vote back. It does not count itself (Raft
     /// thesis 4.2.2).
@@ -121,6 +109,7 @@ impl RaftGroup {
     pub(crate) fn set_members(&mut self, config: &ReplicasConfig, now: Instant, members: Members, meta: &mut MetaLog) -> u64 {
         let record = MetaRecord::Members { log_id: self.id, members: members.clone() };
         let round = if config.mutant.is(Mutant::MembersNotRecorded) { 0 } else { meta.record(&record) };
+        self.append_missing_noop();
         let before = core::mem::replace(&mut self.members, members);
         let after = &self.members;
         let differing = |one: &Members, other: &Members| one.voters().filter(|voter| !other.is_voter(*voter)).count();

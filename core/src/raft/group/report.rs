@@ -59,7 +59,7 @@ impl RaftGroup {
         self.go_on_compacting(round);
         self.decide_start(round);
         self.write_index(round);
-        if leads && !self.is_serving && self.log().term(committed) == shown.term {
+        if leads && !self.is_serving && (self.log().term(committed) == shown.term || self.leads_without_entry()) {
             self.is_serving = true;
             self.events.push(LogEvent::Serving);
         }

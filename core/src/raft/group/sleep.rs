@@ -2,7 +2,7 @@
 //! no records in memory. `raft/sleepers.rs` puts replicas to sleep and wakes them.
 //!
 //! A leader may sleep when its log has not grown for a while, and each follower has all entries and knows that they are
-//! committed. A follower sleeps only when its leader says so. Sleep stops timers and nothing else, so it can delay an election
+//! committed. A follower sleeps only when its leader says so. Sleep changes no Raft state, so it can delay an election
 //! but never change who may win.
 
 use super::{RaftGroup, Role};
@@ -19,6 +19,18 @@ pub(super) struct Sleep {
     until: Option<u64>,
     /// The last entry, and the replica's tick at which it saw that entry or woke.
     last: (Index, u64),
+    /// Whether the replica became leader without a no-op, and has had no work since.
+    is_unused: bool,
+}
+
+/// An idle log gets a recovery point after 1/32 of `recovery_point_bytes`.
+const IDLE_POINT_DIVISOR: u64 = 32;
+
+impl Sleep {
+    /// Lets the replica sleep at its next tick, unless it gets work before.
+    pub(super) fn skip_idle_time(&mut self) {
+        self.is_unused = true;
+    }
 }
 
 impl RaftGroup {
@@ -49,9 +61,10 @@ impl RaftGroup {
                 progress.state == ProgressState::Replicate && (progress.matched, progress.committed_index) == (last.0, last.0)
             })
         };
-        // Without both, a follower that missed the leader's word would depose it.
+        // Without pre-vote and check-quorum, a follower that missed the sleep message would depose its leader.
         let is_safe = !self.has_followers() || (config.raft.pre_vote && config.raft.check_quorum);
-        self.ticks - self.sleep.last.1 >= config.raft.idle_ticks
+        let is_unused = self.sleep.is_unused && config.raft.idle_ticks != u64::MAX && self.leads_without_entry();
+        (is_unused || self.ticks - self.sleep.last.1 >= config.raft.idle_ticks)
             && is_safe
             && self.is_serving()
             && self.raw.raft.lead_transferee.is_none()
@@ -97,10 +110,16 @@ impl RaftGroup {
         self.raw.raft.maybe_free_inflight_buffers();
     }
 
+    /// Plans a recovery point at the end of an idle log, so that a start need not read its records. Returns whether the replica has
+    /// to write one.
+    pub(crate) fn plan_idle_recovery_point(&mut self, config: &ReplicasConfig) -> bool {
+        self.log_mut().plan_recovery_point(config.raft.recovery_point_bytes / IDLE_POINT_DIVISOR)
+    }
+
     /// Ends the sleep, or begins the idle time again. The replica's leader, or each of its followers, has been silent for so many
     /// ticks; they count towards its election timeout.
     pub(crate) fn wake(&mut self, config: &ReplicasConfig, now: Instant, silence: u64) {
-        self.sleep.last.1 = self.ticks;
+        (self.sleep.last.1, self.sleep.is_unused) = (self.ticks, false);
         if self.sleep.until.take().is_none() {
             return;
         }

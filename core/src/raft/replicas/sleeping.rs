@@ -44,10 +44,13 @@ impl Replicas {
         logs.into_iter().for_each(|log_id| self.touch(log_id));
     }
 
-    /// Puts an idle leader to sleep.
+    /// Puts an idle replica to sleep. If it needs a recovery point, it wakes once more to write that.
     pub(super) fn put_to_sleep(&mut self, log_id: LogId) {
         if let Some(group) = self.groups.get_mut(&log_id) {
             self.sleepers.sleep(&self.config, group, &mut self.meta, &mut self.outbox);
+            if group.plan_idle_recovery_point(&self.config) {
+                self.touch(log_id);
+            }
         }
     }
 

@@ -442,10 +442,10 @@ impl Cluster {
     }
 
     pub(super) fn deliver(&mut self, from: BrokerId, to: BrokerId, frame: Bytes) {
-        let number = self.voters.iter().position(|voter| *voter == to).expect("a known broker");
         if self.cut_links.contains(&(from.0, to.0)) || self.loses_frames && self.random.chance(1, 50) {
             return;
         }
+        let number = self.voters.iter().position(|voter| *voter == to).expect("a known broker");
         let now = self.now();
         if let Some(node) = self.nodes[number].as_mut() {
             let dropped = node.replicas.dropped().frames;

@@ -6,6 +6,7 @@ mod cluster;
 mod copying;
 mod mem_disk;
 mod members;
+mod only_voter;
 mod probing;
 mod recalling;
 mod recovery_points;

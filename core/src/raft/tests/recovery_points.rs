@@ -88,3 +88,22 @@ fn the_index_of_a_complete_segment_replaces_its_recovery_point() {
     cluster.drain();
     assert!(points(&cluster).len() == 1 && points(&cluster) != [point], "{:?}", points(&cluster));
 }
+
+#[test]
+fn an_idle_log_gets_a_recovery_point_at_its_end_and_then_sleeps() {
+    let (mut cluster, _) = stopped();
+    cluster.settings.recovery_point_bytes = 10 * POINT_BYTES as u64;
+    cluster.start(0).expect("the disk is fine");
+    write(&mut cluster, 10);
+    for _ in 0..400 {
+        cluster.drain();
+        cluster.wait(20);
+    }
+    assert!(cluster.group(0).is_asleep());
+    let before = cluster.group(0).view();
+    cluster.crash(0, false);
+    let segment = cluster.segments(0)[0];
+    cluster.disks[0].files.get_mut(&segment).expect("it is there").data.fill(0xee);
+    cluster.start(0).expect("a start reads no record");
+    assert_same_log(&cluster, before);
+}

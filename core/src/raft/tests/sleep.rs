@@ -183,3 +183,21 @@ fn followers_learn_of_the_last_commit_within_ten_milliseconds() {
         assert_eq!([0, 1, 2].map(|number| cluster.group(number).view().commit), [commit; 3]);
     }
 }
+
+#[test]
+fn all_replicas_of_an_idle_partition_write_one_recovery_point_and_then_stay_asleep() {
+    let (mut cluster, _) = sleeping(3);
+    (cluster.settings.recovery_point_bytes, cluster.segment_bytes_max) = (32_000, u64::MAX);
+    (0..3).for_each(|number| cluster.crash(number, false));
+    (0..3).for_each(|number| cluster.start(number).expect("the disk is fine"));
+    (0..3).for_each(|number| cluster.connect(number));
+    super::stories::write(&mut cluster, 10);
+    pass(&mut cluster, 12_000);
+    assert_eq!((asleep(&cluster), pass(&mut cluster, 4_000)), (3, 0));
+    for disk in &cluster.disks {
+        assert_eq!(
+            disk.files.keys().filter(|file| matches!(file, crate::disk::FileName::Index { log_id: GROUP, .. })).count(),
+            1
+        );
+    }
+}
