@@ -7,7 +7,8 @@
 //! - A [`DiskAction::Append`] completes twice. `Written` means that the bytes are in the page cache: they are readable and
 //!   survive `kill -9`. `Durable` means that they are fsynced, with the directory entry if the file is new. All other operations
 //!   complete once, with `Durable` or `Read`.
-//! - An append is at the end of the file: `position` equals its length. The host may assert that.
+//! - An append is at the end of the file: `position` equals its length. The host may assert that. It may also keep zeros
+//!   beyond the end of a log's newest segment. It removes them durably before it reports an append to the next one as durable.
 //! - Before a broker starts, the host fsyncs all files and folders, so that no record is lost after recovery has deleted files
 //!   because of it. Where recovery asks for it, the host reads from the disk itself, because an fsync also succeeds on bytes that
 //!   an earlier fsync failed to write.

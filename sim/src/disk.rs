@@ -15,6 +15,7 @@ mod damage;
 mod file;
 mod further;
 mod misread;
+mod preallocation;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -193,6 +194,7 @@ impl SimDisk {
             file.is_named = true;
             file.written_at = 0;
             file.durable_at = 0;
+            file.may_have_zeros = false;
         }
         for folder in self.logs.values_mut() {
             folder.is_named = true;
@@ -320,6 +322,7 @@ impl SimDisk {
                 let durable_at = (written_at + sync).max(slot.durable_at);
                 slot.written_at = written_at;
                 slot.durable_at = durable_at;
+                slot.may_have_zeros = matches!(file, FileName::Segment { .. });
                 events.push(DiskEvent { at: written_at, id, is_written: true });
                 events.push(DiskEvent { at: durable_at, id, is_written: false });
             }

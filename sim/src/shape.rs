@@ -97,6 +97,7 @@ impl Shape {
                 sync_failure_ppm: plan.get(Setting::DiskSyncFailurePpm),
                 failure_cut_ppm: plan.get(Setting::DiskFailureCutPpm),
                 eviction_ppm: plan.get(Setting::DiskEvictionPpm),
+                preallocates: plan.is(Setting::DiskPreallocates),
             },
             has_exact_clocks: !plan.is(Setting::ClocksDrift),
             round_us_max: plan.get(Setting::RoundMax),

@@ -167,6 +167,8 @@ settings! {
         "Failed fsyncs out of a million after which the machine loses power.";
     DiskEvictionPpm "disk.eviction_ppm" Number 300_000, 0, MILLION, CALM,
         "Ranges with a failed fsync, out of a million, that a restart evicts from the page cache.";
+    DiskPreallocates "disk.preallocates" Flag 0, 0, 1, CALM,
+        "The broker writes zeros beyond the end of segments, and a crash leaves them there.";
     FirstProducerEpoch "producer.first_epoch" Number 0, 0, 32_766, CALM,
         "The epoch in which a new transactional id begins. After 32766, it gets a new producer id.";
     AsksFreshLeaders "check.fresh_leaders" Flag 0, 0, 1, CALM,

@@ -82,6 +82,7 @@ impl SimDisk {
                 (_, _) => {}
             }
         }
+        let preallocated = self.preallocated(kind);
         // A new file without an append may still exist, empty. Mostly, the entry that `submit` created goes away.
         let mut loss = CrashLoss::default();
         match kind {
@@ -91,6 +92,7 @@ impl SimDisk {
             }
             CrashKind::PowerCut => self.lose_unsynced(&mut dice, &mut loss),
         }
+        self.leave_zeros(preallocated, &mut dice);
         let logs = &self.logs;
         self.files.retain(|name, _| name.log_id().is_none_or(|log_id| logs.contains_key(&log_id)));
         loss

@@ -26,6 +26,8 @@ pub(super) struct SimFile {
     pub(super) data: Vec<u8>,
     unsaved: Vec<Unsaved>,
     pub(super) is_named: bool,
+    /// Whether it is a segment with an append since the start and since its last truncation (see `preallocation`).
+    pub(super) may_have_zeros: bool,
     /// Later operations of this file complete after this time.
     pub(super) written_at: u64,
     pub(super) durable_at: u64,
@@ -61,6 +63,7 @@ impl SimFile {
 
     pub(super) fn truncate(&mut self, length: u64) {
         self.data.truncate(index(length));
+        self.may_have_zeros = false;
         self.unsaved.retain_mut(|range| {
             range.to = range.to.min(length);
             range.from < range.to

@@ -21,6 +21,8 @@ pub struct DiskSettings {
     pub failure_cut_ppm: u64,
     /// Ranges out of a million, of those with a failed fsync, that a crash or a start evicts from the page cache.
     pub eviction_ppm: u64,
+    /// Whether a crash may leave zeros beyond the end of a segment.
+    pub preallocates: bool,
 }
 
 impl DiskSettings {
@@ -37,6 +39,7 @@ impl DiskSettings {
             sync_failure_ppm: 0,
             failure_cut_ppm: 0,
             eviction_ppm: 0,
+            preallocates: false,
         }
     }
 }
