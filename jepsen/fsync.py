@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Makes an fsync of a real broker fail, restarts the broker and cuts the power. Every acknowledged record must still be there.
+Then cuts the power while a producer sends small records, so that the broker writes its segments ahead of time.
 
     fsync.py
 
@@ -12,12 +13,14 @@ Some kernels refuse to read the blocks that they could not write. There the brok
 the lane does what it says. A broker that trusts the page cache starts on these kernels too, and loses records.
 """
 import fcntl
+import glob
 import os
 import shutil
 import struct
 import subprocess
 import sys
 import tempfile
+import threading
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "lanes"))
 from brokers import Cluster, LaneFailed, LaneSkipped, main, say  # noqa: E402
@@ -26,7 +29,7 @@ from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 
 TMPFS_MIB, IMAGE_MIB, BLOCK = 160, 512, 4096
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN and its flag
-TOPIC, ROUNDS = "orders", 3
+TOPIC, BUSY_TOPIC, ROUNDS = "orders", "busy", 3
 
 
 def run(*words):
@@ -107,14 +110,14 @@ class Volume:
         self.mount()
 
 
-def produce(bootstrap, numbers):
-    """Sends a record of 10 kB for each number until one fails. Returns the acknowledged numbers, each with its offset."""
+def produce(bootstrap, numbers, topic=TOPIC, size=10_000):
+    """Sends a record for each number until one fails. Returns the acknowledged numbers, each with its offset."""
     producer = Producer({"bootstrap.servers": bootstrap, "acks": "all", "retries": 0, "message.timeout.ms": 3000, "linger.ms": 0,
                          "log_level": 0, "log.connection.close": False})
     acknowledged = {}
     for number in numbers:
         told = []
-        producer.produce(TOPIC, str(number).encode() + os.urandom(10_000), key=str(number),
+        producer.produce(topic, str(number).encode() + os.urandom(size), key=str(number),
                          on_delivery=lambda error, message: told.append((error, message)))
         producer.flush()
         error, message = told[0]
@@ -124,11 +127,11 @@ def produce(bootstrap, numbers):
     return acknowledged
 
 
-def read(bootstrap):
+def read(bootstrap, topic=TOPIC):
     """The number of each record by its offset."""
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False, "auto.offset.reset": "error"})
     try:
-        place = TopicPartition(TOPIC, 0, 0)
+        place = TopicPartition(topic, 0, 0)
         end = consumer.get_watermark_offsets(place, timeout=20)[1]
         consumer.assign([place])
         found = {}
@@ -150,6 +153,7 @@ def lane():
         with cluster:
             try:
                 fail_and_cut(cluster, broker, volume)
+                cut_while_busy(cluster, broker, volume)
             finally:
                 broker.stop()  # before its volume is unmounted
 
@@ -203,6 +207,45 @@ def fail_and_cut(cluster, broker, volume):
             % (number, before, status, after, len(lost), len(acknowledged)))
         if lost or after != 50:
             raise LaneFailed("acknowledged records are lost: %s" % lost[:10] if lost else "the restarted broker refuses records")
+
+
+def cut_while_busy(cluster, broker, volume):
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+    admin.create_topics([NewTopic(BUSY_TOPIC, 1, 1, config={"segment.bytes": str(1 << 20)})])[BUSY_TOPIC].result()
+    acknowledged, with_zeros = {}, 0
+
+    def segments():
+        return sorted(glob.glob(os.path.join(broker.data, BUSY_TOPIC + "-0.*", "*.log")))
+
+    def numbers(first, count, cut):
+        """Cuts the power after `count` records, while the producer goes on."""
+        for number in range(first, first + 10_000):
+            if number == first + count:
+                cut.start()
+            yield number
+
+    # A segment takes 340 records. In the first round, the power fails when the second segment begins.
+    for number, count in enumerate((340, 500, 700), 1):
+        cut = threading.Thread(target=volume.cut_power)
+        acknowledged.update(produce(cluster.bootstrap, numbers(number * 10_000, count, cut), BUSY_TOPIC, 3_000))
+        if cut.ident is None:
+            raise LaneFailed("the broker refuses records although its disk works:\n" + broker.tail())
+        cut.join()
+        broker.kill()
+        volume.mount_again()
+        sizes = {path: os.path.getsize(path) for path in segments()}
+        broker.start()
+        broker.wait_ready()
+        found = read(cluster.bootstrap, BUSY_TOPIC)
+        truncated = sum(size - (os.path.getsize(path) if os.path.exists(path) else 0) for path, size in sizes.items())
+        with_zeros += truncated > 4_000
+        lost = [record for record, offset in acknowledged.items() if found.get(offset) != record]
+        say("  busy round %d: the start truncated %d bytes of %d segments; the power cut lost %d of %d records"
+            % (number, truncated, len(sizes), len(lost), len(acknowledged)))
+        if lost:
+            raise LaneFailed("acknowledged records are lost: %s" % lost[:10])
+    if not with_zeros:
+        raise LaneFailed("no power cut met a segment that was written ahead of time")
 
 
 if __name__ == "__main__":

@@ -6,9 +6,9 @@
 //! - If no client waits for the appends to a file (acks=1), the engine fsyncs the file at most once per [`REST`], because an
 //!   fsync costs as much CPU time as several requests. As soon as a client waits for one of them, the engine fsyncs the file at
 //!   once.
-//! - At most one thread fsyncs a file at a time, so that completions of a file arrive in the order of issue.
+//! - At most one thread fsyncs the appends to a file at a time, so that completions of a file arrive in the order of issue.
 //! - The engine reports `Durable` after an fdatasync that began after the last write that it covers, and, for a new file, after
-//!   an fsync of the directory.
+//!   an fsync of the directory. For a new segment, it also fsyncs the segment before it (see `preallocation`).
 //! - If very many files wait, one `syncfs` makes all of them durable, where that is safe and cheap (see `whole_volume`).
 //! - At most `dirty_max` files wait for an fsync, because each of them is open. At that limit, the next append waits.
 //! - After the first failure, the engine does nothing more. It never retries a failed fsync, because the retry could succeed
@@ -78,6 +78,15 @@ pub struct Hints {
     pub is_cold: bool,
 }
 
+/// What has to be durable together with the first append to a file.
+#[derive(Debug, Default)]
+pub struct NewFile {
+    /// The folder that has a new entry for it.
+    pub folder: PathBuf,
+    /// The segment before it.
+    pub previous: Option<(FileName, PathBuf)>,
+}
+
 /// The engine.
 #[derive(Debug)]
 pub struct Flusher {
@@ -114,8 +123,7 @@ struct State {
 #[derive(Debug)]
 struct Dirty {
     file: Arc<File>,
-    /// Folder whose entry for the file is new.
-    folder: Option<PathBuf>,
+    new: Option<NewFile>,
     appends: Vec<DiskId>,
     /// A client waits for one of the appends.
     is_awaited: bool,
@@ -147,9 +155,10 @@ impl State {
         }
     }
 
-    /// When the first rest ends of a file that is dirty.
+    /// The earliest time at which a delayed fsync may start.
     fn next_rest_end(&self) -> Option<Instant> {
-        self.resting.iter().find(|(_, name)| self.dirty.contains_key(name)).map(|(until, _)| *until)
+        let is_held_up = |name| self.dirty.get(name).is_some_and(|dirty| !dirty.is_queued) && !self.syncing.contains(name);
+        self.resting.iter().find(|(_, name)| is_held_up(name)).map(|(until, _)| *until)
     }
 }
 
@@ -170,8 +179,8 @@ impl Flusher {
         Ok(Flusher { shared })
     }
 
-    /// Adds an append to `file`. `folder` is set if the file is new. Blocks while too many files wait for an fsync.
-    pub fn written(&self, append: DiskId, name: FileName, file: &Arc<File>, folder: Option<PathBuf>, hints: Hints) {
+    /// Adds an append to `file`. Blocks while too many files wait for an fsync.
+    pub fn written(&self, append: DiskId, name: FileName, file: &Arc<File>, new: Option<NewFile>, hints: Hints) {
         let Hints { is_awaited, is_cold } = hints;
         let mut state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);
         while state.dirty.len() >= self.shared.dirty_max && !state.dirty.contains_key(&name) {
@@ -179,10 +188,9 @@ impl Flusher {
             self.shared.work.notify_all();
             state = self.shared.room.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
-        let new =
-            || Dirty { file: file.clone(), folder: None, appends: Vec::new(), is_awaited: false, is_cold, is_queued: false };
-        let dirty = state.dirty.entry(name).or_insert_with(new);
-        dirty.folder = dirty.folder.take().or(folder);
+        let clean = || Dirty { file: file.clone(), new: None, appends: Vec::new(), is_awaited: false, is_cold, is_queued: false };
+        let dirty = state.dirty.entry(name).or_insert_with(clean);
+        dirty.new = dirty.new.take().or(new);
         dirty.appends.push(append);
         let is_news = dirty.appends.len() == 1 || (is_awaited && !dirty.is_awaited);
         dirty.is_awaited |= is_awaited;
@@ -281,7 +289,7 @@ fn sync_all<'a>(shared: &'a Shared, mut state: MutexGuard<'a, State>) -> MutexGu
         let dirty = state.dirty.get_mut(&name).expect("no other thread takes a file that is not in the queue");
         if is_durable {
             shared.report.all(dirty.appends.drain(..count).map(|append| (append, DiskStage::Durable)));
-            dirty.folder = None;
+            dirty.new = None;
         }
         if dirty.appends.is_empty() {
             state.dirty.remove(&name);
@@ -309,7 +317,12 @@ fn wait<'a>(shared: &'a Shared, mut state: MutexGuard<'a, State>) -> MutexGuard<
 
 fn sync(syncs: &dyn Syncs, name: FileName, dirty: &Dirty) -> io::Result<()> {
     syncs.data(name, &dirty.file)?;
-    dirty.folder.as_deref().map_or(Ok(()), |folder| syncs.folder(folder))
+    let Some(NewFile { folder, previous }) = &dirty.new else { return Ok(()) };
+    if let Some((name, path)) = previous {
+        // Opens the file again, because the kernel reports a failed write once per handle, and another thread may fsync it too.
+        super::ignore_missing(File::open(path).and_then(|file| syncs.data(*name, &file)))?;
+    }
+    syncs.folder(folder)
 }
 
 /// Makes the entries of a folder durable.
@@ -337,7 +350,7 @@ mod tests {
         let file = Arc::new(File::open("/dev/null").expect("it is there"));
         state
             .dirty
-            .insert(NAME, Dirty { file, folder: None, appends: vec![DiskId(1)], is_awaited, is_cold: false, is_queued: false });
+            .insert(NAME, Dirty { file, new: None, appends: vec![DiskId(1)], is_awaited, is_cold: false, is_queued: false });
         state.enqueue(NAME);
         (state, until)
     }
@@ -405,10 +418,10 @@ mod tests {
             // With one lock, so that no thread takes the first file alone.
             let mut state = flusher.shared.state.lock().expect("no thread panics");
             for number in (0..).take(FILES_MIN) {
-                let (file, folder, appends) = (file.clone(), Some(PathBuf::new()), vec![DiskId(number.into())]);
+                let (file, new, appends) = (file.clone(), Some(NewFile::default()), vec![DiskId(number.into())]);
                 state.dirty.insert(
                     FileName::Meta(number),
-                    Dirty { file, folder, appends, is_awaited: true, is_cold: false, is_queued: false },
+                    Dirty { file, new, appends, is_awaited: true, is_cold: false, is_queued: false },
                 );
                 state.enqueue(FileName::Meta(number));
             }

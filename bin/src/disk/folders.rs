@@ -67,9 +67,9 @@ pub struct Folders {
 
 #[derive(Debug)]
 struct Place {
-    spec: FolderSpec,
-    /// `None` after a failure.
+    /// `None` after a failure. It comes before the lock in `spec`, because it trims segments when it is dropped.
     disk: Option<FileDisk>,
+    spec: FolderSpec,
     is_full: bool,
 }
 
@@ -315,7 +315,7 @@ impl Disk for Folders {
 
     fn attend(&mut self) {
         (1..self.places.len()).for_each(|place| self.look_for_failure(place));
-        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(|disk| disk.reads.expire());
+        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::expire);
         self.run_moves();
         self.look_for_room();
     }

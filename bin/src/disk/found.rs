@@ -10,6 +10,7 @@
 //! ext4 on Linux 7.3). The other is a bad sector that holds acknowledged records, which the broker would lose if it truncated
 //! the log there.
 
+use super::parallel::in_parts;
 use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
 use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
 use bytes::Bytes;
@@ -26,6 +27,10 @@ use std::path::{Path, PathBuf};
 
 /// Bytes to which `O_DIRECT` aligns positions, lengths and buffers. No disk has larger blocks.
 const BLOCK: usize = 4096;
+/// Startup reads the files of logs up to this size in advance, on several threads.
+const SMALL_BYTES_MAX: u32 = 16 << 10;
+/// Total bytes of those files.
+const ALL_SMALL_BYTES_MAX: u64 = 64 << 20;
 
 /// The files of the previous process.
 #[derive(Debug)]
@@ -33,6 +38,8 @@ pub struct FoundDisk<'a> {
     layout: &'a Layout,
     /// The file that was read last, and whether past the page cache: it is read in pieces.
     open: Option<(FileName, bool, File)>,
+    /// Small files as the page cache has them, ascending.
+    small: Vec<(FileName, Bytes)>,
 }
 
 impl<'a> FoundDisk<'a> {
@@ -62,7 +69,7 @@ impl<'a> FoundDisk<'a> {
         Links::of(layout.root()).sync()?;
         sync_folder(&layout.root().join(META))?;
         sync_folder(layout.root())?;
-        Ok(FoundDisk { layout, open: None })
+        Ok(FoundDisk { layout, open: None, small: read_small(layout, inventory) })
     }
 
     /// Reads all that a recovery of the core asks for, until it is complete. The inner error is damage that the recovery found.
@@ -88,6 +95,12 @@ impl<'a> FoundDisk<'a> {
 
     /// Reads exactly `length` bytes; past the page cache with `is_from_disk`.
     fn read(&mut self, name: FileName, position: u64, length: u32, is_from_disk: bool) -> io::Result<Bytes> {
+        if !is_from_disk
+            && let Ok(at) = self.small.binary_search_by_key(&name, |(file, _)| *file)
+            && (position, u64::from(length)) == (0, self.small[at].1.len() as u64)
+        {
+            return Ok(std::mem::take(&mut self.small[at].1));
+        }
         let (_, is_direct, file) = match self.open.take() {
             Some(open) if open.0 == name && open.1 == is_from_disk => self.open.insert(open),
             _ => {
@@ -103,6 +116,21 @@ impl<'a> FoundDisk<'a> {
     fn path(&self, name: FileName) -> io::Result<PathBuf> {
         self.layout.path(name).ok_or_else(|| io::Error::other(format!("{name:?} has no folder")))
     }
+}
+
+/// Reads the small files of logs. Leaves out a file that fails: log recovery reads it again, and reports the error.
+fn read_small(layout: &Layout, inventory: &Inventory) -> Vec<(FileName, Bytes)> {
+    let small = inventory.files.iter().filter(|(name, length)| name.log_id().is_some() && *length <= SMALL_BYTES_MAX.into());
+    let mut total = 0;
+    let fits = |(_, length): &&(FileName, u64)| {
+        total += length;
+        total <= ALL_SMALL_BYTES_MAX
+    };
+    let read = |(name, length): &&(FileName, u64)| {
+        Some((*name, read_exact(&File::open(layout.path(*name)?).ok()?, 0, u32::try_from(*length).ok()?).ok()?))
+    };
+    let chosen: Vec<_> = small.take_while(fits).collect();
+    in_parts(&chosen, |part| part.iter().filter_map(read).collect::<Vec<_>>()).into_iter().flatten().collect()
 }
 
 /// The error of a read, with the file and with what the operator can do.

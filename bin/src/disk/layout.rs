@@ -12,6 +12,7 @@
 //! <data folder>/<label>.<log>/<index, 16 hex digits>.producers     (.state in the controller's log)
 //! ```
 
+use super::parallel::in_parts;
 use super::{Links, PathError, ignore_missing};
 use ottla_core::disk::{FileName, Inventory};
 use ottla_core::ids::{Index, LogId, Offset};
@@ -55,14 +56,29 @@ impl Layout {
         let mut layout = Layout { root: root.to_path_buf(), logs: BTreeMap::new() };
         let mut inventory = Inventory::default();
         let (folders, linked) = (Links::of(root).folders()?, Links::of(root).logs()?);
+        let mut own = Vec::new();
         for (name, path, is_folder) in entries(root)? {
             if is_folder && name == META {
                 scan_files(&path, &mut inventory, parse_meta)?;
-            } else if let Some(log_id) = parse_log(&name).filter(|log_id| is_folder && !linked.contains_key(log_id))
-                && scan_own(log_id, &path, &mut inventory).map_err(PathError::at(&path))?
-                && let Some(other) = layout.logs.insert(log_id, path.clone())
-            {
-                return Err(io::Error::other(format!("{} and {} are both log {log_id}", other.display(), path.display())));
+            } else if let Some(log_id) = parse_log(&name).filter(|log_id| is_folder && !linked.contains_key(log_id)) {
+                own.push((log_id, path));
+            }
+        }
+        let scan = |part: &[(LogId, PathBuf)]| -> io::Result<(Vec<bool>, Inventory)> {
+            let mut found = Inventory::default();
+            let are_logs = part.iter().map(|(log_id, path)| scan_own(*log_id, path, &mut found).map_err(PathError::at(path)));
+            Ok((are_logs.collect::<io::Result<_>>()?, found))
+        };
+        let mut are_logs = Vec::with_capacity(own.len());
+        for part in in_parts(&own, scan) {
+            let (verdicts, found) = part?;
+            are_logs.extend(verdicts);
+            inventory.files.extend(found.files);
+        }
+        for ((log_id, path), _) in own.into_iter().zip(are_logs).filter(|(_, is_log)| *is_log) {
+            if let Some(other) = layout.logs.insert(log_id, path) {
+                let path = layout.logs[&log_id].display();
+                return Err(io::Error::other(format!("{} and {path} are both log {log_id}", other.display())));
             }
         }
         for (log_id, link) in &linked {
@@ -204,7 +220,7 @@ pub(super) fn entries(folder: &Path) -> io::Result<Vec<(String, PathBuf, bool)>>
             found.push((name, entry.path(), entry.file_type()?.is_dir()));
         }
     }
-    found.sort_unstable();
+    found.sort_unstable_by(|one, other| one.0.cmp(&other.0));
     Ok(found)
 }
 

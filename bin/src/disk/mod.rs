@@ -9,8 +9,8 @@
 //! - It reports the first failure once. After that it performs and reports nothing.
 //! - In the first data folder, a full volume does not count as a failure. `FileDisk` truncates the incomplete append, and retries
 //!   it and all later ones when there is space.
-//! - It caches at most `handles_max` open files. Up to `handles_max` more are open while they wait for an fsync, and each thread
-//!   may have one or two open.
+//! - It caches at most `handles_max` open files. Up to `handles_max` more are open while they wait for an fsync, a few
+//!   while they are preallocated, and each thread may have one or two open.
 
 mod flush;
 mod folders;
@@ -18,7 +18,10 @@ mod found;
 mod handles;
 mod layout;
 mod links;
+mod parallel;
 mod path_error;
+mod plain_file;
+mod preallocation;
 mod reads;
 mod report;
 mod room;
@@ -31,26 +34,29 @@ pub use found::FoundDisk;
 pub use layout::{Layout, META, partitions_in};
 pub use links::Links;
 pub use path_error::PathError;
+pub use plain_file::PlainFile;
 pub use report::Flushes;
 pub use room::volume_of;
 
 use bytes::Bytes;
-use flush::{Flusher, Hints, Syncs};
+use flush::{Flusher, Hints, NewFile, Syncs};
 use handles::Handles;
 use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
+use preallocation::Preallocation;
 use reads::Reads;
 use report::Report;
 use room::{Room, is_no_room};
 use rustix::buffer::spare_capacity;
-use rustix::io::{Errno, pread};
+use rustix::io::{Errno, pread, pwritev};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, IoSlice, Write};
+use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
+use std::time::Instant;
 
 /// Threads that read, create, truncate and delete files.
 const POOL_THREADS: usize = 4;
@@ -63,6 +69,7 @@ struct FileDisk {
     handles: Arc<Mutex<Handles>>,
     /// Length of each file after the last append, to check the positions of the core.
     lengths: BTreeMap<FileName, u64>,
+    preallocation: Preallocation,
     flusher: Flusher,
     reads: Reads,
     pool: Sender<(DiskId, Job, Arc<()>)>,
@@ -131,7 +138,8 @@ impl FileDisk {
             thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
         }
         let (lengths, waiting, era, reads) = Default::default();
-        Ok(FileDisk { layout, report, handles, lengths, flusher, reads, pool, era, room, waiting })
+        let preallocation = Preallocation::new(handles_max);
+        Ok(FileDisk { layout, report, handles, lengths, preallocation, flusher, reads, pool, era, room, waiting })
     }
 
     /// The only folder of a test.
@@ -267,16 +275,18 @@ impl FileDisk {
     }
 
     fn append(&mut self, id: DiskId, name: FileName, position: u64, data: &[Bytes], hints: Hints) -> io::Result<()> {
-        let mut new_in = None;
+        self.preallocation.before_append(name)?;
+        let mut new = None;
         let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(name);
         let file = match kept {
             Some(file) => file,
             None => {
                 let path = self.path(name).map_err(io::Error::other)?;
-                let file = Arc::new(OpenOptions::new().read(true).append(true).create(position == 0).open(&path)?);
+                let file = Arc::new(OpenOptions::new().read(true).write(true).create(position == 0).truncate(false).open(&path)?);
                 // Also for an empty file: an earlier process may have created it and died before the directory entry was durable.
                 if position == 0 {
-                    new_in = path.parent().map(Path::to_path_buf);
+                    new =
+                        path.parent().map(|folder| NewFile { folder: folder.to_path_buf(), previous: self.segment_before(name) });
                 }
                 self.handles.lock().unwrap_or_else(PoisonError::into_inner).insert(name, file.clone());
                 file
@@ -293,7 +303,7 @@ impl FileDisk {
         if length != position {
             return Err(io::Error::other(format!("it has {length} bytes, {position} were expected")));
         }
-        let added = match write_all(&file, data) {
+        let added = match write_all(&file, position, data) {
             Ok(added) => added,
             Err(error) => {
                 if is_no_room(&error) {
@@ -303,15 +313,26 @@ impl FileDisk {
             }
         };
         self.lengths.insert(name, position + added);
+        self.preallocation.after_append(name, &file, position + added, added, hints.is_awaited);
         self.room.written(added);
         self.report.all(std::iter::once((id, DiskStage::Written)));
         let is_cold = hints.is_cold && uncached::is_due(position, added);
-        self.flusher.written(id, name, &file, new_in, Hints { is_cold, ..hints });
+        self.flusher.written(id, name, &file, new, Hints { is_cold, ..hints });
         Ok(())
     }
 
+    /// The segment that the log has appended to before this new one.
+    fn segment_before(&self, name: FileName) -> Option<(FileName, PathBuf)> {
+        let is_sibling = |other: FileName| matches!(other, FileName::Segment { .. }) && other.log_id() == name.log_id();
+        let previous = *self.lengths.range(..name).next_back()?.0;
+        (is_sibling(name) && is_sibling(previous)).then_some(())?;
+        Some((previous, self.layout.path(previous)?))
+    }
+
     fn read_at_once(&mut self, name: FileName, position: u64, length: u32) -> Option<Bytes> {
-        self.reads.at_once(name, position, usize::try_from(length).ok()?, || {
+        // Later appends replace the zeros beyond the end, so the cache must not keep them.
+        let end = self.lengths.get(&name).copied().unwrap_or(u64::MAX);
+        self.reads.at_once(name, position, usize::try_from(length).ok()?, end, || {
             let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(name);
             kept.or_else(|| reads::open_cached(&self.layout.path(name)?).map(Arc::new))
         })
@@ -339,6 +360,7 @@ impl FileDisk {
     fn forget(&mut self, is_meant: impl Fn(FileName) -> bool) {
         self.lengths.retain(|name, _| !is_meant(*name));
         self.reads.forget(&is_meant);
+        self.preallocation.forget(&is_meant);
         self.handles.lock().unwrap_or_else(PoisonError::into_inner).remove_all(is_meant);
     }
 
@@ -348,8 +370,15 @@ impl FileDisk {
         for file in files {
             self.lengths.remove(&file);
             self.reads.forget(|name| name == file);
+            self.preallocation.forget(|name| name == file);
             handles.remove(file);
         }
+    }
+
+    /// Frees the read cache, and trims segments that are no longer busy.
+    fn expire(&mut self) {
+        self.reads.expire();
+        self.preallocation.expire(Instant::now);
     }
 
     fn end_round(&mut self) {
@@ -365,8 +394,8 @@ impl FileDisk {
     }
 }
 
-/// Appends all slices to `file` and returns their bytes.
-fn write_all(mut file: &File, data: &[Bytes]) -> io::Result<u64> {
+/// Writes all slices at `position` and returns their bytes.
+fn write_all(file: &File, position: u64, data: &[Bytes]) -> io::Result<u64> {
     const SLICES_MAX: usize = 1024;
     let mut total = 0;
     for part in data.chunks(SLICES_MAX) {
@@ -374,14 +403,14 @@ fn write_all(mut file: &File, data: &[Bytes]) -> io::Result<u64> {
         let mut rest = slices.as_mut_slice();
         IoSlice::advance_slices(&mut rest, 0);
         while !rest.is_empty() {
-            match file.write_vectored(rest) {
+            match pwritev(file, rest, position + total) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(count) => {
                     total += count as u64;
                     IoSlice::advance_slices(&mut rest, count);
                 }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
+                Err(Errno::INTR) => {}
+                Err(error) => return Err(error.into()),
             }
         }
     }

@@ -26,7 +26,7 @@ const ROUND_BYTES: usize = 2 << 20;
 const READ_BYTES_MAX: usize = 4 << 20;
 /// Smaller reads are neither remembered nor shared.
 const SHARED_BYTES_MIN: usize = 32 << 10;
-/// A block for several consumers has so many reads.
+/// A shared block is this many times as long as the read that loads it.
 const READS_PER_BLOCK: usize = 3;
 const BLOCKS_BYTES_MAX: usize = 64 << 20;
 /// So many recent reads are remembered, and so many buffers are kept for reuse.
@@ -49,15 +49,18 @@ pub struct Reads {
 }
 
 impl Reads {
-    /// Exactly `length` bytes, if they can be had without waiting. Calls `open` only if no block has them.
+    /// Exactly `length` bytes, if they can be had without waiting. Calls `open` only if no block has them. Reads nothing beyond
+    /// `records_end`.
     pub fn at_once<F: AsRef<File>>(
         &mut self,
         name: FileName,
         position: u64,
         length: usize,
+        records_end: u64,
         open: impl FnOnce() -> Option<F>,
     ) -> Option<Bytes> {
         self.used_at = Some(Instant::now());
+        let available = usize::try_from(records_end.saturating_sub(position)).unwrap_or(usize::MAX);
         let is_shared = length >= SHARED_BYTES_MIN && self.note(name, position..position + length as u64);
         if let Some(data) = self.kept(name, position, length) {
             return Some(data);
@@ -69,7 +72,7 @@ impl Reads {
         self.round_bytes += wanted.max(SHARED_BYTES_MIN);
         let file = open()?;
         let mut buffer = self.buffer(wanted);
-        let count = read_cached(file.as_ref(), position, &mut buffer[..wanted]);
+        let count = read_cached(file.as_ref(), position, &mut buffer[..wanted.min(available)]);
         let buffer = buffer.freeze();
         let data = (count >= length).then(|| buffer.slice(..length));
         if is_shared && data.is_some() {
@@ -187,14 +190,14 @@ mod tests {
         (read_cached(&file, 0, &mut [0]) == 1).then_some(())?;
         let (mut reads, mut count) = (Reads::default(), 0);
         for position in positions {
-            let data = reads.at_once(NAME, position as u64, LENGTH, || {
+            let data = reads.at_once(NAME, position as u64, LENGTH, u64::MAX, || {
                 count += 1;
                 Some(file.clone())
             });
             assert!(data.as_deref() == Some(&content[position..position + LENGTH]), "at {position}");
             reads.end_round();
         }
-        assert_eq!(reads.at_once(NAME, content.len() as u64 - 1, 2, || Some(file.clone())), None, "the file ends");
+        assert_eq!(reads.at_once(NAME, content.len() as u64 - 1, 2, u64::MAX, || Some(file.clone())), None, "the file ends");
         Some((count, reads))
     }
 
@@ -203,7 +206,8 @@ mod tests {
         let positions = (0..50).flat_map(|step| (0..10).map(move |consumer| step * LENGTH + consumer * 777));
         let Some((count, mut reads)) = reads_of(positions) else { return };
         assert!(count <= 50, "{count} reads for 500 fetches");
-        let read_again = |reads: &mut Reads| reads.at_once::<Arc<File>>(NAME, 49 * LENGTH as u64, LENGTH, || None).is_some();
+        let read_again =
+            |reads: &mut Reads| reads.at_once::<Arc<File>>(NAME, 49 * LENGTH as u64, LENGTH, u64::MAX, || None).is_some();
         assert!(read_again(&mut reads));
         reads.forget(|name| name == NAME);
         assert!(!read_again(&mut reads));

@@ -110,7 +110,7 @@ impl Fixture {
     fn end(&mut self, (number, sync): (u64, Sync)) -> Vec<u64> {
         let told = self.told();
         match sync {
-            Sync::Data { name, length } => _ = self.saved.insert(name, length),
+            Sync::Data { name, length } => _ = self.saved.insert(name, length.max(self.saved.get(&name).copied().unwrap_or(0))),
             Sync::Folder { entries } => self.entries.extend(entries),
         }
         self.syncs.end(number);
@@ -166,6 +166,20 @@ fn an_append_during_an_fsync_waits_for_the_next_one() {
     fixture.append(segment(0), true);
     let third = fixture.only();
     assert_eq!(fixture.end(third), [1, 2]);
+}
+
+#[test]
+fn the_first_append_to_a_segment_waits_for_an_fsync_of_the_segment_before_it() {
+    let mut fixture = Fixture::new();
+    fixture.append(segment(0), true);
+    (0..2).for_each(|_| _ = fixture.end(fixture.only()));
+    fixture.append(segment(1), true);
+    let mut synced = Vec::new();
+    while !synced.contains(&Sync::Data { name: segment(0), length: 3 }) {
+        let sync = fixture.only();
+        synced.push(sync.1.clone());
+        assert!(!fixture.end(sync).contains(&1), "{synced:?}");
+    }
 }
 
 #[test]
@@ -232,4 +246,37 @@ fn only_cold_appends_leave_the_page_cache_and_they_can_be_read() {
     let read = |position| DiskAction::Read { file, position, length: 3, is_cold: true };
     assert_eq!(perform(3, read(uncached::STEP_BYTES + 1)), Some(DiskStage::Read("bcx".into())));
     assert!(matches!(perform(4, read(position - 2)), Some(DiskStage::Failed(_))), "the file is shorter");
+}
+
+/// Fails the fsyncs of the file that the test names.
+#[derive(Clone, Debug, Default)]
+struct FailingFile(Arc<Mutex<Option<FileName>>>);
+
+impl Syncs for FailingFile {
+    fn data(&self, name: FileName, _: &File) -> io::Result<()> {
+        if *self.0.lock().expect("no test panics with it") == Some(name) { Err(Errno::IO.into()) } else { Ok(()) }
+    }
+    fn folder(&self, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn the_first_append_to_a_segment_fails_if_the_fsync_of_the_segment_just_before_it_fails() {
+    let folder = Scratch::new();
+    fs::create_dir(folder.path().join(META)).expect("a fresh folder");
+    fs::create_dir(folder.path().join(format!("orders-0.{LOG}"))).expect("a fresh folder");
+    let ((inbox, mut done), syncs) = (Inbox::new(), FailingFile::default());
+    let mut disk = FileDisk::of_test(folder.path(), inbox, Box::new(syncs.clone()));
+    let mut begin = |base: u8| {
+        let data = vec![Bytes::from_static(b"abc")];
+        let action = DiskAction::Append { file: segment(base.into()), position: 0, data, is_awaited: true, is_cold: false };
+        disk.submit(vec![DiskOp { id: DiskId(base.into()), action }]);
+        let stages = std::iter::from_fn(|| super::tests::next(&mut done));
+        let mut stages = stages.filter_map(|input| if let Input::Disk(done) = input { Some(done.stage) } else { None });
+        stages.find(|stage| *stage != DiskStage::Written)
+    };
+    (0..2).for_each(|base| assert_eq!(begin(base), Some(DiskStage::Durable)));
+    *syncs.0.lock().expect("no test panics with it") = Some(segment(1));
+    assert!(matches!(begin(2), Some(DiskStage::Failed(_))));
 }

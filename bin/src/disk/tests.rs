@@ -69,6 +69,74 @@ fn open(folder: &Path) -> (FileDisk, InboxReceiver) {
     (FileDisk::of_test(folder, inbox, Box::new(flush::Kernel::default())), receiver)
 }
 
+/// Makes a segment busy with appends of three bytes. Returns the length of its records.
+fn make_busy(fixture: &mut Fixture, file: FileName) -> u64 {
+    let count = u64::from(preallocation::BUSY_APPENDS);
+    (0..count).for_each(|number| _ = fixture.append(file, 3 * number, &[b"abc"]));
+    fixture.stages(2 * usize::try_from(count).expect("small"));
+    assert!(length_of(fixture, file) >= preallocation::STEP_BYTES, "a busy segment is written ahead");
+    3 * count
+}
+
+fn length_of(fixture: &Fixture, file: FileName) -> u64 {
+    fs::metadata(fixture.disk.layout.path(file).expect("it has a folder")).expect("it exists").len()
+}
+
+#[test]
+fn a_busy_segment_loses_its_zeros_at_a_roll_when_it_is_idle_and_at_a_stop() {
+    let mut fixture = Fixture::new();
+    let length = make_busy(&mut fixture, segment(0));
+    make_busy(&mut fixture, segment(50));
+    assert_eq!(length_of(&fixture, segment(0)), length);
+    let start = Instant::now();
+    fixture.disk.preallocation.expire(|| start + preallocation::PERIOD);
+    assert!(length_of(&fixture, segment(50)) > length, "it was busy in that period");
+    fixture.disk.preallocation.expire(|| start + 2 * preallocation::PERIOD);
+    assert_eq!(length_of(&fixture, segment(50)), length);
+    make_busy(&mut fixture, segment(100));
+    let path = fixture.disk.layout.path(segment(100)).expect("it has a folder");
+    drop(fixture.disk);
+    assert_eq!(fs::read(path).expect("readable"), b"abc".repeat(50));
+}
+
+#[test]
+fn large_appends_and_appends_without_a_waiting_client_are_not_preallocated() {
+    static LARGE: [u8; 5_000] = [1; _];
+    static PARTS: [&[u8]; 1] = [&LARGE];
+    assert!(LARGE.len() as u64 > preallocation::SMALL_BYTES_MAX);
+    let mut fixture = Fixture::new();
+    (0..99).for_each(|number| _ = fixture.append(segment(0), 5_000 * number, &PARTS));
+    assert_eq!(length_of(&fixture, segment(0)), 99 * 5_000);
+    (0..99).for_each(|number| _ = fixture.append_for(false, segment(99), 3 * number, &[b"abc"]));
+    assert_eq!(length_of(&fixture, segment(99)), 99 * 3);
+}
+
+#[test]
+fn a_truncated_segment_does_not_grow_again_when_it_is_idle() {
+    let mut fixture = Fixture::new();
+    make_busy(&mut fixture, segment(0));
+    fixture.submit(DiskAction::Truncate { file: segment(0), length: 6 });
+    fixture.done();
+    let start = Instant::now();
+    (1..3).for_each(|periods| fixture.disk.preallocation.expire(|| start + periods * preallocation::PERIOD));
+    assert_eq!(length_of(&fixture, segment(0)), 6);
+}
+
+#[test]
+fn consumers_that_share_a_read_never_get_the_zeros_beyond_the_end() {
+    static LARGE: [u8; 40_000] = [1; _];
+    static PARTS: [&[u8]; 1] = [&LARGE];
+    let mut fixture = Fixture::new();
+    let start = make_busy(&mut fixture, segment(0));
+    for position in [start, start + 40_000] {
+        fixture.append(segment(0), position, &PARTS);
+        fixture.stages(2);
+        for _ in 0..2 {
+            assert!(fixture.read(segment(0), position, 40_000) == DiskStage::Read(Bytes::from_static(&LARGE)));
+        }
+    }
+}
+
 #[test]
 fn an_append_is_reported_as_written_then_as_durable_and_can_be_read() {
     let mut fixture = Fixture::new();
@@ -336,4 +404,70 @@ fn consumers_that_share_a_block_never_get_truncated_bytes() {
     fixture.append(file, length.into(), &[&[b'b'; HALF]]);
     fixture.stages(2);
     assert!(fixture.read(file, length.into(), length) == DiskStage::Read(Bytes::from_static(&[b'b'; HALF])));
+}
+
+#[test]
+fn a_cut_keeps_the_large_and_the_unawaited_appends_to_a_busy_segment() {
+    static LARGE: [u8; 5_000] = [1; _];
+    static PARTS: [&[u8]; 1] = [&LARGE];
+    let mut fixture = Fixture::new();
+    let length = make_busy(&mut fixture, segment(0));
+    fixture.append(segment(0), length, &PARTS);
+    fixture.append_for(false, segment(0), length + 5_000, &[b"abc"]);
+    fixture.append(segment(99), 0, &[b"abc"]);
+    assert_eq!(length_of(&fixture, segment(0)), length + 5_003);
+}
+
+#[test]
+fn a_log_that_is_deleted_and_created_again_loses_its_zeros_at_a_roll() {
+    let mut fixture = Fixture::new();
+    make_busy(&mut fixture, segment(0));
+    for action in [DiskAction::RemoveLog { log_id: LOG }, DiskAction::CreateLog { log_id: LOG, label: "orders-0".to_owned() }] {
+        fixture.submit(action);
+        fixture.done();
+    }
+    let length = make_busy(&mut fixture, segment(0));
+    fixture.append(segment(50), 0, &[b"abc"]);
+    assert_eq!(length_of(&fixture, segment(0)), length);
+}
+
+#[test]
+fn an_append_of_more_slices_than_one_call_takes_keeps_their_order() {
+    let mut fixture = Fixture::new();
+    let data: Vec<Bytes> = (0..3_000_u16).map(|number| Bytes::copy_from_slice(&number.to_le_bytes())).collect();
+    fixture.submit(DiskAction::Append { file: segment(0), position: 0, data: data.clone(), is_awaited: true, is_cold: false });
+    assert!(fs::read(fixture.disk.layout.path(segment(0)).expect("it has a folder")).expect("readable") == data.concat());
+}
+
+#[test]
+fn a_start_reads_a_small_file_again_if_recovery_wants_it_from_the_disk() {
+    use ottla_core::RecoveryStep;
+    let mut fixture = Fixture::new();
+    fixture.append(segment(0), 0, &[b"cache"]);
+    fixture.stages(2);
+    let (layout, inventory) = Layout::scan(fixture.folder.path()).expect("readable");
+    let mut found = FoundDisk::settle(&layout, &inventory).expect("the disk is fine");
+    fs::write(layout.path(segment(0)).expect("it has a folder"), "disk!").expect("writable");
+    let poll = |read: &mut Option<Bytes>| match read {
+        None => RecoveryStep::Read { file: segment(0), position: 0, length: 5, is_from_disk: true },
+        Some(_) => RecoveryStep::Done,
+    };
+    let mut read = None;
+    found.recover(&mut read, poll, |read, data| *read = Some(data)).expect("readable").expect("no damage");
+    assert_eq!(read, Some("disk!".into()));
+}
+
+#[test]
+fn a_segment_whose_bytes_come_from_large_appends_is_not_written_twice() {
+    static LARGE: [u8; 300_000] = [1; _];
+    static PARTS: [&[u8]; 1] = [&LARGE];
+    let mut fixture = Fixture::new();
+    let (mut length, mut zeros) = (make_busy(&mut fixture, segment(0)), 0);
+    for _ in 0..20 {
+        fixture.append(segment(0), length, &PARTS);
+        fixture.append(segment(0), length + 300_000, &[b"abc"]);
+        length += 300_003;
+        zeros += length_of(&fixture, segment(0)) - length;
+    }
+    assert!(zeros < length / 4, "{zeros} zeros for {length} bytes");
 }

@@ -9,6 +9,7 @@ use super::super::output::{Format, Report, Section};
 use super::super::{Failed, Print, print};
 use super::consume;
 use super::null_fetch::NullFetch;
+use crate::disk::PlainFile;
 use bytes::Bytes;
 use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse, response as spoken};
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, response as metadata};
@@ -16,13 +17,13 @@ use ottla_core::protocol::messages::produce::{ProduceRequest, ProduceResponse, r
 use ottla_core::protocol::{ApiKey, Reader, RequestHeader, encode_response};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, mpsc};
 
 /// The file grows like a log, because new pages cost the kernel time. At this size the server truncates it and starts again.
 const FILE_BYTES_MAX: u64 = 8 << 30;
@@ -93,18 +94,8 @@ struct Server {
     position: AtomicU64,
     /// Where the first batch lies in the file. After a truncation, a gap precedes it.
     first: AtomicU64,
-    flush: Mutex<Flush>,
-    flushed: Condvar,
-}
-
-/// Group commit: one fsync at a time, for all writes that ended before it began.
-#[derive(Default)]
-struct Flush {
-    /// Writes that ended.
-    written: u64,
-    /// Writes that are durable.
-    durable: u64,
-    is_running: bool,
+    /// Fsyncs the file, in the durable mode.
+    durable: Option<PlainFile>,
 }
 
 impl Null {
@@ -114,15 +105,17 @@ impl Null {
         let listener = TcpListener::bind(("127.0.0.1", self.port)).map_err(fail)?;
         let port = listener.local_addr().map_err(fail)?.port();
         let create = |path: &PathBuf| File::options().read(true).write(true).create(true).truncate(true).open(path);
-        let file = self.file.as_ref().map(create).transpose().map_err(fail)?;
+        let named =
+            |path: &PathBuf| create(path).map_err(|error| Failed(format!("{} can't be created: {error}", path.display())));
+        let file = self.file.as_ref().map(named).transpose()?;
+        let durable = file.as_ref().filter(|_| self.mode == Mode::Durable).map(|file| PlainFile::start(file.try_clone()?));
         let server = Arc::new(Server {
             port,
             mode: self.mode,
             file: file.filter(|_| self.mode != Mode::Discard),
             position: AtomicU64::new(0),
             first: AtomicU64::new(0),
-            flush: Mutex::default(),
-            flushed: Condvar::new(),
+            durable: durable.transpose().map_err(fail)?,
         });
         self.tell_ready(port)?;
         for stream in listener.incoming() {
@@ -151,6 +144,7 @@ impl Null {
 impl Server {
     fn serve(&self, mut stream: TcpStream) -> std::io::Result<()> {
         stream.set_nodelay(true)?;
+        let writer = Arc::new(stream.try_clone()?);
         let mut buffer = vec![0; READ_BYTES];
         let mut filled = 0;
         // The answer to the produce request of this connection; only the correlation id differs.
@@ -165,7 +159,7 @@ impl Server {
             }
             filled += read;
             let mut out = Vec::new();
-            let (mut at, mut wrote) = (0, false);
+            let mut at = 0;
             while let Some(size) = buffer[at..filled].first_chunk() {
                 let size = u32::from_be_bytes(*size) as usize;
                 if 4 + size > buffer.len() {
@@ -179,15 +173,14 @@ impl Server {
                     if self.file.is_some() && size != request_bytes {
                         (batch, request_bytes) = (batch_in(frame).unwrap_or(0..size), size);
                     }
-                    wrote |= self.write(&frame[batch.clone()])?;
+                    self.write(&frame[batch.clone()])?;
                     answer[4..8].copy_from_slice(&frame[4..8]);
                     out.extend_from_slice(&answer);
                 } else if frame.starts_with(&ApiKey::Fetch.code().to_be_bytes()) {
                     // Answers keep the order of their requests.
-                    if std::mem::take(&mut wrote) && self.mode == Mode::Durable {
-                        self.make_durable()?;
-                    }
-                    stream.write_all(&std::mem::take(&mut out))?;
+                    let (done, sent) = mpsc::channel::<()>();
+                    self.send(&writer, std::mem::take(&mut out), done)?;
+                    sent.recv().ok();
                     let stored = self.first.load(Ordering::Relaxed)..self.position.load(Ordering::Relaxed) % FILE_BYTES_MAX;
                     fetch.answer(frame, self.file.as_ref(), stored, &mut stream)?;
                 } else {
@@ -200,44 +193,32 @@ impl Server {
             if filled == buffer.len() {
                 buffer.resize(buffer.len() * 2, 0);
             }
-            if wrote && self.mode == Mode::Durable {
-                self.make_durable()?;
+            if !out.is_empty() {
+                self.send(&writer, out, ())?;
             }
-            stream.write_all(&out)?;
         }
     }
 
-    fn write(&self, batch: &[u8]) -> std::io::Result<bool> {
-        let Some(file) = &self.file else { return Ok(false) };
+    fn write(&self, batch: &[u8]) -> std::io::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
         let position = self.position.fetch_add(batch.len() as u64, Ordering::Relaxed);
         if position % FILE_BYTES_MAX < batch.len() as u64 && position > batch.len() as u64 {
             file.set_len(0)?;
             self.first.store(position % FILE_BYTES_MAX, Ordering::Relaxed);
         }
-        file.write_all_at(batch, position % FILE_BYTES_MAX)?;
-        Ok(true)
+        file.write_all_at(batch, position % FILE_BYTES_MAX)
     }
 
-    /// Returns once everything this thread wrote is on the disk.
-    fn make_durable(&self) -> std::io::Result<()> {
-        let Some(file) = &self.file else { return Ok(()) };
-        let mut flush = self.flush.lock().map_err(|_| ErrorKind::Other)?;
-        flush.written += 1;
-        let wanted = flush.written;
-        while flush.durable < wanted {
-            if flush.is_running {
-                flush = self.flushed.wait(flush).map_err(|_| ErrorKind::Other)?;
-                continue;
+    /// Writes answers, and then drops `guard`. In the durable mode they wait for an fsync, while the connection reads on.
+    fn send(&self, stream: &Arc<TcpStream>, answers: Vec<u8>, guard: impl Send + 'static) -> std::io::Result<()> {
+        let Some(durable) = &self.durable else { return stream.as_ref().write_all(&answers) };
+        let stream = stream.clone();
+        durable.when_durable(move |synced| {
+            if synced.and_then(|()| stream.as_ref().write_all(&answers)).is_err() {
+                stream.shutdown(Shutdown::Both).ok();
             }
-            flush.is_running = true;
-            let covers = flush.written;
-            drop(flush);
-            file.sync_data()?;
-            flush = self.flush.lock().map_err(|_| ErrorKind::Other)?;
-            flush.is_running = false;
-            flush.durable = flush.durable.max(covers);
-            self.flushed.notify_all();
-        }
+            drop(guard);
+        });
         Ok(())
     }
 

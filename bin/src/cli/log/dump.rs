@@ -11,7 +11,7 @@
 //! compaction may remove them. If the file is damaged, the dump ends with an error message.
 
 use super::dump_json::{batch_object, fault_object, record_object};
-use super::segments::{Batch, Segment, SegmentReader, files_of, logs_of};
+use super::segments::{Batch, Ending, Segment, SegmentReader, files_of, logs_of};
 use crate::cli::output::Format;
 use ottla_core::ids::{Index, Offset};
 use ottla_core::limits;
@@ -71,7 +71,11 @@ fn dump_segment(segment: &Segment, wanted: Wanted, out: &mut impl Write) -> Resu
         let batch = match step {
             Ok(None) => return Ok(batches),
             Ok(Some(batch)) => batch,
-            Err(fault) => return Err(format!("{}: position {position}: {fault}", segment.path.display())),
+            Err(fault) => {
+                let is_preallocated = batches > 0 && reader.ending(&start) == Ending::Zeros;
+                let damage = format!("{}: position {position}: {fault}", segment.path.display());
+                return if is_preallocated { Ok(batches) } else { Err(damage) };
+            }
         };
         let line = match wanted.format {
             Format::Table => batch_line(&batch, index),

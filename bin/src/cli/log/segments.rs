@@ -168,6 +168,16 @@ impl Segment {
     }
 }
 
+/// The bytes of a segment after its last good batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// Only zeros. The broker has preallocated them, or an append never became durable.
+    Zeros,
+    /// A crash has interrupted an append to a preallocated segment.
+    PartAndZeros,
+    Other,
+}
+
 impl SegmentReader {
     /// Opens any file.
     pub(super) fn open(path: &Path) -> Result<SegmentReader, String> {
@@ -189,12 +199,14 @@ impl SegmentReader {
         self.length - self.position
     }
 
-    /// Whether all that is left is zeros: what a file system may leave of an append that never became durable. Reads to the end.
-    pub(super) fn ends_in_zeros(mut self, batch_start: &[u8]) -> bool {
-        let mut rest = Vec::new();
-        batch_start.iter().all(|byte| *byte == 0)
-            && self.file.read_to_end(&mut rest).is_ok()
-            && rest.iter().all(|byte| *byte == 0)
+    /// Tells how the file ends, after a fault in the batch that begins with `batch_start`. Reads to the end.
+    pub(super) fn ending(mut self, batch_start: &[u8]) -> Ending {
+        let (mut rest, is_zeros) = (Vec::new(), |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0));
+        match self.file.read_to_end(&mut rest).is_ok() && is_zeros(&rest) {
+            true if is_zeros(batch_start) => Ending::Zeros,
+            true if !rest.is_empty() && batch_start.ends_with(&[0]) => Ending::PartAndZeros,
+            true | false => Ending::Other,
+        }
     }
 
     /// The next batch; `Ok(None)` at the end. After a fault the reader is done for. `start` is left with the bytes of the batch that

@@ -15,7 +15,7 @@
 //! file at each start. The tool needs little memory: it holds one batch per data folder at a time.
 
 use super::archives::{self, Archived};
-use super::segments::{Batch, LogFiles, SegmentReader, logs_of};
+use super::segments::{Batch, Ending, LogFiles, SegmentReader, logs_of};
 use crate::cli::output::{Cell, Format, Report, Section};
 use crate::data_folder::cluster_id_of;
 use ottla_core::ids::{Index, LeaderEpoch, LogId, Offset};
@@ -39,6 +39,7 @@ struct Verdict {
     /// Where the shortest replica ends, if they don't all end at one place.
     shortest: Option<Offset>,
     torn_bytes: u64,
+    zeros: u64,
     archived: Archived,
 }
 
@@ -179,6 +180,7 @@ impl Verdict {
             is_different,
             shortest: (longest != shortest).then_some(shortest.1),
             torn_bytes: cursors.iter().map(|cursor| cursor.torn_bytes).sum(),
+            zeros: cursors.iter().map(|cursor| cursor.zeros).sum(),
             archived,
         }
     }
@@ -200,6 +202,9 @@ impl Verdict {
         }
         if self.archived.is_partial {
             line.push_str(", compacted batches are not compared because some replicas are still compacting");
+        }
+        if self.zeros > 0 {
+            line.push_str(&format!(", {} bytes preallocated", self.zeros));
         }
         if self.torn_bytes > 0 {
             line.push_str(&format!(", torn tail of {} bytes", self.torn_bytes));
@@ -235,6 +240,7 @@ struct Cursor<'a> {
     next_index: Index,
     batches: u64,
     torn_bytes: u64,
+    zeros: u64,
 }
 
 impl<'a> Cursor<'a> {
@@ -242,7 +248,7 @@ impl<'a> Cursor<'a> {
         let first = files.segments.first();
         let continuity = Continuity::new(first.map_or(Offset(0), |segment| segment.base_offset), LeaderEpoch::NONE);
         let next_index = first.and_then(|segment| segment.base_index).unwrap_or_default();
-        Cursor { files, next_segment: 0, reader: None, continuity, next_index, batches: 0, torn_bytes: 0 }
+        Cursor { files, next_segment: 0, reader: None, continuity, next_index, batches: 0, torn_bytes: 0, zeros: 0 }
     }
 
     /// The next batch and its raft index; `None` at the end.
@@ -273,10 +279,11 @@ impl<'a> Cursor<'a> {
                 Err(fault) => {
                     let left = reader.left();
                     let is_last = self.next_segment == self.files.segments.len();
-                    if !(is_last && is_torn(fault, reader, &start)) {
+                    let ending = reader.ending(&start);
+                    if !(is_last && is_torn(fault, ending)) {
                         return Err(self.damage(position, &fault.to_string()));
                     }
-                    self.torn_bytes = left;
+                    *(if ending == Ending::Zeros { &mut self.zeros } else { &mut self.torn_bytes }) = left;
                     return Ok(None);
                 }
             }
@@ -313,10 +320,10 @@ impl<'a> Cursor<'a> {
 }
 
 /// Whether the fault is what an append leaves that was under way when the machine stopped.
-fn is_torn(fault: ScanFault, reader: SegmentReader, start: &[u8]) -> bool {
+fn is_torn(fault: ScanFault, ending: Ending) -> bool {
     match fault {
         ScanFault::Cut { .. } | ScanFault::Header(HeaderFault::Cut) => true,
-        ScanFault::Header(HeaderFault::Magic(_) | HeaderFault::Length(_)) | ScanFault::Crc { .. } => reader.ends_in_zeros(start),
+        ScanFault::Header(HeaderFault::Magic(_) | HeaderFault::Length(_)) | ScanFault::Crc { .. } => ending != Ending::Other,
         ScanFault::LastOffsetDelta(_) | ScanFault::Offset { .. } | ScanFault::Epoch { .. } => false,
     }
 }

@@ -117,7 +117,9 @@ fn a_torn_tail_is_reported_and_is_no_damage() {
         let folder = Scratch::new();
         let (text, outcome) = run(&[data(&folder, "a", &[(FIRST, [first(), tail.clone()].concat())])]);
         assert_eq!(outcome, Ok(()), "{text}");
-        assert!(text.ends_with(&format!("torn tail of {} bytes\n", tail.len())), "{text}");
+        let told =
+            if tail == [0; 300] { "300 bytes preallocated\n".into() } else { format!("torn tail of {} bytes\n", tail.len()) };
+        assert!(text.ends_with(&told), "{text}");
     }
 }
 
@@ -213,7 +215,7 @@ fn json_has_each_log_and_the_whole_result() {
         let (text, outcome) = run_as(Format::Json, folders);
         (serde_json::from_str::<serde_json::Value>(&text).expect("JSON"), outcome)
     };
-    let lagging = data(&folder, "b", &[(FIRST, [first(), vec![0; 7]].concat())]);
+    let lagging = data(&folder, "b", &[(FIRST, [first(), vec![1; 7]].concat())]);
     let (json, outcome) = read(&[a.clone(), lagging]);
     assert_eq!(outcome, Ok(()));
     let log_id = &json["logs"][0];
@@ -240,6 +242,17 @@ fn dumped_as(format: Format, path: &Path, with_records: bool) -> String {
     let mut out = Vec::new();
     dump::dump(path, dump::Wanted { with_records, format }, &mut out).expect("no damage");
     String::from_utf8(out).expect("text")
+}
+
+#[test]
+fn a_dump_accepts_preallocated_zeros_but_nothing_after_them() {
+    let folder = Scratch::new();
+    let dump = |name, tail: &[u8]| {
+        let path = data(&folder, name, &[(FIRST, [&first(), tail].concat())]);
+        dump::dump(&path, dump::Wanted { with_records: false, format: Format::Table }, &mut Vec::new())
+    };
+    assert_eq!(dump("a", &[0; 300]), Ok(()));
+    assert!(dump("b", &[[0; 300], [1; 300]].concat()).is_err());
 }
 
 #[test]
@@ -282,4 +295,11 @@ fn a_dump_has_a_line_per_batch_and_per_record() {
     assert_eq!(lines[3], "| offset 4  created 1700000000000  key \"key\"  value \"c\"");
     assert_eq!(lines[4], "| offset 5  created 1700000000005  key null  value null");
     assert!(dumped(&whole, false).starts_with(&format!("{}", whole.display())), "a data folder names its files");
+}
+
+#[test]
+fn a_torn_batch_in_a_segment_that_was_preallocated_is_no_damage() {
+    let torn = [first(), batch(4, 0, &"torn".repeat(500))[..1_000].to_vec(), vec![0; 256 << 10]].concat();
+    let folder = Scratch::new();
+    assert_eq!(run(&[data(&folder, "a", &[(FIRST, torn)])]).1, Ok(()));
 }

@@ -218,7 +218,9 @@ impl Folders {
             self.places[from].spec.path,
             self.places[to].spec.path
         );
-        let stage = Stage::Fenced(self.disk(from).fence(), None);
+        let disk = self.disk(from);
+        disk.preallocation.pause(log_id).unwrap_or_else(|error| disk.report.broke(format!("{name} can't be truncated: {error}")));
+        let stage = Stage::Fenced(disk.fence(), None);
         Some(Move { log_id, name, from, to, stale: SortedSet::new(), held: None, progress: Arc::default(), stage })
     }
 
@@ -280,6 +282,7 @@ impl Folders {
     /// Ends a move, with an error if the log stays where it is. Returns the operations that have waited.
     fn end_move(&mut self, running: &mut Move, error: Option<io::Error>) -> Option<Vec<DiskOp>> {
         let Move { log_id, name, from, to, .. } = &*running;
+        self.places[*from].disk.iter_mut().for_each(|disk| disk.preallocation.resume());
         let is_cancelled = running.progress.is_cancelled.load(Ordering::Relaxed);
         if !is_cancelled {
             self.moves.wanted.remove(log_id);

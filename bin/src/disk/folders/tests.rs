@@ -165,6 +165,26 @@ fn a_failed_folder_takes_only_its_own_logs_offline_and_completes_their_operation
 }
 
 #[test]
+fn a_busy_log_moves_without_its_zeros() {
+    let mut fixture = Fixture::with_log_in(1);
+    let mut length = 3;
+    let mut burst = |fixture: &mut Fixture| {
+        for _ in 0..120 {
+            fixture.submit(append(segment(LOG, 1), length, b"abc"));
+            length += 3;
+        }
+    };
+    burst(&mut fixture);
+    assert!(fixture.found()[&segment(LOG, 1)].ends_with(&[0]), "the segment is written ahead");
+    fixture.folders.order(FolderOrder::Move(LOG, 2));
+    fixture.folders.attend();
+    burst(&mut fixture);
+    fixture.finish_moves();
+    assert_eq!(fixture.traces(), [2]);
+    assert_eq!(fixture.found()[&segment(LOG, 1)], b"abc".repeat(241));
+}
+
+#[test]
 fn a_failure_of_the_first_folder_stops_the_broker() {
     let mut fixture = Fixture::new();
     fs::remove_dir(fixture.root(0).join(META)).expect("it is empty");
@@ -306,4 +326,45 @@ fn a_new_log_goes_to_another_folder_if_the_best_one_fails() {
     fs::write(fixture.root(1).join(NAME), b"in the way").expect("writable");
     assert_eq!(fixture.run(DiskAction::CreateLog { log_id: LOG, label: "orders-0".to_owned() }), DiskStage::Durable);
     assert_eq!(fixture.run(append(segment(LOG, 1), 0, b"abc")), DiskStage::Durable);
+}
+
+/// Makes the log of [`Fixture::with_log_in`] busy. Returns whether its segment then ends with zeros.
+fn is_preallocated_when_busy(fixture: &mut Fixture) -> bool {
+    (1..120).for_each(|number| _ = fixture.submit(append(segment(LOG, 1), 3 * number, b"abc")));
+    fixture.found()[&segment(LOG, 1)].ends_with(&[0])
+}
+
+#[test]
+fn the_rounds_of_a_broker_cut_the_zeros_off_an_idle_segment() {
+    let mut fixture = Fixture::with_log_in(1);
+    assert!(is_preallocated_when_busy(&mut fixture));
+    fixture.until(|fixture| fixture.found()[&segment(LOG, 1)] == b"abc".repeat(120));
+}
+
+#[test]
+fn a_log_is_preallocated_again_after_it_has_moved_away_and_back() {
+    let mut fixture = Fixture::with_log_in(1);
+    for place in [2, 1] {
+        fixture.folders.order(FolderOrder::Move(LOG, place));
+        fixture.finish_moves();
+    }
+    assert!(is_preallocated_when_busy(&mut fixture));
+}
+
+/// Otherwise a slow stop could truncate records that the next process has appended.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_stop_cuts_the_zeros_off_before_it_unlocks_the_folder() {
+    use rustix::fs::inotify::{CreateFlags, Reader, WatchFlags, add_watch, init};
+    let mut fixture = Fixture::with_log_in(0);
+    assert!(is_preallocated_when_busy(&mut fixture));
+    fixture.until(|fixture| fixture.done.len() as u64 == fixture.issued);
+    let events = init(CreateFlags::NONBLOCK).expect("Linux has it");
+    // The lock of a test is a handle of the folder itself.
+    let unlock = add_watch(&events, fixture.root(0), WatchFlags::CLOSE_NOWRITE).expect("it exists");
+    let cut = add_watch(&events, fixture.root(0).join(NAME), WatchFlags::MODIFY).expect("it exists");
+    drop(fixture.folders);
+    let mut buffer = [std::mem::MaybeUninit::uninit(); 1_024];
+    let mut reader = Reader::new(&events, &mut buffer);
+    assert_eq!([(); 2].map(|()| reader.next().expect("an event").wd()), [cut, unlock]);
 }
