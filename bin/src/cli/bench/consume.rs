@@ -98,7 +98,10 @@ impl Reader {
             }
             if count == 0 {
                 if self.offset == 0 {
-                    return Err(format!("partition {} is empty: produce something first", self.partition));
+                    return Err(format!(
+                        "partition {} is empty: produce something first; a null server needs --mode page-cache",
+                        self.partition
+                    ));
                 }
                 if self.stops_at_end {
                     return Ok(figures);

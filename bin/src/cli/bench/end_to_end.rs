@@ -40,7 +40,7 @@ pub struct EndToEnd {
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// The producer's acks setting: which replicas must have a record before the leader acknowledges it.
-    #[arg(long, value_enum, default_value = "1")]
+    #[arg(long, value_enum, default_value = "1", allow_hyphen_values = true)]
     acks: Acks,
     /// Size of a record's value in bytes, at least 8.
     #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u32).range(8..=1_000_000))]

@@ -20,6 +20,7 @@ pub enum Acks {
     Leader,
     /// The leader waits for replication. An Ottla leader acknowledges a batch after a majority of the partition's voting replicas
     /// has fsynced it.
+    #[value(alias = "-1")]
     All,
 }
 

@@ -121,6 +121,7 @@ impl Measure {
         print: &Print,
     ) -> Result<ExitCode, Failed> {
         std::thread::sleep(from.saturating_duration_since(Instant::now()));
+        let is_over = self.warm_up > 0 && threads.iter().all(JoinHandle::is_finished);
         let before = cpu::seconds(&self.pid)?;
         let until = from + Duration::from_secs(self.seconds);
         while Instant::now() < until && !threads.iter().all(JoinHandle::is_finished) {
@@ -132,6 +133,9 @@ impl Measure {
         for thread in threads {
             let one = thread.join().map_err(|_| Failed("a connection's thread panicked".to_owned()))?;
             figures.add(&one.map_err(Failed)?);
+        }
+        if is_over && figures.requests == 0 {
+            return Err(Failed("the load ended during the warm-up, so nothing was measured; add --warm-up 0".to_owned()));
         }
         let mut report = Report::default();
         report.add(figures.section(load, fsync, seconds, (!self.pid.is_empty()).then_some(used)));

@@ -27,7 +27,7 @@ pub struct Produce {
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     replication_factor: i16,
     /// The producer's acks setting: which replicas must have a batch before the leader acknowledges it.
-    #[arg(long, value_enum, default_value = "all")]
+    #[arg(long, value_enum, default_value = "all", allow_hyphen_values = true)]
     acks: Acks,
     /// Size of a record's value in bytes.
     #[arg(long, default_value_t = 1024)]

@@ -26,11 +26,11 @@ impl NewTopic<'_> {
         };
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
         let answer = client.ask(Target::Controller, &request)?;
-        let code = answer.topics.first().map_or(0, |topic| topic.error_code);
+        let (code, message) = answer.topics.first().map_or((0, None), |topic| (topic.error_code, topic.error_message.as_ref()));
         if code == ErrorCode::TopicAlreadyExists.code() {
             return Ok(());
         }
-        Failure::check(code, None, || format!("topic {}", self.name))
+        Failure::check(code, message, || format!("topic {}", self.name))
     }
 
     /// Creates the topic unless it exists. Returns each partition with the address of its leader.
