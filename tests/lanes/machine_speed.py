@@ -128,7 +128,7 @@ def start_ms(broker, wait):
 
 
 def evict(broker, topic):
-    """Removes the topic's segments from the page cache."""
+    """Removes the topic's segments from the page cache, and returns their paths."""
     paths = glob.glob(os.path.join(broker.data, topic + "-0*", "*.log"))
     if not paths:
         raise LaneFailed("topic %s has no segments in %s" % (topic, broker.data))
@@ -136,6 +136,7 @@ def evict(broker, topic):
         with open(path, "rb") as segment:
             os.fdatasync(segment.fileno())
             os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    return paths
 
 
 class Run:
@@ -326,16 +327,18 @@ class Run:
         for name, server in servers.items():
             measures[name, "calm"] = lambda server=server: self.produce(server, STEADY + acks)
             measures[name, "cold"] = lambda server=server: self.beside_cold_reader(server, topics[server.name], STEADY + acks)
+        measures["plain"] = lambda: self.beside_cold_reader(servers["ottla"], topics["ottla"], STEADY + acks, is_plain=True)
         found = self.interleaved(measures)
+        plain = column(found["plain"], "p99_us")
         calm, cold = ([column(found[name, kind], "p99_us") for name in ("ottla", "kafka")] for kind in ("calm", "cold"))
         load = "producer at 20 MB/s, acks=" + acks
         self.add(4, load, "p99 us", *calm)
-        self.add(4, load + ", beside a consumer that reads from the disk", "p99 us", *cold)
+        self.add(4, load + ", beside a consumer that reads from the disk", "p99 us", *cold, plain, "Ottla beside `cat` of the same files")
         self.add_ratio(4, "ratio to p99 without the consumer", ratios(cold[0], calm[0]), at_most, 1.2, ratios(cold[1], calm[1]))
         self.add(4, "the same", "MB/s of the consumer", *(column(found[name, "cold"], "read") for name in ("ottla", "kafka")))
 
-    def beside_cold_reader(self, server, topic, load):
-        """The producer has core 1. The consumer runs on the broker's core, and gets only the time that the broker leaves."""
+    def beside_cold_reader(self, server, topic, load, is_plain=False):
+        """The producer has core 1. The consumer, or a plain program in its place, runs on the broker's core, and gets only the time that the broker leaves."""
         done, rates = threading.Event(), []
         words = ["consume", "--topic", topic, "--once", "--warm-up", "0", "--seconds", str(self.options.seconds + 2), "--bootstrap", server.bootstrap]
 
@@ -344,8 +347,11 @@ class Run:
             os.sched_setaffinity(0, {0})
             os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
             while not done.is_set():
-                evict(server.brokers[0], topic)
-                rates.append(figure(bench(words, 0), "MB/s"))
+                paths = evict(server.brokers[0], topic)
+                if is_plain:
+                    subprocess.run(["cat"] + paths, stdout=subprocess.DEVNULL, check=True)
+                else:
+                    rates.append(figure(bench(words, 0), "MB/s"))
 
         reader = threading.Thread(target=attempt, args=(read,))
         reader.start()
@@ -486,17 +492,21 @@ def kill_and_start(cluster, topic, acks, size):
 
 def main():
     def numbers(kind):
-        return lambda text: sorted(map(kind, text.split(",")))
+        def numbers_with_commas(text):
+            return sorted(map(kind, text.split(",")))
+        return numbers_with_commas
 
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--lines", type=numbers(int), default="1,2,3,4,5,6,7", help="which lines; default: all")
     parser.add_argument("--no-kafka", action="store_true", help="leave Apache Kafka out; it needs Java and Maven")
-    parser.add_argument("--seconds", type=int, default=2, help="of one measurement")
-    parser.add_argument("--repeats", type=int, default=5)
-    parser.add_argument("--cell-seconds", type=int, default=60, help="of one measurement in line 5")
-    parser.add_argument("--warm-up", type=int, default=60, help="seconds for Kafka's compiler, for each cluster")
-    parser.add_argument("--gigabytes", type=numbers(float), default="1,20", help="of logs in line 6")
-    parser.add_argument("--partitions", type=numbers(int), default="10000,100000", help="in lines 6 and 7")
+    for name, kind, default, text in (
+            ("lines", numbers(int), "1,2,3,4,5,6,7", "the lines to measure"),
+            ("seconds", int, 2, "seconds of one measurement"),
+            ("repeats", int, 5, "measurements for each cell"),
+            ("cell-seconds", int, 60, "seconds of one measurement in line 5"),
+            ("warm-up", int, 60, "seconds for Kafka's compiler, for each cluster"),
+            ("gigabytes", numbers(float), "1,20", "sizes of the log in line 6"),
+            ("partitions", numbers(int), "10000,100000", "partitions in lines 6 and 7; with few, fixed costs dominate")):
+        parser.add_argument("--" + name, type=kind, default=default, help=text + " (default: %(default)s)")
     options = parser.parse_args()
     options.lines = set(options.lines)
     if not options.lines <= set(range(1, 8)):
@@ -509,6 +519,8 @@ def main():
             run.run()
         except LaneFailed as e:
             raise SystemExit("FAILED: %s" % e) from None
+        except KeyboardInterrupt:
+            raise SystemExit("interrupted") from None
         finally:
             run.show()
 
