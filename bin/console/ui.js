@@ -121,7 +121,9 @@ export function Dialog({ title, onClose, onSubmit, submit, cancel, danger, disab
     event.preventDefault();
     if (onSubmit && !disabled) action.run(() => onSubmit(Object.fromEntries(new FormData(event.target))));
   };
-  return html`<dialog ref=${ref} class=${wide ? 'wide' : null} aria-labelledby=${id} onClose=${() => isOver.current || onClose()}><form onSubmit=${send}>
+  // After Escape, the event `close` comes a frame late, when the next key may have pressed the opener again. `cancel` comes at once.
+  const end = (event) => event.target === ref.current && !isOver.current && onClose();
+  return html`<dialog ref=${ref} class=${wide ? 'wide' : null} aria-labelledby=${id} onCancel=${end} onClose=${end}><form onSubmit=${send}>
     <h2 id=${id}>${title}</h2>${children}<${Problem} error=${action.error} always />
     <div class="actions">
       <button type="button" onClick=${onClose}>${cancel ?? (onSubmit ? 'Cancel' : 'Close')}</button>

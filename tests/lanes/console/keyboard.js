@@ -42,6 +42,12 @@ async function topics() {
   await tab.press('Escape');
   await tab.sees('Create topic', 'button:focus');
   await tab.press('Enter');
+  // A key that follows Escape at once opens the dialog again.
+  for (let times = 0; times < 10; times++) {
+    await tab.sees('Create', 'dialog[open]');
+    await tab.press('Escape');
+    await tab.press('Enter');
+  }
   await tab.type('Name', 'orders');
   await tab.expecting(/409/, async () => {
     await tab.press('Enter');
