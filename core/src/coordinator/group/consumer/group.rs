@@ -86,9 +86,12 @@ impl ConsumerGroup {
             Record::ConsumerGroupMetadata(_, Some(value)) => {
                 (self.epoch, self.metadata_hash, self.is_deleted) = (value.epoch, value.metadata_hash, false);
             }
-            Record::ConsumerGroupMetadata(_, None) => self.is_deleted = true,
+            Record::ConsumerGroupMetadata(_, None) => (self.epoch, self.metadata_hash, self.is_deleted) = (FIRST_EPOCH, 0, true),
             Record::ConsumerGroupPartitionMetadata(_, value) => self.has_partition_metadata = value.is_some(),
             Record::ConsumerGroupMemberMetadata(key, Some(value)) => {
+                // A member that subscribes only to a pattern begins a new group without a record of the epoch. Compaction may
+                // have removed the tombstone of its namesake in the deleted group.
+                self.is_deleted = false;
                 self.change_member(key.member_id, |member| member.set_wishes(value));
             }
             Record::ConsumerGroupMemberMetadata(key, None) => self.remove_member(&key.member_id),
