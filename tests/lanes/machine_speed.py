@@ -38,7 +38,8 @@ ONE_AT_A_TIME = "--record-bytes 100 --batch-bytes 100 --connections 1 --in-fligh
 STEADY = RECORD_1K + " --rate 1220 --sleep --in-flight 1000 --acks "
 # Batches of 16 KiB: 1 GB in all.
 FILL = RECORD_1K + " --acks 1 --warm-up 0 --requests 60000 " + WIDE
-TOPIC_PARTITIONS_MAX = 10000
+# Kafka refuses to create a topic of 10,000 partitions.
+TOPIC_PARTITIONS_MAX = 5000
 KAFKA_PARTITIONS_MAX = 10000
 START_GOALS_MS = {10000: 1000, 100000: 5000}
 IDLE_SECONDS = 10
