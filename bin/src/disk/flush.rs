@@ -78,7 +78,7 @@ pub struct Hints {
     pub is_cold: bool,
 }
 
-/// What has to be durable together with the first append to a file.
+/// The flusher fsyncs these together with the first append to a file.
 #[derive(Debug, Default)]
 pub struct NewFile {
     /// The folder that has a new entry for it.
