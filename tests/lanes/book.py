@@ -7,6 +7,7 @@
 of its own: default ports are free, there is no other network, and the page's processes end with it. Other lanes call `run_pages`.
 """
 import concurrent.futures
+import glob
 import os
 import re
 import select
@@ -103,7 +104,16 @@ class Shell:
             is_right = self.ask(source + redirected) == 0
         if not is_right or step.missing(printed()):
             wrong = "the output lacks %s" % step.missing(printed()) if is_right else "the commands end in another way, or too late"
-            raise LaneFailed("%s: %s\n%s---- output; all files are in %s\n%s" % (step.place, wrong, step.code, self.folder, printed()[-3000:]))
+            raise LaneFailed("%s: %s\n%s---- output; all files are in %s\n%s%s"
+                             % (step.place, wrong, step.code, self.folder, printed()[-3000:], self.log_ends()))
+
+    def log_ends(self):
+        """The last lines of each log in the page's folder. They say why a broker has stopped."""
+        ends = ""
+        for path in sorted(glob.glob(os.path.join(self.folder, "home", "*.log"))):
+            with open(path, encoding="utf-8", errors="replace") as file:
+                ends += "---- end of %s\n%s" % (os.path.basename(path), "".join(file.readlines()[-4:]))
+        return ends
 
 
 def walk(pages, environment=None, seconds=STEP_SECONDS):
