@@ -227,7 +227,8 @@ impl From<DecodeError> for Refusal {
 /// # Errors
 /// The connection must be closed without an answer.
 pub fn decode(frame: BytesMut) -> Result<ClientRequest, Refusal> {
-    let frame = frame.freeze();
+    // After a split, the frame keeps one reference count for its whole life. Otherwise it would allocate a second one.
+    let frame = { frame }.split().freeze();
     let mut reader = Reader::new(frame.clone());
     let mut header = RequestHeader::decode(&mut reader)?;
     // A slice would keep the frame from being patched in place and alive as long as the request.

@@ -121,7 +121,7 @@ pub fn decide(
     version: i16,
     client_id: Option<&[u8]>,
     request: ProduceRequest,
-    batches: Vec<Result<CheckedBatch, BatchFault>>,
+    mut batches: Vec<Result<CheckedBatch, BatchFault>>,
 ) -> (ProduceJob, Vec<Admitted>) {
     let acks = match request.acks {
         0 => Some(Acks::None),
@@ -138,17 +138,11 @@ pub fn decide(
     let (topics, parts) = (Vec::with_capacity(1), Vec::with_capacity(few));
     let mut job = ProduceJob { acks: acks.unwrap_or(Acks::All), topics, parts, unsettled: 0 };
     let mut admitted = Vec::with_capacity(few);
-    for (topic, index, batch) in flatten(&mut job.topics, request, batches) {
-        let key = topic_key(&job.topics[topic].0, job.topics[topic].1, version);
-        let part = job.parts.len();
-        let place = view.topic_and_log(key, index);
-        job.parts.push(Part {
-            topic,
-            index,
-            log_id: place.ok().map(|(_, log_id)| log_id),
-            log_append_time_ms: -1,
-            outcome: None,
-        });
+    list_parts(&mut job, request, &mut batches);
+    for (part, batch) in batches.into_iter().enumerate() {
+        let Part { topic, index, .. } = job.parts[part];
+        let place = view.topic_and_log(topic_key(&job.topics[topic].0, job.topics[topic].1, version), index);
+        job.parts[part].log_id = place.ok().map(|(_, log_id)| log_id);
         let verdict = match place {
             _ if unauthorized => Err(Outcome::failed(ErrorCode::TransactionalIdAuthorizationFailed)),
             Err(error) => Err(Outcome::failed(error)),
@@ -174,15 +168,11 @@ pub(super) fn topic_key(name: &str, id: Uuid, version: i16) -> TopicKey<'_> {
 /// Up to this many topics or partitions a linear search is cheaper than a map. A request may name millions.
 const FEW: usize = 16;
 
-/// The partitions in the order of the request. If a request names a partition twice, the first place and the last batch count, as
-/// in Kafka.
-fn flatten(
-    topics: &mut Vec<(Text, Uuid)>,
-    request: ProduceRequest,
-    batches: Vec<Result<CheckedBatch, BatchFault>>,
-) -> Vec<(usize, i32, Result<CheckedBatch, BatchFault>)> {
-    let mut parts: Vec<(usize, i32, Result<CheckedBatch, BatchFault>)> = Vec::with_capacity(batches.len());
-    let mut batches = batches.into_iter();
+/// Lists the partitions in the order of the request, and leaves one batch for each. If a request names a partition twice, the first
+/// place and the last batch count, as in Kafka.
+fn list_parts(job: &mut ProduceJob, request: ProduceRequest, batches: &mut Vec<Result<CheckedBatch, BatchFault>>) {
+    let ProduceJob { topics, parts, .. } = job;
+    let mut next_batch = 0;
     let mut places: SortedMap<(usize, i32), usize> = SortedMap::new();
     let mut topic_places: SortedMap<(Text, Uuid), usize> = SortedMap::new();
     for entry in request.topic_data {
@@ -203,27 +193,29 @@ fn flatten(
             topics.len() - 1
         });
         for data in entry.partition_data {
-            let batch = batches.next().expect("decode gives one batch for every partition of the request");
             let place = if parts.len() <= FEW {
-                parts.iter().position(|part| (part.0, part.1) == (topic, data.index))
+                parts.iter().position(|part| (part.topic, part.index) == (topic, data.index))
             } else {
                 if places.is_empty() {
-                    places = parts.iter().map(|part| (part.0, part.1)).zip(0..).collect();
+                    places = parts.iter().map(|part| (part.topic, part.index)).zip(0..).collect();
                 }
                 places.get(&(topic, data.index)).copied()
             };
-            match place {
-                Some(place) => parts[place].2 = batch,
-                None => {
-                    if !places.is_empty() {
-                        places.insert((topic, data.index), parts.len());
-                    }
-                    parts.push((topic, data.index, batch));
+            let place = place.unwrap_or_else(|| {
+                if !places.is_empty() {
+                    places.insert((topic, data.index), parts.len());
                 }
+                parts.push(Part { topic, index: data.index, log_id: None, log_append_time_ms: -1, outcome: None });
+                parts.len() - 1
+            });
+            if place != next_batch {
+                batches.swap(place, next_batch);
             }
+            next_batch += 1;
         }
     }
-    parts
+    assert_eq!(next_batch, batches.len(), "decode gives one batch for every partition of the request");
+    batches.truncate(parts.len());
 }
 
 /// Checks whether this broker may append the batch. Returns the log append time, or -1.

@@ -1,7 +1,7 @@
 //! Tests that the broker answers Produce as a real Kafka does. The comments name the cases in `tests/golden`, which has Kafka's
 //! recorded answers.
 
-use super::{FEW, flatten};
+use super::{Acks, FEW, ProduceJob, list_parts};
 use crate::api::ClientRequest;
 use crate::api::fetch::tests::{fetch_all, from};
 use crate::broker::rig::{Rig, START_MS};
@@ -10,8 +10,8 @@ use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX};
 use crate::protocol::messages::fetch::FetchRequest;
 use crate::protocol::messages::produce::{ProduceRequest, ProduceResponse, request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
-use crate::record::BatchFault;
 use crate::record::{BatchBuilder, BatchHeader, Codec, crc_of};
+use crate::record::{BatchFault, CheckedBatch};
 use bytes::{Bytes, BytesMut};
 
 /// Key and value, either may be null.
@@ -306,15 +306,31 @@ fn topics_named_again_are_one_however_many_there_are() {
         let mut request = to("", -1, &[]);
         request.topic_data =
             names.iter().chain(names.iter().rev()).map(|name| to(name, -1, &[(3, None)]).topic_data.remove(0)).collect();
-        let batches = (0..2 * count).map(|_| Err(BatchFault::NoBatch)).collect();
-        let mut topics = Vec::new();
-        let parts = flatten(&mut topics, request, batches);
-        assert_eq!(topics.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), names);
-        assert_eq!(
-            parts.iter().map(|(topic, part, _)| (*topic, *part)).collect::<Vec<_>>(),
-            (0..count).map(|n| (n, 3)).collect::<Vec<_>>()
-        );
+        let mut batches = numbered(0..2 * count);
+        let job = listed(request, &mut batches);
+        assert_eq!(job.topics.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), names);
+        assert!(job.parts.iter().map(|part| (part.topic, part.index)).eq((0..count).map(|n| (n, 3))));
+        assert_eq!(format!("{batches:?}"), format!("{:?}", numbered((count..2 * count).rev())));
     }
+}
+
+#[test]
+fn a_repeated_partition_gets_its_last_batch_and_the_others_keep_theirs() {
+    let mut batches = numbered(0..6);
+    let job = listed(to("orders", -1, &[7, 7, 8, 7, 9, 8].map(|partition| (partition, None))), &mut batches);
+    assert!(job.parts.iter().map(|part| part.index).eq([7, 8, 9]));
+    assert_eq!(format!("{batches:?}"), format!("{:?}", numbered([3, 5, 4])));
+}
+
+/// Faults that stand for batches with these numbers.
+fn numbered(numbers: impl IntoIterator<Item = usize>) -> Vec<Result<CheckedBatch, BatchFault>> {
+    numbers.into_iter().map(|number| Err(BatchFault::Length(number.try_into().expect("small")))).collect()
+}
+
+fn listed(request: ProduceRequest, batches: &mut Vec<Result<CheckedBatch, BatchFault>>) -> ProduceJob {
+    let mut job = ProduceJob { acks: Acks::All, topics: Vec::new(), parts: Vec::new(), unsettled: 0 };
+    list_parts(&mut job, request, batches);
+    job
 }
 
 #[test]

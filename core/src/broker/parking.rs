@@ -31,7 +31,8 @@ pub struct Parked<Work> {
 #[derive(Debug)]
 pub struct Parking<Work> {
     next: u64,
-    slots: SortedMap<u64, Parked<Work>>,
+    /// Boxed, because most requests leave from the front, and the map then moves the others.
+    slots: SortedMap<u64, Box<Parked<Work>>>,
     deadlines: SortedSet<(Instant, u64)>,
     connections: SortedMap<ConnectionId, SortedSet<u64>>,
 }
@@ -51,7 +52,7 @@ impl<Work> Parking<Work> {
             self.deadlines.insert((deadline, number));
         }
         self.connections.entry(parked.reply.connection).or_default().insert(number);
-        self.slots.insert(number, parked);
+        self.slots.insert(number, Box::new(parked));
         number
     }
 
@@ -63,13 +64,13 @@ impl<Work> Parking<Work> {
 
     /// The request, while it waits.
     pub fn get_mut(&mut self, number: u64) -> Option<&mut Parked<Work>> {
-        self.slots.get_mut(&number)
+        self.slots.get_mut(&number).map(Box::as_mut)
     }
 
     /// The request, while it waits.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&Parked<Work>> {
-        self.slots.get(&number)
+        self.slots.get(&number).map(Box::as_ref)
     }
 
     /// Takes a request out to be answered.
@@ -84,7 +85,7 @@ impl<Work> Parking<Work> {
                 self.connections.remove(&parked.reply.connection);
             }
         }
-        Some(parked)
+        Some(*parked)
     }
 
     /// Removes the deadline of a request whose last reads are under way.
@@ -122,7 +123,7 @@ impl<Work> Parking<Work> {
 
     /// All that wait, by number.
     pub fn iter(&self) -> impl Iterator<Item = (u64, &Parked<Work>)> {
-        self.slots.iter().map(|(number, parked)| (*number, parked))
+        self.slots.iter().map(|(number, parked)| (*number, &**parked))
     }
 
     /// The relations between the three tables.

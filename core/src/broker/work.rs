@@ -17,7 +17,7 @@ use crate::protocol::messages::metadata::MetadataRequest;
 pub(crate) enum Work {
     /// For its batches to be written or committed.
     Produce(ProduceJob),
-    /// For data, or for the disk once its answer is due. Boxed: the map of all parked requests moves its values about.
+    /// For data, or for the disk once its answer is due. Boxed, because it is much larger than a Produce request.
     Fetch(Box<FetchJob>),
     /// For the disk, or a search.
     ListOffsets(ListOffsetsJob),
