@@ -130,7 +130,9 @@ impl Layout {
 
     /// The folder of a log, made known.
     pub fn add_log(&mut self, log_id: LogId, label: &str) -> PathBuf {
-        self.logs.entry(log_id).or_insert_with(|| self.root.join(format!("{label}.{log_id}"))).clone()
+        let folder = self.logs.entry(log_id).or_insert_with(|| self.root.join(format!("{label}.{log_id}")));
+        folder.shrink_to_fit();
+        folder.clone()
     }
 
     /// Forgets a log; its folder, if it has one.

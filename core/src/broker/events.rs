@@ -242,7 +242,7 @@ impl Broker {
                 self.local.replicas.set_segment_ms(log_id, settings.segment_ms);
                 let place = TopicPartition { topic, partition };
                 let rules = self.local.partitions.producer_rules();
-                let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, *settings, rules));
+                let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, settings, rules));
                 partition.factor = factor;
                 let rules = *partition.rules();
                 self.note_intake(topic, &rules);
@@ -296,7 +296,7 @@ impl Broker {
                 let Some(partition) = self.local.partitions.get_mut(log_id) else { return };
                 let segment_bytes = u64::try_from(settings.segment_bytes).unwrap_or(u64::MAX);
                 let segment_ms = settings.segment_ms;
-                partition.set_settings(*settings);
+                partition.set_settings(settings);
                 let (topic, rules) = (partition.topic, *partition.rules());
                 self.note_intake(topic, &rules);
                 self.local.replicas.set_segment_bytes(log_id, segment_bytes);

@@ -20,6 +20,7 @@ impl Broker {
         self.look_for_controller(now);
         self.tell_folder_rules(out);
         self.spread_offline(now);
+        self.rest_partitions();
         let requests = self.renew_lost(now, out);
         if self.cluster().level() == 0 {
             return;
@@ -28,5 +29,14 @@ impl Broker {
         self.update_throttles();
         self.run_balancer(now);
         self.look_at_voters(now, requests);
+    }
+
+    /// Frees the queues of the partitions that have just gone to sleep.
+    fn rest_partitions(&mut self) {
+        for log_id in self.local.replicas.new_sleepers() {
+            if let Some(partition) = self.local.partitions.get_mut(log_id) {
+                partition.rest();
+            }
+        }
     }
 }

@@ -7,6 +7,7 @@ use crate::ids::{BrokerId, ClusterBirth, LeaderEpoch, LogId, TopicId};
 use crate::log::Members;
 use crate::partition::Asker;
 use bytes::Bytes;
+use std::sync::Arc;
 
 /// What the controller asks of its broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -61,14 +62,14 @@ pub enum ClusterChange {
         /// No leader of an earlier topic with this name had an epoch above this one. The first leader begins above it.
         earlier_epoch_max: LeaderEpoch,
         /// Effective settings of the topic on this broker.
-        settings: Box<TopicSettings>,
+        settings: Arc<TopicSettings>,
     },
     /// The effective settings of a replica's topic may have changed. They apply at once.
     SettingsChanged {
         /// The replica's log.
         log_id: LogId,
         /// All of them.
-        settings: Box<TopicSettings>,
+        settings: Arc<TopicSettings>,
     },
     /// A client has deleted the topic of this broker's replica: remove its log.
     ReplicaRemoved {

@@ -141,6 +141,10 @@ impl ReplicaLog {
 
     // What the log contains.
 
+    pub(crate) fn id(&self) -> LogId {
+        self.log_id
+    }
+
     /// The log start offset: the first one that consumers can read.
     #[must_use]
     pub fn log_start(&self) -> Offset {

@@ -143,6 +143,12 @@ impl AckQueue {
         self.written.len() + self.committed.len()
     }
 
+    /// Frees spare memory.
+    pub(super) fn rest(&mut self) {
+        self.written.shrink_to_fit();
+        self.committed.shrink_to_fit();
+    }
+
     /// Whether nobody waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {

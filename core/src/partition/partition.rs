@@ -18,6 +18,7 @@ use crate::raft::{Proposed, RaftGroup};
 use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
 use crate::sorted::SortedSet;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// What the producer wants to wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -62,7 +63,8 @@ pub struct Partition {
     pub traffic: Traffic,
     producers: Producers,
     pending: VecDeque<PendingBatch>,
-    settings: TopicSettings,
+    /// The partitions of a topic share them.
+    settings: Arc<TopicSettings>,
     rules: TopicRules,
 }
 
@@ -74,7 +76,7 @@ impl Partition {
         log_id: LogId,
         label: String,
         factor: usize,
-        settings: TopicSettings,
+        settings: Arc<TopicSettings>,
         producers: ProducerRules,
     ) -> Self {
         Partition {
@@ -100,7 +102,7 @@ impl Partition {
     }
 
     /// The topic's settings changed: they count for every batch that is judged from here on.
-    pub fn set_settings(&mut self, settings: TopicSettings) {
+    pub fn set_settings(&mut self, settings: Arc<TopicSettings>) {
         self.rules = rules_of(&settings);
         self.settings = settings;
     }
@@ -114,6 +116,13 @@ impl Partition {
     /// Collects a batch for this round's proposal.
     pub fn collect(&mut self, batch: PendingBatch) {
         self.pending.push_back(batch);
+    }
+
+    /// Frees the memory of empty queues, because the partition is idle.
+    pub fn rest(&mut self) {
+        self.pending.shrink_to_fit();
+        self.acks.rest();
+        self.producers.rest();
     }
 
     /// Its producers.
@@ -152,15 +161,16 @@ impl Partition {
     /// Takes what one proposal may carry: at least one batch, then while they fit.
     pub fn take_pending(&mut self) -> Vec<PendingBatch> {
         let mut bytes = 0;
-        let mut taken = Vec::with_capacity(self.pending.len());
-        while let Some(next) = self.pending.front() {
+        let fitting = self.pending.iter().take_while(|next| {
             bytes += next.batch.bytes.len();
-            if bytes > ROUND_PROPOSE_BYTES_MAX && !taken.is_empty() {
-                break;
-            }
-            taken.extend(self.pending.pop_front());
+            bytes <= ROUND_PROPOSE_BYTES_MAX
+        });
+        let count = fitting.count().max(1);
+        if count < self.pending.len() {
+            return self.pending.drain(..count).collect();
         }
-        taken
+        // The next round probably collects as many.
+        core::mem::replace(&mut self.pending, VecDeque::with_capacity(count)).into()
     }
 
     /// Whether batches are left for a later proposal.
@@ -242,7 +252,7 @@ mod tests {
     fn one_proposal_carries_so_much_and_a_larger_batch_alone() {
         let place = TopicPartition { topic: TopicId(1), partition: 0 };
         let rules = ProducerRules { expiration_ms: 1, producers_max: 1, mutant: Mutant::None };
-        let mut partition = Partition::new(place, LogId(1), "orders-0".to_string(), 1, TopicSettings::default(), rules);
+        let mut partition = Partition::new(place, LogId(1), "orders-0".to_string(), 1, Arc::default(), rules);
         let collect = |partition: &mut Partition, bytes: usize| {
             let mut batch = BatchBuilder::new();
             batch.push(0, None, Some(&vec![b'x'; bytes]));

@@ -272,6 +272,14 @@ impl Producers {
         }
     }
 
+    /// Frees the memory of uncommitted entries, if there are none.
+    pub(super) fn rest(&mut self) {
+        if self.deltas.is_empty() {
+            self.deltas.shrink_to_fit();
+            self.newest.clear();
+        }
+    }
+
     /// The log was truncated: entries from `index` on are gone.
     pub fn truncate(&mut self, index: Index) {
         while let Some(delta) = self.deltas.pop_back_if(|delta| delta.entry.batch.index >= index) {

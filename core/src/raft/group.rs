@@ -55,23 +55,25 @@ use super::copy_message::{CopyMessage, SnapshotName};
 use super::disk_queue::DiskQueue;
 use super::intake::Intake;
 use super::lag::Lag;
+use super::node::{NodeSettings, RaftNode};
+use super::on_demand::OnDemand;
 use super::outbox::Outbox;
 use super::pipeline::Pipeline;
-use super::storage::Store;
+use super::storage::{Store, conf_state_of};
 use super::throttle::Throttle;
 use crate::disk::FileName;
 use crate::ids::{BrokerId, DiskId, Index, LogId, Offset, Term};
 use crate::log::{
     CatchUpPlan, CompactCommand, Members, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
 };
-use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::sorted::SortedSet;
 use crate::time::{Instant, Now};
 use bytes::Bytes;
+use raft::StateRole;
 use raft::eraftpb::Message;
-use raft::{RawNode, StateRole};
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// The parts of the engine that a group uses during a visit.
 pub(crate) struct Round<'a> {
@@ -153,7 +155,7 @@ pub struct RaftGroup {
     me: BrokerId,
     members: Members,
     membership: Membership,
-    raw: RawNode<Store>,
+    node: RaftNode,
     pipeline: Pipeline,
     tickets: VecDeque<Ticket>,
     /// Log start entries that are not committed yet.
@@ -171,8 +173,8 @@ pub struct RaftGroup {
     wants_producers: bool,
     is_asking_producers: bool,
     side_files: SideFiles,
-    copies: Copies,
-    lending: Lending,
+    copies: OnDemand<Copies>,
+    lending: OnDemand<Lending>,
     /// Messages about snapshots that wait for the end of the visit.
     said: Vec<(BrokerId, SnapshotName, CopyMessage)>,
     commands: VecDeque<(Index, Bytes)>,
@@ -187,7 +189,7 @@ pub struct RaftGroup {
     marked: (Index, Index),
     truncations: u64,
     /// Truncations that recovery performs again. Their records are closed afterwards.
-    truncations_found: Vec<u64>,
+    truncations_found: Box<[u64]>,
     /// Completed truncations, with the round of the meta log that closes them.
     truncations_closing: VecDeque<(u64, u64)>,
     truncations_closed: u64,
@@ -201,7 +203,7 @@ pub struct RaftGroup {
     /// Which of its promises the replica knows.
     promises: Promises,
     /// Voters that knew nothing either when this replica was born, with the ids of their data folders.
-    born_with: Vec<(BrokerId, u64)>,
+    born_with: Box<[(BrokerId, u64)]>,
     /// The round of the meta log that must be durable before the replica takes part.
     opens_at: u64,
     retry: u64,
@@ -225,6 +227,10 @@ pub struct RaftGroup {
     pub(crate) counted: usize,
 }
 
+// Each idle partition has one. The allocator's next size is 1,536 bytes, where groups would share pages with the state that sleeping
+// replicas free, and keep those pages in use. Put state that few replicas need into an `OnDemand`.
+const _: () = assert!(size_of::<RaftGroup>() <= 1280);
+
 impl core::fmt::Debug for RaftGroup {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("RaftGroup").field("view", &self.view()).field("is_open", &self.is_open).finish_non_exhaustive()
@@ -241,7 +247,7 @@ fn role_of(state: StateRole) -> Role {
 }
 
 impl RaftGroup {
-    pub(crate) fn new(id: LogId, config: &ReplicasConfig, logger: &slog::Logger, folder: u64, start: Start) -> RaftGroup {
+    pub(crate) fn new(id: LogId, config: &ReplicasConfig, settings: &Arc<NodeSettings>, folder: u64, start: Start) -> RaftGroup {
         let last = start.log.last_index();
         let (term, vote) = (start.term, start.vote);
         assert!(last == Index::BIRTH || start.log.last_term() <= term, "no entry is newer than the term");
@@ -249,25 +255,7 @@ impl RaftGroup {
         let vote = vote.map_or(0, BrokerId::peer);
         let high_watermark = start.log.offset_end_at(commit);
         let next_offset = start.log.log_end();
-        let raft_config = raft::Config {
-            id: config.broker.peer(),
-            election_tick: config.raft.election_ticks,
-            heartbeat_tick: config.raft.heartbeat_ticks,
-            applied: commit.0,
-            max_size_per_msg: config.raft.message_bytes_max as u64,
-            max_inflight_msgs: config.raft.inflight_max,
-            check_quorum: config.raft.check_quorum,
-            pre_vote: config.raft.pre_vote,
-            // Partitions' followers learn the commit index with the next append or heartbeat. The controller's followers need it
-            // at once.
-            skip_bcast_commit: id != LogId::CONTROLLER,
-            // Raft 0.7 may join entries that do not follow each other, and joined appends would have no bound.
-            batch_append: config.mutant.is(Mutant::AppendsJoined),
-            max_committed_size_per_ready: 256 * 1024,
-            ..raft::Config::default()
-        };
-        let store = Store::new(start.log, term, vote, commit, &start.members);
-        let raw = RawNode::new(&raft_config, store, logger).expect("the settings were checked when they came in");
+        let node = RaftNode::new(settings, Store::new(start.log, term, vote, commit, conf_state_of(&start.members)));
         let mut group = RaftGroup {
             id,
             me: config.broker,
@@ -282,8 +270,8 @@ impl RaftGroup {
             wants_producers: false,
             is_asking_producers: false,
             side_files: SideFiles::new(start.producers_file),
-            copies: Copies::default(),
-            lending: Lending::default(),
+            copies: OnDemand::default(),
+            lending: OnDemand::default(),
             said: Vec::new(),
             commands: start.commands,
             next_offset,
@@ -292,7 +280,7 @@ impl RaftGroup {
             recorded_in: 0,
             marked: (Index::BIRTH, Index::BIRTH),
             truncations: start.truncations.iter().copied().max().unwrap_or(0),
-            truncations_found: start.truncations,
+            truncations_found: start.truncations.into(),
             truncations_closing: VecDeque::new(),
             truncations_closed: 0,
             catch_up_reads: Vec::new(),
@@ -303,7 +291,7 @@ impl RaftGroup {
             is_serving: false,
             is_open: false,
             promises: start.promises,
-            born_with: start.born_with,
+            born_with: start.born_with.into(),
             opens_at: 0,
             retry: 0,
             imposed: ((0, StateRole::Follower, 0), 0),
@@ -320,7 +308,7 @@ impl RaftGroup {
             counted: 0,
             members: start.members,
             membership: Membership::default(),
-            raw,
+            node,
         };
         group.truncations_closed = group.truncations;
         group.events.extend(start.producers.map(|producers| LogEvent::Producers(Box::new(producers))));
@@ -342,25 +330,25 @@ impl RaftGroup {
     /// Its log.
     #[must_use]
     pub fn log(&self) -> &ReplicaLog {
-        &self.raw.raft.store().log
+        self.node.log()
     }
 
     /// Current term.
     #[must_use]
     pub fn term(&self) -> Term {
-        Term(self.raw.raft.term)
+        Term(self.node.term())
     }
 
     /// The leader of the current term, if known.
     #[must_use]
     pub fn leader(&self) -> Option<BrokerId> {
-        BrokerId::from_peer(self.raw.raft.leader_id)
+        BrokerId::from_peer(self.node.leader())
     }
 
     /// Whether this replica leads.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.raw.raft.state == StateRole::Leader
+        self.node.role() == StateRole::Leader
     }
 
     /// Whether it leads and knows all commits of earlier terms, so that it may serve clients.
@@ -390,7 +378,7 @@ impl RaftGroup {
     /// Index of the last entry, including those proposed in this round.
     #[must_use]
     pub fn last_proposed(&self) -> Index {
-        Index(self.raw.raft.raft_log.last_index())
+        Index(self.node.last_index())
     }
 
     /// The last entry in the page cache, as reported by [`LogEvent::Written`].
@@ -437,13 +425,12 @@ impl RaftGroup {
     /// Leader only: how many replicas, including this one, have the entry `index` on disk.
     #[must_use]
     pub fn replicas_holding(&self, index: Index) -> usize {
-        self.raw.raft.prs().iter().filter(|(_, progress)| progress.matched >= index.0).count()
+        self.positions().filter(|(_, matched)| *matched >= index).count()
     }
 
     /// Leader only: the last entry that each replica has on disk, as far as the leader knows.
     pub fn positions(&self) -> impl Iterator<Item = (BrokerId, Index)> {
-        let known = self.raw.raft.prs().iter().map(|(peer, progress)| (BrokerId::from_peer(*peer), Index(progress.matched)));
-        known.filter_map(|(broker, matched)| Some((broker?, matched)))
+        self.members.brokers().map(|broker| (broker, self.matched(broker)))
     }
 
     /// Leader only: when the follower answered last, and when it was caught up last.
@@ -477,29 +464,28 @@ impl RaftGroup {
     /// Raft role.
     #[must_use]
     pub fn role(&self) -> Role {
-        role_of(self.raw.raft.state)
+        role_of(self.node.role())
     }
 
     /// The replica's state, for the simulator's checks.
     #[must_use]
     #[inline]
     pub fn view(&self) -> LogView {
-        let raft = &self.raw.raft;
         let log = self.log();
         // The commit index that this broker acts on. It is above raft's own only under a deliberate bug.
-        let commit = Index(raft.raft_log.committed).max(self.shown_commit);
+        let commit = Index(self.node.committed()).max(self.shown_commit);
         LogView {
             log_id: self.id,
             members_epoch: self.members.epoch,
             term: self.term(),
-            vote: BrokerId::from_peer(raft.vote),
+            vote: BrokerId::from_peer(self.node.vote()),
             role: self.role(),
             leader: self.leader(),
             commit,
             commit_chain: if commit <= log.last_index() { log.chain_at(commit) } else { 0 },
             last_index: log.last_index(),
             last_term: log.last_term(),
-            persisted: Index(raft.raft_log.persisted),
+            persisted: Index(self.node.persisted()),
             log_end: log.log_end(),
             log_start: log.log_start(),
             high_watermark: self.high_watermark,

@@ -26,6 +26,8 @@ mod group;
 mod intake;
 mod lag;
 mod message_kind;
+mod node;
+mod on_demand;
 mod outbox;
 mod pipeline;
 mod quorum;

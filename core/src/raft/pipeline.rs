@@ -68,7 +68,7 @@ pub(crate) struct Pipeline {
     flights: VecDeque<Flight>,
     /// How many appends, from the front, the log knows as written.
     counted: usize,
-    barrier: Option<Barrier>,
+    barrier: Option<Box<Barrier>>,
     reads: SortedSet<DiskId>,
     /// Files to delete when no read that began before this operation is open.
     removals: VecDeque<(DiskId, Vec<FileName>)>,
@@ -91,7 +91,7 @@ impl Pipeline {
             queue: VecDeque::new(),
             flights: VecDeque::new(),
             counted: 0,
-            barrier: Some(Barrier { operations, round, truncation: None }),
+            barrier: Some(Box::new(Barrier { operations, round, truncation: None })),
             reads: SortedSet::new(),
             removals: VecDeque::new(),
             removing: SortedSet::new(),
@@ -231,7 +231,7 @@ impl Pipeline {
                         disk.issue(owner, DiskAction::Remove { files: truncation.remove }, out);
                         operations += 1;
                     }
-                    self.barrier = Some(Barrier { operations, round: 0, truncation: Some(number) });
+                    self.barrier = Some(Box::new(Barrier { operations, round: 0, truncation: Some(number) }));
                 }
                 Work::Install { number, rename, remove, .. } => {
                     let mut operations = 1;
@@ -240,7 +240,7 @@ impl Pipeline {
                         disk.issue(owner, DiskAction::Remove { files: remove }, out);
                         operations += 1;
                     }
-                    self.barrier = Some(Barrier { operations, round: 0, truncation: Some(number) });
+                    self.barrier = Some(Box::new(Barrier { operations, round: 0, truncation: Some(number) }));
                 }
             }
         }

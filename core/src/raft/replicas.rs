@@ -32,6 +32,7 @@ use super::disk_queue::{DiskQueue, Owner};
 use super::frame::{self, PeerMessage};
 use super::group::{Round, Start};
 use super::intake::Intake;
+use super::node::NodeSettings;
 use super::outbox::Outbox;
 use super::recalls::Recalls;
 use super::sleepers::Sleepers;
@@ -51,6 +52,7 @@ use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// Salt for the random number that identifies this start of the broker.
 const LIFE: u64 = 0x7265_6361_6c6c_6564;
@@ -99,7 +101,7 @@ pub struct GroupRevision {
 #[derive(Debug)]
 pub struct Replicas {
     config: ReplicasConfig,
-    logger: slog::Logger,
+    node_settings: Arc<NodeSettings>,
     /// Boxed, because a map moves its values, and keeps up to half of its places empty.
     groups: SortedMap<LogId, Tracked<Box<RaftGroup>>>,
     /// How many groups the engine has added.
@@ -147,8 +149,8 @@ impl Replicas {
             reading_ahead: Vec::new(),
             tails: TailBudget::new(config.raft.tail_bytes_max),
             lost_term: None,
+            node_settings: NodeSettings::new(&config),
             config,
-            logger: slog::Logger::root(slog::Discard, slog::o!()),
             groups: SortedMap::new(),
             added: 0,
             offline: SortedMap::new(),
@@ -175,7 +177,7 @@ impl Replicas {
     /// Adds a group. It takes part after its disk operations and its round of the meta log are complete.
     pub(crate) fn add(&mut self, id: LogId, start: Start) {
         self.waiting.push_back((start.round, id));
-        let group = RaftGroup::new(id, &self.config, &self.logger, self.folder(), start);
+        let group = RaftGroup::new(id, &self.config, &self.node_settings, self.folder(), start);
         self.begin_recall(&group);
         let before = self.groups.insert(id, Tracked::new(Box::new(group)));
         self.added += 1;

@@ -32,6 +32,18 @@ pub(crate) struct Catchup {
     pub snapshot: Option<Box<Snapshot>>,
 }
 
+impl Catchup {
+    /// Whether raft waits for neither entries nor a snapshot.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.wanted.is_empty() && self.snapshot_wanted.is_empty()
+    }
+}
+
+/// The members in raft's form.
+pub(crate) fn conf_state_of(members: &Members) -> ConfState {
+    ConfState::from((members.voters().map(BrokerId::peer), members.learners().map(BrokerId::peer)))
+}
+
 /// The storage of one group.
 #[derive(Debug)]
 pub(crate) struct Store {
@@ -42,19 +54,21 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(crate) fn new(log: ReplicaLog, term: Term, vote: u64, commit: Index, members: &Members) -> Store {
+    pub(crate) fn new(log: ReplicaLog, term: Term, vote: u64, commit: Index, conf_state: ConfState) -> Store {
         let mut hard_state = HardState::default();
         hard_state.term = term.0;
         hard_state.vote = vote;
         hard_state.commit = commit.0;
-        let mut store = Store { log, catchup: RefCell::default(), hard_state, conf_state: ConfState::default() };
-        store.set_members(members);
-        store
+        Store { log, catchup: RefCell::default(), hard_state, conf_state }
     }
 
     pub(crate) fn set_members(&mut self, members: &Members) {
-        self.conf_state.voters = members.voters().map(BrokerId::peer).collect();
-        self.conf_state.learners = members.learners().map(BrokerId::peer).collect();
+        self.conf_state = conf_state_of(members);
+    }
+
+    /// The commit index with which raft begins.
+    pub(crate) fn first_commit(&self) -> Index {
+        Index(self.hard_state.commit)
     }
 
     /// The members, in the form that raft's snapshots need.

@@ -7,6 +7,7 @@ use crate::controller::output::ClusterChange;
 use crate::controller::state::{Change, TopicState};
 use crate::ids::{LeaderEpoch, LogId};
 use crate::limits::GROUP_LABEL_BYTES_MAX;
+use std::sync::Arc;
 
 impl Controller {
     pub(super) fn translate(&self, change: Change, changes: &mut Vec<ClusterChange>) {
@@ -52,7 +53,7 @@ impl Controller {
     fn tell_settings(&self, topic: &TopicState, changes: &mut Vec<ClusterChange>) {
         let mut own = topic.partitions.iter().filter(|partition| partition.replicas.contains(&self.registration.id)).peekable();
         if own.peek().is_some() {
-            let settings = Box::new(self.topic_settings(topic));
+            let settings = Arc::new(self.topic_settings(topic));
             changes.extend(own.map(|p| ClusterChange::SettingsChanged { log_id: p.log_id, settings: settings.clone() }));
         }
     }
@@ -65,7 +66,7 @@ impl Controller {
 
     /// What the present assignment of a log means for this broker. A caller that knows the topic's settings saves their look-up.
     #[must_use]
-    pub fn assigned(&self, log_id: LogId, settings: Option<&TopicSettings>) -> Option<ClusterChange> {
+    pub fn assigned(&self, log_id: LogId, settings: Option<&Arc<TopicSettings>>) -> Option<ClusterChange> {
         let (me, assignment) = (self.registration.id, self.state.assignment(log_id)?);
         let members = assignment.members.clone();
         let Some((topic, number, _)) = self.state.place_of(log_id) else {
@@ -82,7 +83,7 @@ impl Controller {
             is_forgotten: u128::from(own.folder) != self.registration.directory,
             members,
             earlier_epoch_max: topic.earlier_epoch_max,
-            settings: Box::new(settings.cloned().unwrap_or_else(|| self.topic_settings(topic))),
+            settings: settings.cloned().unwrap_or_else(|| Arc::new(self.topic_settings(topic))),
         })
     }
 
@@ -92,7 +93,7 @@ impl Controller {
         let own = topic.partitions.iter().skip(first).filter(|partition| partition.replicas.contains(&me));
         let mut settings = None;
         for partition in own {
-            let settings = settings.get_or_insert_with(|| self.topic_settings(topic));
+            let settings = settings.get_or_insert_with(|| Arc::new(self.topic_settings(topic)));
             changes.extend(self.assigned(partition.log_id, Some(settings)));
         }
         let logs = topic.partitions.iter().skip(first).map(|partition| partition.log_id).collect();

@@ -35,16 +35,15 @@ impl RaftGroup {
         }
         self.commit_news.told = news;
         for (follower, _) in self.uninformed().collect::<Vec<_>>() {
-            self.raw.raft.send_append(follower.peer());
+            self.node.raw().raft.send_append(follower.peer());
         }
     }
 
     /// The voters that only lack a commit index, each with that index.
     fn uninformed(&self) -> impl Iterator<Item = (BrokerId, u64)> {
-        let raft = &self.raw.raft;
         self.members.voters().filter(|voter| self.is_leader() && *voter != self.me).filter_map(|voter| {
-            let progress = raft.prs().get(voter.peer())?;
-            let commit = progress.matched.min(raft.raft_log.committed);
+            let progress = self.node.progress(voter.peer())?;
+            let commit = progress.matched.min(self.node.committed());
             let is_waiting = progress.state == ProgressState::Replicate && progress.matched + 1 == progress.next_idx;
             (is_waiting && progress.committed_index < commit).then_some((voter, commit))
         })

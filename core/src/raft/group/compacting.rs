@@ -78,7 +78,7 @@ pub(super) struct Compacting {
     /// Compact entries that the replica has not handled yet.
     commands: VecDeque<(Index, CompactCommand)>,
     job: Option<Box<Job>>,
-    result: Option<Compacted>,
+    result: Option<Box<Compacted>>,
     numbers: u64,
 }
 
@@ -112,7 +112,7 @@ impl Compacting {
 
     /// The new archive that is ready to be recorded.
     pub(super) fn take_result(&mut self) -> Option<Compacted> {
-        let result = self.result.take()?;
+        let result = *self.result.take()?;
         self.commands.pop_front();
         Some(result)
     }
@@ -255,7 +255,7 @@ impl RaftGroup {
                 if round.config.mutant.is(Mutant::CompactedSegmentsGoEarly) {
                     self.pipeline.remove(job.sources.clone(), round.disk);
                 }
-                self.compacting.result = Some(compacted);
+                self.compacting.result = Some(Box::new(compacted));
                 return self.end_compacting(round);
             }
             CompactionStep::Nothing => {

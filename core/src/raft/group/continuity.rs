@@ -12,8 +12,8 @@ use raft::eraftpb::{Message, MessageType};
 impl RaftGroup {
     /// False if the first new entry of an append does not have the next offset of this log. The decoder has already checked that
     /// the entries of one append continue each other.
-    pub(super) fn is_continued_by(&self, message: &Message) -> bool {
-        let raft_log = &self.raw.raft.raft_log;
+    pub(super) fn is_continued_by(&mut self, message: &Message) -> bool {
+        let raft_log = &self.node.raw().raft.raft_log;
         if message.get_msg_type() != MessageType::MsgAppend || raft_log.term(message.index).ok() != Some(message.log_term) {
             // Raft itself refuses an append that it can't place, and tells the leader.
             return true;
@@ -26,8 +26,7 @@ impl RaftGroup {
 
     /// The offset after an entry that is not older than the last committed one. Raft may have the entry before the log has it.
     fn end_of(&self, index: Index) -> Option<Offset> {
-        let unstable = &self.raw.raft.raft_log.unstable.entries;
-        let newer = unstable.iter().rev().skip_while(|entry| entry.index > index.0);
+        let newer = self.node.unstable().iter().rev().skip_while(|entry| entry.index > index.0);
         // A leader's first entry has no bytes yet, and takes no offset.
         match newer.filter(|entry| !entry.data.is_empty()).find_map(|entry| Batch::parse(&entry.data).ok()) {
             Some(batch) => Some(batch.end_offset),

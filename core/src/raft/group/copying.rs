@@ -27,6 +27,7 @@ use crate::raft::MessageKind;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
 use crate::raft::disk_queue::Owner;
+use crate::raft::on_demand::Empty;
 use crate::sorted::SortedMap;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -116,6 +117,23 @@ pub(super) struct Copies {
     until: Option<Instant>,
 }
 
+impl Empty for Copies {
+    const EMPTY: &Copies = &Copies {
+        now: None,
+        taken: None,
+        installing: None,
+        files: SortedMap::new(),
+        operations: SortedMap::new(),
+        unapplied: None,
+        until: None,
+    };
+
+    fn is_empty(&self) -> bool {
+        matches!(self, Copies { now: None, taken: None, installing: None, files, operations, unapplied: None, until: None }
+            if files.is_empty() && operations.is_empty())
+    }
+}
+
 impl Copies {
     /// Whether the log in memory is a copy whose files do not have their final names yet.
     pub(super) fn is_installing(&self) -> bool {
@@ -159,14 +177,14 @@ impl RaftGroup {
         from: BrokerId,
         mut message: Message,
     ) -> bool {
-        if message.term < self.raw.raft.term {
+        if message.term < self.node.term() {
             return false;
         }
         // Raft gets a heartbeat instead: it learns the leader and its term, but not the snapshot.
         let mut sign = Message::default();
         sign.set_msg_type(MessageType::MsgHeartbeat);
         (sign.from, sign.to, sign.term) = (message.from, message.to, message.term);
-        let is_accepted = self.raw.step(sign).is_ok();
+        let is_accepted = self.node.raw().step(sign).is_ok();
         self.impose_timeout(config);
         if !is_accepted || self.leader() != Some(from) || self.role() != Role::Follower || self.copies.is_installing() {
             return false;
@@ -215,7 +233,7 @@ impl RaftGroup {
 
     /// Whether the leader has deleted the first entry that this replica may lack.
     fn needs(&self, manifest: &Manifest) -> bool {
-        let commit = self.raw.raft.raft_log.committed;
+        let commit = self.node.committed();
         manifest.last.0 > commit && commit + 1 < manifest.start.index.0
     }
 
@@ -229,14 +247,14 @@ impl RaftGroup {
     /// Refuses the snapshot, because appends are enough. Raft gets a snapshot of what is committed here, which it has already,
     /// and tells the leader so.
     fn decline(&mut self, config: &ReplicasConfig, name: SnapshotName, leader: BrokerId, mut message: Message) {
-        let commit = self.raw.raft.raft_log.committed;
+        let commit = self.node.committed();
         // Raft knows entries that arrived since the last visit. The log does not.
-        let term = self.raw.raft.raft_log.term(commit).expect("what is committed is kept, or the entry before the start");
+        let term = self.node.raw().raft.raft_log.term(commit).expect("what is committed is kept, or the entry before the start");
         let term = if config.mutant.is(Mutant::SnapshotAsksLog) { self.log().term(Index(commit)).0 } else { term };
         let metadata = message.mut_snapshot().mut_metadata();
         (metadata.index, metadata.term) = (commit, term);
-        metadata.set_conf_state(self.raw.raft.store().conf_state());
-        let _ = self.raw.step(message);
+        metadata.set_conf_state(self.node.raw().raft.store().conf_state());
+        let _ = self.node.raw().step(message);
         self.impose_timeout(config);
         self.said.push((leader, name, CopyMessage::Over { is_done: false }));
     }
@@ -299,7 +317,7 @@ impl RaftGroup {
         let now = round.now.monotonic;
         self.finish_install(round);
         if let Some(copying) = &self.copies.now {
-            let is_current = self.raw.raft.term == copying.name.term.0 && self.role() == Role::Follower;
+            let is_current = self.node.term() == copying.name.term.0 && self.role() == Role::Follower;
             let is_alone = now >= copying.heard_at.plus_ms(SNAPSHOT_LEASE_MS) && !matches!(copying.step, Step::Queued);
             if !is_current || is_alone {
                 self.leave_copy(now);
@@ -334,7 +352,7 @@ impl RaftGroup {
     /// Performs one step. Returns whether another one can follow at once.
     fn copy_step(&mut self, round: &mut Round<'_>) -> bool {
         let (log_id, now) = (self.id, round.now.monotonic);
-        let copies = &mut self.copies;
+        let copies = &mut *self.copies;
         let Some(copying) = &mut copies.now else { return false };
         match &mut copying.step {
             Step::Queued => {
@@ -468,10 +486,10 @@ impl RaftGroup {
             self.copies.until = Some(now.plus_ms(2 * SNAPSHOT_LEASE_MS));
             return;
         }
-        message.mut_snapshot().mut_metadata().set_conf_state(self.raw.raft.store().conf_state());
-        let _ = self.raw.step(message);
+        message.mut_snapshot().mut_metadata().set_conf_state(self.node.raw().raft.store().conf_state());
+        let _ = self.node.raw().step(message);
         self.impose_timeout(round.config);
-        if self.raw.snap().is_some() {
+        if self.node.raw().snap().is_some() {
             self.copies.taken = Some(Box::new(Taken { leader, name, manifest, producers, scanned }));
         } else {
             self.copies.until = Some(now);
@@ -501,7 +519,7 @@ impl RaftGroup {
         if self.log().last_index() > self.shown_commit {
             self.events.push(LogEvent::Truncated(Index(self.shown_commit.0 + 1)));
         }
-        let store = self.raw.raft.mut_store();
+        let store = self.node.raw().raft.mut_store();
         store.log = scanned.log.replacing(&store.log);
         self.commands = scanned.commands;
         self.starts = scanned.starts;
@@ -531,11 +549,11 @@ impl RaftGroup {
 
     /// Tells raft that the snapshot is applied, as soon as it is persisted.
     pub(super) fn apply_snapshot(&mut self) {
-        let persisted = self.raw.raft.raft_log.persisted;
+        let persisted = self.node.persisted();
         if let Some(last) = self.copies.unapplied.take_if(|last| persisted >= last.0)
-            && self.raw.raft.raft_log.applied() < last.0
+            && self.node.applied() < last.0
         {
-            self.raw.advance_apply_to(last.0);
+            self.node.raw().advance_apply_to(last.0);
         }
     }
 

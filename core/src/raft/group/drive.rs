@@ -22,7 +22,7 @@ const CATCH_UP_APPENDS: usize = 4;
 impl RaftGroup {
     pub(super) fn impose_timeout(&mut self, config: &ReplicasConfig) {
         let least = config.raft.election_ticks;
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         let reasons = (raft.term, raft.state, self.retry);
         if self.imposed != (reasons, raft.randomized_election_timeout()) {
             let key = [self.id.0, raft.id, raft.term, raft.state as u64, self.retry];
@@ -34,13 +34,13 @@ impl RaftGroup {
 
     pub(super) fn is_idle_on_disk(&self) -> bool {
         // The only voter wins at once, so raft must have handed out all entries, too.
-        self.tickets.is_empty() && (self.raw.raft.raft_log.unstable.entries.is_empty() || !self.is_only_voter())
+        self.tickets.is_empty() && (self.node.unstable().is_empty() || !self.is_only_voter())
     }
 
     /// Index and offset of the next proposal. `None` if the group would refuse it.
     pub(crate) fn next_place(&self) -> Option<Proposed> {
-        let is_taking = self.is_open && self.is_leader() && self.raw.raft.lead_transferee.is_none();
-        is_taking.then(|| Proposed { index: Index(self.raw.raft.raft_log.last_index() + 1), base_offset: self.next_offset })
+        let is_taking = self.is_open && self.is_leader() && !self.node.is_transferring();
+        is_taking.then(|| Proposed { index: Index(self.node.last_index() + 1), base_offset: self.next_offset })
     }
 
     /// Appends all proposals as one raft proposal, in order, or none of them. Returns the place of the first one.
@@ -74,16 +74,16 @@ impl RaftGroup {
         }
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgPropose);
-        message.from = self.raw.raft.id;
+        message.from = self.me.peer();
         message.entries = entries.into();
-        let result = self.raw.raft.step(message);
+        let result = self.node.raw().raft.step(message);
         self.impose_timeout(config);
         if result.is_err() {
             // Raft appended nothing, so no offset was used.
             return Err(ProposeError::NotLeader);
         }
         let last = Index(next.index.0 - 1);
-        assert_eq!(self.raw.raft.raft_log.last_index(), last.0, "all entries were appended, in order");
+        assert_eq!(self.node.last_index(), last.0, "all entries were appended, in order");
         self.next_offset = next.base_offset;
         let first_pending = self.pending.map_or(first.index, |pending| pending.first);
         self.pending = Some(Pending { first: first_pending, last, term, is_awaited });
@@ -110,10 +110,10 @@ impl RaftGroup {
         }
         if kind == MessageType::MsgHeartbeat {
             // An honest leader never sends a commit index above what the follower acknowledged. Raft would panic at a higher one.
-            message.commit = message.commit.min(self.raw.raft.raft_log.last_index());
+            message.commit = message.commit.min(self.node.last_index());
         }
         let is_answer = kind == MessageType::MsgAppendResponse || kind == MessageType::MsgHeartbeatResponse;
-        if is_answer && message.term == self.raw.raft.term && message.index > self.raw.raft.raft_log.last_index() {
+        if is_answer && message.term == self.node.term() && message.index > self.node.last_index() {
             // No follower has more entries than its leader, but raft would believe this answer.
             return false;
         }
@@ -124,8 +124,9 @@ impl RaftGroup {
         self.mutate(config.mutant, &mut message);
         // Only a leader or a granted vote may reset the election timeout (Raft section 5.2), but raft resets it at every new
         // term. Then a replica with the most complete log would refuse one candidate after the other and never run itself.
-        let candidate = (kind == MessageType::MsgRequestVote && !self.is_leader()).then_some(self.raw.raft.election_elapsed);
-        let is_led = is_answer && self.is_leader() && message.term == self.raw.raft.term;
+        let candidate =
+            (kind == MessageType::MsgRequestVote && !self.is_leader()).then_some(self.node.raw().raft.election_elapsed);
+        let is_led = is_answer && self.is_leader() && message.term == self.node.term();
         if is_led {
             if message.reject && kind == MessageType::MsgHeartbeatResponse && self.pause(from) {
                 self.lag.heard(from, None, self.last_proposed(), now);
@@ -134,11 +135,11 @@ impl RaftGroup {
             self.take_back(from, &message);
         }
         let (is_rejected, index) = (message.reject, message.index);
-        let is_accepted = self.raw.step(message).is_ok();
+        let is_accepted = self.node.raw().step(message).is_ok();
         if let Some(waited) =
-            candidate.filter(|_| self.raw.raft.vote != from.peer() && !config.mutant.is(Mutant::RefusalResetsTimeout))
+            candidate.filter(|_| self.node.vote() != from.peer() && !config.mutant.is(Mutant::RefusalResetsTimeout))
         {
-            self.raw.raft.election_elapsed = waited;
+            self.node.raw().raft.election_elapsed = waited;
         }
         if is_led && self.is_leader() {
             self.probe(config, from, kind, is_rejected, index);
@@ -170,14 +171,14 @@ impl RaftGroup {
     /// Bugs 7, 9 and 10 of the mutation catalogue.
     fn mutate(&mut self, mutant: Mutant, message: &mut Message) {
         let kind = message.get_msg_type();
-        let log = &self.raw.raft.store().log;
+        let log = self.node.log();
         let commit = Index(message.commit).min(log.last_index());
         if mutant.is(Mutant::HighWatermarkBeforeTruncation) && kind == MessageType::MsgAppend && commit >= self.shown_commit {
             self.high_watermark = self.high_watermark.max(log.offset_end_at(commit));
         }
         let is_answer = kind == MessageType::MsgAppendResponse || kind == MessageType::MsgHeartbeatResponse;
         if mutant.is(Mutant::StaleAnswerTaken) && is_answer && self.is_leader() {
-            message.term = message.term.max(self.raw.raft.term);
+            message.term = message.term.max(self.node.term());
         }
         if mutant.is(Mutant::SeenVoteGranted) && kind == MessageType::MsgRequestVoteResponse {
             message.reject = false;
@@ -202,10 +203,10 @@ impl RaftGroup {
             has_work = true;
         } else if self.is_leader() || self.is_idle_on_disk() {
             let was_leader = self.is_leader();
-            has_work |= self.notice_silence(config, now) | self.raw.tick();
+            has_work |= self.notice_silence(config, now) | self.node.raw().tick();
             if !was_leader && matches!(self.role(), Role::PreCandidate | Role::Candidate) {
                 // Without a new timeout, two candidates would collide again in the next election.
-                self.retry += u64::from(self.raw.raft.election_elapsed == 0);
+                self.retry += u64::from(self.node.raw().raft.election_elapsed == 0);
             }
             self.impose_timeout(config);
         }
@@ -217,7 +218,7 @@ impl RaftGroup {
                 has_work |= self.campaign(config);
             }
         }
-        let log = &mut self.raw.raft.raft_log;
+        let log = &mut self.node.raw().raft.raft_log;
         if log.unstable.entries.is_empty() && log.unstable.entries.capacity() > 64 {
             log.unstable.entries.shrink_to_fit();
         }
@@ -238,7 +239,7 @@ impl RaftGroup {
         if has_learners || self.may_skip_noop(config) {
             self.elect_itself(config);
         } else {
-            let _ = self.raw.campaign();
+            let _ = self.node.raw().campaign();
         }
         self.impose_timeout(config);
         true
@@ -246,7 +247,7 @@ impl RaftGroup {
 
     pub(crate) fn transfer_leadership(&mut self, config: &ReplicasConfig, to: BrokerId) {
         if self.is_leader() && self.members.is_voter(to) {
-            self.raw.transfer_leader(to.peer());
+            self.node.raw().transfer_leader(to.peer());
             self.impose_timeout(config);
         }
     }
@@ -262,8 +263,7 @@ impl RaftGroup {
         let durable = self.pipeline.durable();
         // Uses the commit index of the last visit, not raft's. Raft's may already include entries that will replace others when
         // the next visit truncates the log. A crash can keep this record and lose the one of the truncation.
-        let commit =
-            if mutant.is(Mutant::CommitMarkedEarly) { Index(self.raw.raft.raft_log.committed) } else { self.shown_commit };
+        let commit = if mutant.is(Mutant::CommitMarkedEarly) { Index(self.node.committed()) } else { self.shown_commit };
         let commit = commit.min(durable);
         if (durable, commit) != self.marked {
             self.marked = (durable, commit);
@@ -274,7 +274,7 @@ impl RaftGroup {
     // Completions of disk operations.
 
     pub(super) fn log_mut(&mut self) -> &mut ReplicaLog {
-        &mut self.raw.raft.mut_store().log
+        self.node.log_mut()
     }
 
     pub(crate) fn limit_tail(&mut self, bytes_max: usize) -> usize {
@@ -284,14 +284,14 @@ impl RaftGroup {
     /// The bytes that a follower gets next. `bytes_max` if there are more, or if the leader does not know them.
     pub(crate) fn unsent_bytes(&self, to: BrokerId, bytes_max: u64) -> u64 {
         let (log, end) = (self.log(), Index(self.log().last_index().0 + 1));
-        let next = self.confirmed(to).and(self.raw.raft.prs().get(to.peer())).map(|progress| Index(progress.next_idx).min(end));
+        let next = self.confirmed(to).and(self.node.progress(to.peer())).map(|progress| Index(progress.next_idx).min(end));
         let entries = next.filter(|next| log.has_in_tail(*next)).map(|next| log.entries(next, end, 2 * bytes_max));
         entries.map_or(bytes_max, |entries| entries.map(|entry| entry.len() as u64).sum())
     }
 
     /// Sets how many appends may be on their way to a follower.
     pub(crate) fn limit_appends(&mut self, to: BrokerId, count: usize) {
-        self.raw.raft.adjust_max_inflight_msgs(to.peer(), count);
+        self.node.raw().raft.adjust_max_inflight_msgs(to.peer(), count);
     }
 
     pub(crate) fn set_segment_bytes(&mut self, bytes_max: u64) {
@@ -303,11 +303,11 @@ impl RaftGroup {
     }
 
     pub(crate) fn append_written(&mut self, id: DiskId) {
-        self.pipeline.append_written(id, &mut self.raw.raft.mut_store().log);
+        self.pipeline.append_written(id, self.node.log_mut());
     }
 
     pub(crate) fn append_durable(&mut self, id: DiskId) {
-        self.pipeline.append_durable(id, &mut self.raw.raft.mut_store().log);
+        self.pipeline.append_durable(id, self.node.log_mut());
     }
 
     pub(crate) fn operation_done(&mut self) {
@@ -337,7 +337,7 @@ impl RaftGroup {
         self.pipeline.read_done(id);
         let Some(at) = self.catch_up_reads.iter().position(|(fetch, ..)| *fetch == id) else { return Ok(()) };
         let (_, low, term, plan) = self.catch_up_reads.swap_remove(at);
-        if !self.is_leader() || self.raw.raft.term != term {
+        if !self.is_leader() || self.node.term() != term {
             return Ok(());
         }
         if plan.first < self.log().first_index() {
@@ -345,17 +345,17 @@ impl RaftGroup {
             return Ok(());
         }
         let entries = self.log().parse_catch_up(&plan, low, data, config.mutant)?;
-        let peers: Vec<u64> = self.members.brokers().map(BrokerId::peer).filter(|peer| *peer != self.raw.raft.id).collect();
-        self.raw.raft.store().catchup.borrow_mut().ready = Some((low, entries));
+        let peers: Vec<u64> = self.members.brokers().map(BrokerId::peer).filter(|peer| *peer != self.me.peer()).collect();
+        self.node.raw().raft.store().catchup.borrow_mut().ready = Some((low, entries));
         for peer in peers {
-            if self.raw.raft.prs().get(peer).is_some_and(|progress| progress.next_idx == low.0) {
-                self.raw.raft.send_append(peer);
+            if self.node.progress(peer).is_some_and(|progress| progress.next_idx == low.0) {
+                self.node.raw().raft.send_append(peer);
                 if may_read_ahead {
                     self.read_ahead(peer, low);
                 }
             }
         }
-        self.raw.raft.store().catchup.borrow_mut().ready = None;
+        self.node.raw().raft.store().catchup.borrow_mut().ready = None;
         self.impose_timeout(config);
         Ok(())
     }
@@ -363,20 +363,22 @@ impl RaftGroup {
     /// Whether several appends are on their way to a follower whose next entries are only on the disk. An append counts from when
     /// the leader wants to read it.
     pub(crate) fn is_reading_ahead(&self) -> bool {
+        let Some(raw) = self.node.unpacked() else { return false };
         let is_on_disk = |index| index <= self.log().last_index() && !self.log().has_in_tail(index);
         let is_read = |index| {
-            self.raw.raft.store().catchup.borrow().wanted.contains(&index)
+            raw.raft.store().catchup.borrow().wanted.contains(&index)
                 || self.catch_up_reads.iter().any(|(_, low, ..)| *low == index)
         };
-        let mut peers = self.raw.raft.prs().iter().map(|(_, peer)| (Index(peer.next_idx), peer.ins.count()));
+        let mut peers = raw.raft.prs().iter().map(|(_, peer)| (Index(peer.next_idx), peer.ins.count()));
         self.is_leader() && peers.any(|(next, sent)| is_on_disk(next) && sent + usize::from(is_read(next)) > 1)
     }
 
     /// Reads the follower's next entries while those from `sent` on are on their way. Raft alone would wait for their fsync.
-    fn read_ahead(&self, peer: u64, sent: Index) {
-        let Some(progress) = self.raw.raft.prs().get(peer) else { return };
+    fn read_ahead(&mut self, peer: u64, sent: Index) {
+        let Some(progress) = self.node.progress(peer) else { return };
         if progress.next_idx > sent.0 && !progress.is_paused() && progress.ins.count() < CATCH_UP_APPENDS {
-            self.raw.raft.store().catchup.borrow_mut().wanted.insert(Index(progress.next_idx));
+            let next = Index(progress.next_idx);
+            self.node.raw().raft.store().catchup.borrow_mut().wanted.insert(next);
         }
     }
 }

@@ -21,6 +21,7 @@ use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
 use crate::raft::disk_queue::Owner;
+use crate::raft::on_demand::Empty;
 use crate::sorted::SortedSet;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -56,6 +57,15 @@ pub(super) struct Lending {
     loans: Vec<Loan>,
     /// Segments that retention removed from the log while they were on loan.
     kept: Vec<FileName>,
+}
+
+impl Empty for Lending {
+    const EMPTY: &Lending = &Lending { wanted: SortedSet::new(), offer: None, loans: Vec::new(), kept: Vec::new() };
+
+    fn is_empty(&self) -> bool {
+        let Lending { wanted, offer, loans, kept } = self;
+        wanted.is_empty() && offer.is_none() && loans.is_empty() && kept.is_empty()
+    }
 }
 
 impl Lending {
@@ -138,7 +148,7 @@ impl RaftGroup {
 
     /// Sends snapshots, reads requested parts, and ends loans.
     pub(super) fn lend(&mut self, round: &mut Round<'_>) {
-        while let Some(peer) = self.raw.raft.store().catchup.borrow_mut().snapshot_wanted.pop_first() {
+        while let Some(peer) = self.node.raw().raft.store().catchup.borrow_mut().snapshot_wanted.pop_first() {
             self.lending.wanted.insert(peer);
         }
         if self.is_leader() {
@@ -168,33 +178,34 @@ impl RaftGroup {
         let mut snapshot = Snapshot::default();
         let metadata = snapshot.mut_metadata();
         (metadata.index, metadata.term) = (manifest.last.0, manifest.term.0);
-        metadata.set_conf_state(self.raw.raft.store().conf_state());
+        metadata.set_conf_state(self.node.raw().raft.store().conf_state());
         snapshot.data = manifest.encode();
-        self.raw.raft.store().catchup.borrow_mut().snapshot = Some(Box::new(snapshot));
+        self.node.raw().raft.store().catchup.borrow_mut().snapshot = Some(Box::new(snapshot));
         for peer in core::mem::take(&mut self.lending.wanted) {
             // The replica may have moved away since it asked.
             let Some(to) = BrokerId::from_peer(peer).filter(|to| self.members.get(*to).is_some()) else { continue };
-            self.raw.raft.send_append(peer);
+            self.node.raw().raft.send_append(peer);
             if self.pending_snapshot(peer) != Some(manifest.last) {
                 continue;
             }
             self.lending.loans.retain(|loan| loan.to != to);
+            let name = SnapshotName { log_id: self.id, term: self.term(), last: manifest.last };
             self.lending.loans.push(Loan {
                 to,
-                name: SnapshotName { log_id: self.id, term: self.term(), last: manifest.last },
+                name,
                 files: manifest.all_files().copied().collect(),
                 until: round.now.monotonic.plus_ms(SNAPSHOT_LEASE_MS),
                 asked: None,
                 reading: None,
             });
         }
-        self.raw.raft.store().catchup.borrow_mut().snapshot = None;
+        self.node.raw().raft.store().catchup.borrow_mut().snapshot = None;
         self.impose_timeout(round.config);
     }
 
     /// The last entry of the snapshot that a peer is installing, as far as raft knows.
     fn pending_snapshot(&self, peer: u64) -> Option<Index> {
-        let progress = self.raw.raft.prs().get(peer)?;
+        let progress = self.node.progress(peer)?;
         (progress.state == ProgressState::Snapshot).then_some(Index(progress.pending_snapshot))
     }
 
@@ -208,7 +219,7 @@ impl RaftGroup {
             if is_wanted && now < loan.until {
                 self.lending.loans.push(loan);
             } else if is_wanted {
-                self.raw.report_snapshot(loan.to.peer(), SnapshotStatus::Failure);
+                self.node.raw().report_snapshot(loan.to.peer(), SnapshotStatus::Failure);
                 self.impose_timeout(round.config);
             }
         }
@@ -243,7 +254,7 @@ impl RaftGroup {
             }
             CopyMessage::Over { is_done } => {
                 let status = if is_done { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
-                self.raw.report_snapshot(from.peer(), status);
+                self.node.raw().report_snapshot(from.peer(), status);
                 self.impose_timeout(config);
             }
             CopyMessage::Part { .. } => {}

@@ -85,7 +85,7 @@ impl RaftGroup {
         let runs =
             is_leaving && is_turn && self.timeouts_without_leader(config) > Some(1) && !config.mutant.is(Mutant::NoStandIn);
         if runs {
-            let _ = self.raw.campaign();
+            let _ = self.node.raw().campaign();
             self.impose_timeout(config);
         }
         runs
@@ -119,7 +119,8 @@ impl RaftGroup {
         let must_resign = self.is_leader() && (changes > 1 || !after.is_voter(self.me));
         // Votes and acknowledgements from before must not make a majority of other voters.
         if after.term > self.term() || is_candidate || must_resign {
-            self.raw.raft.become_follower(after.term.0.max(self.raw.raft.term), INVALID_ID);
+            let term = after.term.max(self.term());
+            self.node.raw().raft.become_follower(term.0, INVALID_ID);
         }
         if is_candidate && config.raft.pre_vote {
             self.eager = config.raft.election_ticks;
@@ -143,7 +144,7 @@ impl RaftGroup {
         let after = &self.members;
         let is_gone = |broker: &BrokerId| *broker != self.me && after.since(*broker) != before.since(*broker);
         let gone: Vec<BrokerId> = before.brokers().filter(is_gone).collect();
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         raft.msgs.retain(|message| !gone.iter().any(|broker| broker.peer() == message.to));
         let last = raft.raft_log.last_index();
         for broker in &gone {
@@ -191,7 +192,7 @@ impl RaftGroup {
             return;
         }
         let is_durable = self.membership.recording.is_none() || config.mutant.is(Mutant::MembersConfirmedEarly);
-        if kind == MessageType::MsgHeartbeatResponse && !(is_durable && message.term == self.raw.raft.term) {
+        if kind == MessageType::MsgHeartbeatResponse && !(is_durable && message.term == self.node.term()) {
             // The answer confirms nothing.
             epoch = self.members.since(self.me).unwrap_or(0);
         }
@@ -222,12 +223,12 @@ impl RaftGroup {
         }
         let is_silent = config.mutant.is(Mutant::LostReplicaSilent) && self.members.is_voter(self.me);
         let is_stand_in = kind == MessageType::MsgRequestVote && !self.members.is_voter(from);
-        if is_of_leader(kind) && message.term >= self.raw.raft.term {
+        if is_of_leader(kind) && message.term >= self.node.term() {
             self.membership.led_at = self.ticks;
         } else if kind == MessageType::MsgHeartbeat && !self.may_lead() && !is_silent {
             // A learner or a lost replica does not run for leader, so only an answer tells the leader of its later term.
             self.answer_unasked(from, MessageType::MsgAppendResponse);
-        } else if is_stand_in && message.term < self.raw.raft.term && !config.mutant.is(Mutant::StandInNotTold) {
+        } else if is_stand_in && message.term < self.node.term() && !config.mutant.is(Mutant::StandInNotTold) {
             // Nobody asks a stand-in for its vote, so only an answer tells it the current term.
             self.answer_unasked(from, MessageType::MsgAppendResponse);
         }
@@ -237,7 +238,7 @@ impl RaftGroup {
     }
 
     fn answer_unasked(&mut self, to: BrokerId, kind: MessageType) {
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         let mut answer = Message::default();
         answer.set_msg_type(kind);
         (answer.from, answer.to, answer.term) = (raft.id, to.peer(), raft.term);

@@ -29,7 +29,7 @@ impl RaftGroup {
     /// vote of the same term to a new voter. The caller calls this whenever the replica's disk is idle.
     pub(super) fn elect_itself(&mut self, config: &ReplicasConfig) {
         let skips_noop = self.may_skip_noop(config);
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         if raft.state != StateRole::Candidate {
             raft.become_candidate();
         } else if self.recorded == (raft.term, raft.id) && skips_noop {
@@ -41,7 +41,7 @@ impl RaftGroup {
     }
 
     fn lead_without_noop(&mut self) {
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         let (id, last) = (raft.id, raft.raft_log.last_index());
         assert_eq!(raft.raft_log.persisted, last, "a replica runs for leader only when its log is durable");
         (raft.state, raft.leader_id) = (StateRole::Leader, id);
@@ -54,13 +54,13 @@ impl RaftGroup {
 
     /// Whether this replica leads, and has appended nothing in its term.
     pub(super) fn leads_without_entry(&self) -> bool {
-        self.is_leader() && self.raw.raft.raft_log.last_term() < self.raw.raft.term
+        self.is_leader() && self.node.last_term() < self.node.term()
     }
 
     /// Appends the no-op that Raft expects of a leader with followers, if it is missing.
     pub(super) fn append_missing_noop(&mut self) {
         if self.leads_without_entry() {
-            let is_appended = self.raw.raft.append_entry(&mut [Entry::default()]);
+            let is_appended = self.node.raw().raft.append_entry(&mut [Entry::default()]);
             assert!(is_appended, "raft never refuses an empty entry");
         }
     }

@@ -29,7 +29,7 @@ impl RaftGroup {
     /// The connection to a peer broke, and messages on their way are lost.
     pub(crate) fn peer_down(&mut self, config: &ReplicasConfig, peer: BrokerId) {
         if self.is_open && self.is_leader() && self.members.get(peer).is_some() {
-            self.raw.report_unreachable(peer.peer());
+            self.node.raw().report_unreachable(peer.peer());
             self.impose_timeout(config);
         }
     }
@@ -44,14 +44,14 @@ impl RaftGroup {
 
     /// The last entry that a follower acknowledged.
     pub(super) fn matched(&self, follower: BrokerId) -> Index {
-        Index(self.raw.raft.prs().get(follower.peer()).map_or(0, |progress| progress.matched))
+        Index(self.node.progress(follower.peer()).map_or(0, |progress| progress.matched))
     }
 
     /// Stops sending appends to a follower whose broker has no memory for them (`raft/intake.rs`), as its heartbeat answer says.
     /// Returns false if the follower lacks nothing.
     pub(super) fn pause(&mut self, follower: BrokerId) -> bool {
-        let last = self.raw.raft.raft_log.last_index();
-        let Some(progress) = self.raw.raft.mut_prs().get_mut(follower.peer()) else { return false };
+        let last = self.node.last_index();
+        let Some(progress) = self.node.raw().raft.mut_prs().get_mut(follower.peer()) else { return false };
         if progress.matched == last || progress.state == ProgressState::Snapshot {
             return false;
         }
@@ -67,7 +67,7 @@ impl RaftGroup {
     /// Takes back an acknowledgement, if the follower's answer shows that it lost the entries. Runs before raft handles the
     /// answer.
     pub(super) fn take_back(&mut self, from: BrokerId, answer: &Message) {
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         if !answer.reject || answer.get_msg_type() != MessageType::MsgAppendResponse || answer.term != raft.term {
             return;
         }
@@ -89,24 +89,24 @@ impl RaftGroup {
         if config.mutant.is(Mutant::RestartNotProbed) {
             return;
         }
-        let last = self.raw.raft.raft_log.last_index();
-        let Some(progress) = self.raw.raft.mut_prs().get_mut(from.peer()) else { return };
+        let last = self.node.last_index();
+        let Some(progress) = self.node.raw().raft.mut_prs().get_mut(from.peer()) else { return };
         if progress.state != ProgressState::Probe {
             return;
         }
         if kind == MessageType::MsgHeartbeatResponse && progress.matched == last {
-            self.raw.raft.send_append(from.peer());
+            self.node.raw().raft.send_append(from.peer());
         } else if kind == MessageType::MsgAppendResponse && !is_rejected && index == progress.matched {
             progress.become_replicate();
             if index < last {
-                self.raw.raft.send_append(from.peer());
+                self.node.raw().raft.send_append(from.peer());
             }
         }
     }
 
     /// The last entry that a follower has acknowledged since it connected.
     pub(super) fn confirmed(&self, follower: BrokerId) -> Option<Index> {
-        let progress = self.raw.raft.prs().get(follower.peer())?;
+        let progress = self.node.progress(follower.peer())?;
         (progress.state == ProgressState::Replicate).then_some(Index(progress.matched))
     }
 }

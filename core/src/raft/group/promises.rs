@@ -23,7 +23,7 @@ impl RaftGroup {
 
     /// The last entry on disk, as raft counts it.
     pub(crate) fn durable_end(&self) -> Index {
-        Index(self.raw.raft.raft_log.persisted)
+        Index(self.node.persisted())
     }
 
     /// Whether the message would make this replica vote or run against an entry that it may have acknowledged. The caller drops
@@ -58,8 +58,7 @@ impl RaftGroup {
         if !self.is_open {
             return None;
         }
-        let log = &self.raw.raft.raft_log;
-        let mut last = Position { term: Term(log.last_term()), index: Index(log.last_index()) };
+        let mut last = Position { term: Term(self.node.last_term()), index: self.last_proposed() };
         if let Promises::Bounded(floor) = self.promises {
             last = last.max(floor);
         }
@@ -76,8 +75,8 @@ impl RaftGroup {
         if !self.is_leader() || !self.is_open {
             return false;
         }
-        let next = self.raw.raft.raft_log.last_index() + 1;
-        let Some(progress) = self.raw.raft.mut_prs().get_mut(follower.peer()) else { return false };
+        let next = self.node.last_index() + 1;
+        let Some(progress) = self.node.raw().raft.mut_prs().get_mut(follower.peer()) else { return false };
         if progress.matched <= last.0 && !(is_mute && progress.state != ProgressState::Probe) {
             return false;
         }
@@ -99,7 +98,7 @@ impl RaftGroup {
             "only a replica without known promises is born: {}",
             self.id
         );
-        self.born_with.clone_from(&with);
+        self.born_with = with.as_slice().into();
         self.promises = Promises::Known;
         if self.members.voters().next() == Some(self.me) {
             self.eager = config.raft.election_ticks;
@@ -121,7 +120,7 @@ impl RaftGroup {
         }
         assert!(self.promises == Promises::Unknown && !self.is_open, "a replica that takes part knows its term: {}", self.id);
         let term = if config.mutant.is(Mutant::TermNotRaised) { Term::BIRTH } else { term };
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         assert!(raft.state == StateRole::Follower, "a replica without known promises never runs for leader");
         let term = term.max(Term(raft.term));
         raft.become_follower(term.0, 0);
@@ -143,7 +142,7 @@ impl RaftGroup {
             return;
         }
         let index = self.durable_end();
-        let Ok(term) = self.raw.raft.raft_log.term(index.0) else { return };
+        let Ok(term) = self.node.raw().raft.raft_log.term(index.0) else { return };
         if (Position { term: Term(term), index }) >= floor {
             self.promises = Promises::Known;
             // After a crash before this record is durable, the replica is restricted again for a moment.
@@ -154,7 +153,7 @@ impl RaftGroup {
     /// Lets the election timeout pass without an election. The replica then votes for other candidates, but does not run itself.
     /// Returns true when it gives up its silent leader.
     pub(super) fn wait_without_running(&mut self, config: &ReplicasConfig) -> bool {
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         raft.election_elapsed = (raft.election_elapsed + 1).min(2 * config.raft.election_ticks);
         raft.election_elapsed == 2 * config.raft.election_ticks && core::mem::take(&mut raft.leader_id) != raft::INVALID_ID
     }

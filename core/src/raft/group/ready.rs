@@ -51,8 +51,8 @@ impl RaftGroup {
     }
 
     fn handle_readies(&mut self, round: &mut Round<'_>) {
-        while self.raw.has_ready() {
-            let ready = self.raw.ready();
+        while self.node.raw().has_ready() {
+            let ready = self.node.raw().ready();
             self.handle_ready(ready, round);
             self.complete_tickets(round);
         }
@@ -120,14 +120,14 @@ impl RaftGroup {
             self.send(ticket.messages, round);
         }
         if let Some(number) = number {
-            self.raw.on_persist_ready(number);
+            self.node.raw().on_persist_ready(number);
             self.apply_snapshot();
             self.impose_timeout(round.config);
         }
     }
 
     fn send(&mut self, messages: Vec<Message>, round: &mut Round<'_>) {
-        let log = &self.raw.raft.store().log;
+        let log = self.node.log();
         for mut message in messages {
             if message.get_msg_type() == MessageType::MsgHeartbeatResponse {
                 message.reject = round.intake.is_full();
@@ -193,13 +193,13 @@ impl RaftGroup {
             self.send(messages, round);
         }
         let applied = ready.take_committed_entries().last().map(|entry| entry.index);
-        self.raw.advance_append_async(ready);
+        self.node.raw().advance_append_async(ready);
         if let Some(applied) = applied {
-            self.raw.advance_apply_to(applied);
+            self.node.raw().advance_apply_to(applied);
         }
         self.tickets.push_back(ticket);
         if mutant.is(Mutant::CountOwnUnsynced) && self.is_leader() {
-            self.raw.on_persist_ready(number);
+            self.node.raw().on_persist_ready(number);
         }
         self.impose_timeout(round.config);
     }
@@ -235,7 +235,7 @@ impl RaftGroup {
                 }
             }
             is_awaited |= !is_own;
-            let log = &mut self.raw.raft.mut_store().log;
+            let log = &mut self.node.raw().raft.mut_store().log;
             assert_eq!(index.0, log.last_index().0 + 1, "entries are contiguous");
             let data =
                 if entry.data.is_empty() { encode_private(PrivateKind::Noop, log.log_end(), term, &[]) } else { entry.data };
@@ -301,7 +301,7 @@ impl RaftGroup {
     }
 
     fn start_catch_up_reads(&mut self, round: &mut Round<'_>) {
-        let store = self.raw.raft.store();
+        let store = self.node.raw().raft.store();
         if store.catchup.borrow().wanted.is_empty() {
             return;
         }
@@ -314,13 +314,13 @@ impl RaftGroup {
             if is_under_way || low > self.log().last_index() || low < self.log().first_index() || self.log().has_in_tail(low) {
                 continue;
             }
-            let waits = |peer: &BrokerId| self.raw.raft.prs().get(peer.peer()).is_some_and(|progress| progress.next_idx == low.0);
+            let waits = |peer: &BrokerId| self.node.progress(peer.peer()).is_some_and(|progress| progress.next_idx == low.0);
             let piece =
                 self.members.learners().filter(waits).find_map(|to| round.throttle.piece_bytes(round.now.monotonic, self.id, to));
             let plan = self.log().plan_catch_up(low, piece.unwrap_or(u64::MAX).min(round.config.raft.message_bytes_max as u64));
             let action = DiskAction::Read { file: plan.file, position: plan.position, length: plan.length, is_cold: true };
             let id = round.disk.issue(Owner::Group(self.id), action, round.out);
-            self.catch_up_reads.push((id, low, self.raw.raft.term, plan));
+            self.catch_up_reads.push((id, low, self.node.term(), plan));
             self.pipeline.read_started(id);
         }
     }

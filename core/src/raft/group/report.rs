@@ -33,10 +33,10 @@ impl RaftGroup {
             self.shown_written = written;
             self.events.push(LogEvent::Written(written));
         }
-        let committed = Index(self.raw.raft.raft_log.committed);
+        let committed = Index(self.node.committed());
         let mut commit = committed;
         if round.config.mutant.is(Mutant::CommitOldTerm) && leads {
-            commit = commit.max(Index(self.raw.raft.mut_prs().maximal_committed_index().0)).min(self.log().last_index());
+            commit = commit.max(Index(self.node.raw().raft.mut_prs().maximal_committed_index().0)).min(self.log().last_index());
         }
         assert!(committed <= self.log().last_index(), "the log has all committed entries");
         if commit > self.shown_commit {

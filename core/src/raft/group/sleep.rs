@@ -1,5 +1,5 @@
 //! Decides when one replica of an idle partition may sleep. A sleeping replica gets no timer ticks, sends no heartbeats, and keeps
-//! no records in memory. `raft/sleepers.rs` puts replicas to sleep and wakes them.
+//! no records in memory. It packs its Raft state (`raft/node.rs`). `raft/sleepers.rs` puts replicas to sleep and wakes them.
 //!
 //! A leader may sleep when its log has not grown for a while, and each follower has all entries and knows that they are
 //! committed. A follower sleeps only when its leader says so. Sleep changes no Raft state, so it can delay an election
@@ -40,6 +40,12 @@ impl RaftGroup {
         self.sleep.until.is_some()
     }
 
+    /// Whether the replica has packed its Raft state.
+    #[cfg(test)]
+    pub(crate) fn is_packed(&self) -> bool {
+        self.node.unpacked().is_none()
+    }
+
     /// The engine's tick at which a sleeping replica wakes by itself.
     pub(crate) fn sleeps_until(&self) -> Option<u64> {
         self.sleep.until
@@ -57,7 +63,7 @@ impl RaftGroup {
             self.sleep.last = (last, self.ticks);
         }
         let is_ready = |broker: BrokerId| {
-            self.raw.raft.prs().get(broker.peer()).is_some_and(|progress| {
+            self.node.progress(broker.peer()).is_some_and(|progress| {
                 progress.state == ProgressState::Replicate && (progress.matched, progress.committed_index) == (last.0, last.0)
             })
         };
@@ -67,7 +73,7 @@ impl RaftGroup {
         (is_unused || self.ticks - self.sleep.last.1 >= config.raft.idle_ticks)
             && is_safe
             && self.is_serving()
-            && self.raw.raft.lead_transferee.is_none()
+            && !self.node.is_transferring()
             && self.members.pending.is_none()
             && self.is_steady(config, now, config.raft.tick_ms * config.raft.election_ticks as u64)
             && self.partners().all(is_ready)
@@ -103,11 +109,15 @@ impl RaftGroup {
         self.lag.suspend();
         self.log_mut().rest();
         self.pipeline.rest();
+        self.copies.rest();
+        self.lending.rest();
         self.tickets.shrink_to_fit();
         self.events.shrink_to_fit();
-        self.raw.raft.msgs.shrink_to_fit();
-        self.raw.raft.raft_log.unstable.entries.shrink_to_fit();
-        self.raw.raft.maybe_free_inflight_buffers();
+        self.starts.shrink_to_fit();
+        self.starting.shrink_to_fit();
+        self.membership.contacts.shrink_to_fit();
+        self.node.raw().raft.maybe_free_inflight_buffers();
+        self.node.pack();
     }
 
     /// Plans a recovery point at the end of an idle log, so that a start need not read its records. Returns whether the replica has
@@ -125,6 +135,7 @@ impl RaftGroup {
         }
         self.lag.resume(now);
         let silence = usize::try_from(silence).unwrap_or(usize::MAX).min(config.raft.election_ticks - 1);
-        self.raw.raft.election_elapsed = self.raw.raft.election_elapsed.max(silence);
+        let raft = &mut self.node.raw().raft;
+        raft.election_elapsed = raft.election_elapsed.max(silence);
     }
 }

@@ -66,7 +66,7 @@ enum Due {
 impl RaftGroup {
     /// The last entry that raft and the disk no longer need.
     pub(super) fn spare(&self) -> Index {
-        Index(self.raw.raft.raft_log.applied()).min(self.pipeline.durable())
+        Index(self.node.applied()).min(self.pipeline.durable())
     }
 
     /// Leader only: whether a log start entry with this offset would move the start, or free segments that had to stay before.

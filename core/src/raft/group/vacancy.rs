@@ -67,7 +67,7 @@ impl RaftGroup {
 
     /// Begins a vacancy if this tick completes the shortest election timeout. Returns whether the group needs a visit.
     pub(super) fn notice_silence(&mut self, config: &ReplicasConfig, now: Instant) -> bool {
-        let is_due = self.raw.raft.election_elapsed + 1 == config.raft.election_ticks;
+        let is_due = self.node.raw().raft.election_elapsed + 1 == config.raft.election_ticks;
         let begins = self.leader().is_some_and(|leader| is_due && leader != self.me && self.begin_vacancy(config, now, leader));
         if let Some(vacancy) = self.vacancy.as_mut().filter(|_| begins) {
             vacancy.is_silence = true;
@@ -100,7 +100,7 @@ impl RaftGroup {
     pub(super) fn fill_vacancy(&mut self, config: &ReplicasConfig, now: Instant) {
         self.vacancy = self.vacancy(now);
         let Some(vacancy) = self.vacancy.filter(|vacancy| vacancy.asks_at <= now) else { return };
-        let has_voted = self.term() > vacancy.term && self.raw.raft.vote != INVALID_ID;
+        let has_voted = self.term() > vacancy.term && self.node.vote() != INVALID_ID;
         // A follower that copies the leader's log can't win, and would lose its copy.
         if !has_voted && !self.copies.is_copying() && self.campaign(config) {
             self.vacancy = Some(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), pause_ms: 2 * vacancy.pause_ms, ..vacancy });
@@ -114,15 +114,14 @@ impl RaftGroup {
         let is_pre_vote = message.get_msg_type() == MessageType::MsgRequestPreVote;
         if is_pre_vote || message.get_msg_type() == MessageType::MsgRequestVote {
             // Raft ignores these requests while it trusts a leader.
-            self.raw.raft.leader_id = INVALID_ID;
+            self.node.raw().raft.leader_id = INVALID_ID;
         }
         if !is_pre_vote {
             return false;
         }
         let is_asking = self.role() == Role::PreCandidate;
         let is_first = is_asking && self.precedes(self.me, from);
-        let raft = &self.raw.raft;
-        let (mine, theirs) = ((raft.raft_log.last_term(), raft.raft_log.last_index()), (message.log_term, message.index));
+        let (mine, theirs) = ((self.node.last_term(), self.node.last_index()), (message.log_term, message.index));
         if mine > theirs || mine == theirs && is_first {
             // The other one may have ignored an earlier request, before it lost the leader itself.
             self.vacancy = Some(Vacancy { asks_at: now, pause_ms: 2 * TURN_MS, ..vacancy });
@@ -137,7 +136,7 @@ impl RaftGroup {
 
     /// Stops asking for pre-votes. The election timeout goes on.
     fn withdraw(&mut self, leader: u64) {
-        let raft = &mut self.raw.raft;
+        let raft = &mut self.node.raw().raft;
         let waited = raft.election_elapsed;
         raft.become_follower(raft.term, leader);
         raft.election_elapsed = waited;

@@ -14,6 +14,11 @@ impl Replicas {
         self.sleepers.awake.iter().chain(self.sleepers.newcomers.keys()).map(|log_id| &**self.groups[log_id])
     }
 
+    /// The groups that have just gone to sleep.
+    pub fn new_sleepers(&self) -> impl Iterator<Item = LogId> {
+        self.sleepers.newcomers.keys().copied()
+    }
+
     /// How often a replica has gone to sleep since the start.
     #[must_use]
     pub fn sleeps(&self) -> u64 {

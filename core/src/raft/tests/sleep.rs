@@ -56,6 +56,21 @@ fn a_sleeping_partition_sends_no_heartbeats_and_stays_in_sync() {
 }
 
 #[test]
+fn sleeping_replicas_keep_their_raft_state_packed_until_they_get_work() {
+    for brokers in [1, 3] {
+        let (mut cluster, leader) = sleeping(brokers);
+        let packed = |cluster: &Cluster| (0..brokers).filter(|number| cluster.group(*number).is_packed()).count();
+        assert_eq!(packed(&cluster), brokers);
+        assert_eq!(cluster.group(leader).replicas_holding(cluster.group(leader).last_proposed()), brokers);
+        assert!(cluster.propose(leader));
+        pass(&mut cluster, 10);
+        assert_eq!((packed(&cluster), cluster.acked.len()), (0, 2));
+        pass(&mut cluster, 4_000);
+        assert_eq!(packed(&cluster), brokers);
+    }
+}
+
+#[test]
 fn the_only_replica_sleeps_without_records_in_memory_and_the_controller_never_sleeps() {
     let (mut cluster, leader) = sleeping(1);
     let log = cluster.group(leader).log();
