@@ -2,7 +2,8 @@
 //!
 //! In each log, `ottla log verify` checks that every batch has the right CRC, that offsets have no gaps, and that leader epochs
 //! never decrease. Each segment must start at the offset in its name, where the previous one ended. Only the last segment may
-//! end with an incomplete write (cut off, or zeros). That is no damage: the broker truncates it at the next start. The checks
+//! end with an incomplete write (cut off, or zeros). That is no damage: the broker truncates it at the next start. After a power
+//! cut, an earlier segment may still end with preallocated zeros. That is no damage either, if no batch is missing. The checks
 //! for the compacted part of a log are in `archives.rs`.
 //!
 //! Given the data folders of several brokers, `ottla log verify` compares the replicas of each log. Each batch that two
@@ -280,14 +281,18 @@ impl<'a> Cursor<'a> {
                     let left = reader.left();
                     let is_last = self.next_segment == self.files.segments.len();
                     let ending = reader.ending(&start);
-                    if !(is_last && is_torn(fault, ending)) {
+                    if !(is_torn(fault, ending) && (is_last || ending == Ending::Zeros && self.is_continued())) {
                         return Err(self.damage(position, &fault.to_string()));
                     }
-                    *(if ending == Ending::Zeros { &mut self.zeros } else { &mut self.torn_bytes }) = left;
-                    return Ok(None);
+                    *(if ending == Ending::Zeros { &mut self.zeros } else { &mut self.torn_bytes }) += left;
                 }
             }
         }
+    }
+
+    /// Whether the next segment begins right after the last batch, so that no batch is missing.
+    fn is_continued(&self) -> bool {
+        self.files.segments.get(self.next_segment).is_some_and(|segment| segment.base_index == Some(self.next_index))
     }
 
     /// Opens the next segment, whose name must continue what came before; `false` if there is none.

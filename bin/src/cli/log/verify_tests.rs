@@ -124,6 +124,15 @@ fn a_torn_tail_is_reported_and_is_no_damage() {
 }
 
 #[test]
+fn zeros_before_the_next_segment_are_damage_only_in_the_place_of_a_batch() {
+    let (folder, padded) = (Scratch::new(), |batches: Vec<u8>| [batches, vec![0; 300]].concat());
+    let (text, outcome) = run(&[data(&folder, "a", &[(FIRST, padded(first())), (SECOND, padded(second()))])]);
+    assert!(outcome.is_ok() && text.contains("5 batches") && text.ends_with("600 bytes preallocated\n"), "{outcome:?} {text}");
+    assert!(damage(&[(FIRST, padded(noop(0, 0))), (SECOND, second())]).contains(FIRST));
+    assert!(damage(&[(FIRST, [first(), vec![1; 20]].concat()), (SECOND, second())]).contains(FIRST));
+}
+
+#[test]
 fn replicas_with_different_segment_boundaries_are_equal() {
     let folder = Scratch::new();
     let a = data(&folder, "a", &[(FIRST, first()), (SECOND, second())]);
