@@ -72,6 +72,15 @@ impl DataFolders {
         &self.specs[0].root
     }
 
+    /// Keeps the first folder locked until the last thread of this process has ended. Otherwise the next broker could start while a
+    /// disk thread of this one still truncates or deletes a file.
+    pub fn lock_until_exit(&self) -> Result<(), String> {
+        let second_handle = self.specs[0].lock.as_ref().map(fs::File::try_clone).transpose();
+        second_handle
+            .map(std::mem::forget)
+            .map_err(|error| format!("The data folder {} can't be locked: {error}.", self.first().display()))
+    }
+
     /// Reads the names and lengths of all files in the folders that are online.
     pub fn scan(&self) -> io::Result<(Layout, Inventory)> {
         let failed: Vec<&str> = self.specs.iter().filter(|spec| spec.lock.is_none()).map(|spec| spec.id.as_str()).collect();
@@ -248,6 +257,13 @@ mod tests {
             assert!(refused.contains(sentence) && !scratch.path().join("new").exists(), "{names:?}: {refused}");
         }
         assert_eq!(identity_value(&scratch.path().join("a"), "format.version").as_deref(), Some("3"));
+    }
+
+    #[test]
+    fn a_broker_that_has_stopped_keeps_its_lock_until_its_process_ends() {
+        let scratch = Scratch::new();
+        open(&scratch, &["a"]).expect("fresh").lock_until_exit().expect("a free handle");
+        assert!(open(&scratch, &["a"]).expect_err("locked").contains(data_folder::IN_USE));
     }
 
     #[test]

@@ -242,6 +242,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         node.fresh_cluster_id(boot[0])
     };
     let mut folders = DataFolders::open(&node.data, node.broker, node.cluster_id.as_deref(), &fresh_id)?;
+    folders.lock_until_exit()?;
     let cluster_id = folders.cluster_id.clone();
     tell_start(&node, &cluster_id, plan, log);
     let reception = crate::configuration::reception(&node, log)?;
