@@ -1,6 +1,7 @@
 //! `ottla`: the broker and its tools in one program. This file parses the command line and starts the command.
 
 mod advice;
+mod allocator;
 mod audit_file;
 mod background;
 mod cel;
@@ -56,11 +57,6 @@ mod url;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
-
-/// A broker allocates and frees frames all the time. The system's allocator took a quarter of the CPU time of small requests: it returns
-/// large blocks to the kernel, which must clear them again for the next frame.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -306,6 +306,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     // Also without a console of its own: the console of another broker asks this one.
     let sampling = history.series.sample(lookout.clone(), http.runtime(), flushes.clone(), node.data.clone());
     sampling.map_err(|error| format!("The thread that samples figures can't start: {error}."))?;
+    crate::allocator::start_returning_memory().map_err(|error| format!("The memory thread can't start: {error}."))?;
     let timed = flushes.clone();
     let fsyncs = std::sync::Arc::new(move || timed.lock().unwrap_or_else(std::sync::PoisonError::into_inner).count());
     let here = Here::new(node.broker.0, history, fsyncs, lookout.clone(), http.runtime());
