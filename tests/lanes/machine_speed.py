@@ -16,6 +16,7 @@ import argparse
 import collections
 import contextlib
 import glob
+import multiprocessing
 import os
 import resource
 import statistics
@@ -43,6 +44,8 @@ TOPIC_PARTITIONS_MAX = 5000
 KAFKA_PARTITIONS_MAX = 10000
 START_GOALS_MS = {10000: 1000, 100000: 5000}
 IDLE_SECONDS = 10
+# Seconds for the plain file beside each measurement of line 5.
+DISK_SECONDS = 5
 CPU_PER_GB = "server_CPU_s/GB"
 
 
@@ -138,6 +141,45 @@ def evict(broker, topic):
             os.fdatasync(segment.fileno())
             os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     return paths
+
+
+def percentiles(seconds):
+    seconds = sorted(seconds)
+    return {"p%g_us" % part: seconds[int(len(seconds) * part / 100)] * 1e6 for part in (50, 99, 99.9)}
+
+
+def fsync_times(folder):
+    """Appends 100 B to a plain file and fsyncs it, again and again for a second. Returns the duration of each."""
+    times, until = [], time.monotonic() + 1
+    with tempfile.TemporaryFile(buffering=0, dir=folder) as file:
+        while time.monotonic() < until:
+            begun = time.perf_counter()
+            file.write(b"x" * 100)
+            os.fdatasync(file.fileno())
+            times.append(time.perf_counter() - begun)
+    return times
+
+
+def fsyncs(folder, programs):
+    """The latency of an fsync while so many programs share the disk, each with its own file."""
+    with multiprocessing.Pool(programs) as pool:
+        return percentiles(sum(pool.map(fsync_times, [folder] * programs, 1), []))
+
+
+def paced_fsyncs(folder, rate, seconds):
+    """Appends `rate` records of 1 KiB per second to a plain file. All records that are due share one fsync. Returns the latency from
+    a record's due time until it is durable."""
+    times = []
+    with tempfile.TemporaryFile(buffering=0, dir=folder) as file:
+        start = time.perf_counter()
+        while len(times) < rate * seconds:
+            due = range(len(times), int((time.perf_counter() - start) * rate) + 1)
+            if due:
+                file.write(b"x" * 1024 * len(due))
+                os.fdatasync(file.fileno())
+                durable = time.perf_counter() - start
+                times += [durable - number / rate for number in due]
+    return percentiles(times)
 
 
 class Run:
@@ -242,11 +284,13 @@ class Run:
         goal = at_least(ours, round(min(350, (median(null) or 1400) / 4)), "%s (350, or a quarter of null)")
         self.add(2, "RF 3, " + FULL_TEXT + ", acks=all", "MB/s", ours, kafka, null, "durable null", goal)
 
-        references = {"fsync": self.fsyncs, "trip": lambda: self.produce("discard", ONE_AT_A_TIME)}
+        references = {"fsync": lambda: fsyncs(self.folder, 1), "three": lambda: fsyncs(self.folder, 3),
+                      "trip": lambda: self.produce("discard", ONE_AT_A_TIME)}
         found = self.interleaved({**self.producers(servers, ONE_AT_A_TIME), **references})
         for part in ("p50", "p99"):
             ours, kafka, fsync, trip = (column(found[name], part + "_us") for name in ("ottla", "kafka", "fsync", "trip"))
             self.add(2, "one append of 100 B with fdatasync", part + " us", (), (), fsync, "plain file")
+            self.add(2, "the same, three programs at once", part + " us", (), (), column(found["three"], part + "_us"), "plain files")
             self.add(2, "one round trip on loopback", part + " us", (), (), trip, "discarding null")
             both = paired(lambda a, b: a + b, fsync, trip)
             self.add(2, "RF 3, one record of 100 B at a time, acks=all", part + " us", ours, kafka, both, "fsync and round trip")
@@ -257,17 +301,6 @@ class Run:
         for part in ("p50", "p99"):
             ours, kafka = (column(found[name], part + "_us", 1000) for name in ("ottla", "kafka"))
             self.add(2, "RF 3, 20 records/s, from the acknowledgement to a consumer on a follower", part + " ms", ours, kafka, goal=at_most(ours, 10))
-
-    def fsyncs(self):
-        times, until = [], time.monotonic() + 1
-        with tempfile.TemporaryFile(buffering=0, dir=self.folder) as file:
-            while time.monotonic() < until:
-                begun = time.perf_counter()
-                file.write(b"x" * 100)
-                os.fdatasync(file.fileno())
-                times.append((time.perf_counter() - begun) * 1e6)
-        times.sort()
-        return {"p50_us": times[len(times) // 2], "p99_us": times[len(times) * 99 // 100]}
 
     def follower_delay(self, server):
         """The rate is low, because otherwise the next record would tell the follower about the commit."""
@@ -396,12 +429,15 @@ class Run:
             peak = self.peak(server, peak)
         for part in (10, 50, 80):
             rate = peak * part // 100
-            found = self.interleaved({name: lambda server=server: self.trip(server, rate, self.options.cell_seconds) for name, server in servers.items()})
+            seconds = self.options.cell_seconds
+            trips = {name: lambda server=server: self.trip(server, rate, seconds) for name, server in servers.items()}
+            found = self.interleaved({"disk": lambda: paced_fsyncs(self.folder, rate, min(seconds, DISK_SECONDS)), **trips})
             load = "end to end, 1 KiB, acks=1, %d/s (%d %% of the slower system's peak)" % (rate, part)
             for name in ("p50", "p99", "p99.9"):
-                ours, kafka = (column(found[system], name + "_us") for system in ("ottla", "kafka"))
+                ours, kafka, disk = (column(found[system], name + "_us") for system in ("ottla", "kafka", "disk"))
                 is_better = median(ours) < median(kafka) if median(ours) and median(kafka) else None
-                self.add(5, load, name + " us", ours, kafka, goal=("", None) if name == "p50" else ("below Kafka", is_better))
+                goal = ("", None) if name == "p50" else ("below Kafka", is_better)
+                self.add(5, load, name + " us", ours, kafka, disk, "plain file with fdatasync", goal)
 
     def kills(self):
         found = collections.defaultdict(list)
@@ -431,13 +467,15 @@ class Run:
                 with self.cluster(name, 1) as cluster:
                     attempt(self.grow, name, cluster, counts, found)
         for count in self.options.partitions:
-            start, memory, cpu = ([found[name, count, what] for name in ("ottla", "kafka")] for what in ("start", "memory", "cpu"))
+            start, memory, restarted, cpu = ([found[name, count, what] for name in ("ottla", "kafka")]
+                                             for what in ("start", "memory", "restarted", "cpu"))
             load = "{:,} idle partitions, RF 1".format(count)
             if 6 in self.options.lines:
                 goal = at_most(start[0], START_GOALS_MS[count]) if count in START_GOALS_MS else ("", None)
                 self.add(6, load + ", kill -9", "ms from the start until all have a leader", *start, goal=goal)
             if 7 in self.options.lines:
                 self.add(7, load, "KiB of RSS per partition", *memory, goal=at_most(memory[0], 4))
+                self.add(7, load + ", after a restart", "KiB of RSS per partition", *restarted, goal=at_most(restarted[0], 4))
                 self.add(7, load, "% of a core", *cpu, goal=at_most(cpu[0], 2))
 
     def grow(self, name, cluster, counts, found):
@@ -458,9 +496,12 @@ class Run:
                 time.sleep(IDLE_SECONDS)
                 found[name, count, "cpu"].append((used(broker) - before) / IDLE_SECONDS * 100)
                 found[name, count, "memory"].append((resident(broker) - empty) / count)
-            for _ in range(self.options.repeats if 6 in self.options.lines else 0):
+            for _ in range(self.options.repeats if 6 in self.options.lines else 1):
                 broker.kill()
                 found[name, count, "start"].append(start_ms(broker, lambda: wait_led(broker, topics)))
+            if 7 in self.options.lines:
+                time.sleep(IDLE_SECONDS)
+                found[name, count, "restarted"].append((resident(broker) - empty) / count)
 
 
 def logged_bytes(broker, topic):
