@@ -8,7 +8,7 @@ The lines: 1 durable writes, 2 replication, 3 CPU, 4 fetch, 5 end to end, 6 star
 
 The systems take turns (A B C C B A). A cell is the median with the range of the repeats. A ratio is the median of the ratios within
 each repeat. Lines 6 and 7 measure one system after the other, because of the disk space and the idle CPU. Kafka gets at most 10,000
-partitions. Cores and null servers are as in `bench.py`. Kafka answers without an fsync.
+partitions. Line 7 has one measurement per cell. Cores and null servers are as in `bench.py`. Kafka answers without an fsync.
 
 Not a test: it never fails because of its figures. A measurement that breaks leaves its cell empty and says why.
 """
@@ -199,12 +199,15 @@ class Run:
                 for line in sorted(lines & set(alone)):
                     attempt(alone[line], servers)
         if 2 in lines:
-            with self.servers(3) as servers:
-                attempt(self.replication, servers)
+            attempt(self.three_brokers)
         if 6 in lines:
             self.kills()
         if lines & {6, 7}:
             self.many_partitions()
+
+    def three_brokers(self):
+        with self.servers(3) as servers:
+            self.replication(servers)
 
     def add(self, line, load, unit, ours, kafka=(), reference=(), reference_name="", goal=("", None)):
         reference = "%s: %s" % (reference_name, cell(reference)) if reference else "-"
@@ -437,27 +440,30 @@ class Run:
                 ours, kafka, disk = (column(found[system], name + "_us") for system in ("ottla", "kafka", "disk"))
                 is_better = median(ours) < median(kafka) if median(ours) and median(kafka) else None
                 goal = ("", None) if name == "p50" else ("below Kafka", is_better)
-                self.add(5, load, name + " us", ours, kafka, disk, "plain file with fdatasync", goal)
+                self.add(5, load, name + " us", ours, kafka, disk, "plain file with fdatasync, %d s" % min(seconds, DISK_SECONDS), goal)
 
     def kills(self):
         found = collections.defaultdict(list)
         for name in self.names:
-            with self.cluster(name, 1) as cluster:
-                server, topic = Server(name, cluster.bootstrap, []), None
-                for gigabytes in self.options.gigabytes:
-                    for acks in self.options.repeats * ["all", "1"]:
-                        # Each kill adds to the log. A log that has grown too far beyond its size starts again.
-                        if topic is None or logged_bytes(cluster.brokers[0], topic) > gigabytes * 1.25e9:
-                            if topic:
-                                server.drop(topic)
-                            topic = server.topic()
-                        found[name, gigabytes, acks].append(kill_and_start(cluster, topic, acks, gigabytes * 1e9))
-                        say("%s, %g GB, acks=%s: %s ms" % (name, gigabytes, acks, shown(found[name, gigabytes, acks][-1])))
+            attempt(self.kill_repeatedly, name, found)
         for gigabytes in self.options.gigabytes:
             for acks in ("all", "1"):
                 ours, kafka = (found[name, gigabytes, acks] for name in ("ottla", "kafka"))
                 load = "kill -9 at full load with acks=%s and %g GB of logs" % (acks, gigabytes)
                 self.add(6, load, "ms from the start to an acknowledgement", ours, kafka, goal=at_most(ours, 150))
+
+    def kill_repeatedly(self, name, found):
+        with self.cluster(name, 1) as cluster:
+            server, topic = Server(name, cluster.bootstrap, []), None
+            for gigabytes in self.options.gigabytes:
+                for acks in self.options.repeats * ["all", "1"]:
+                    # Each kill adds to the log. A log that has grown too far beyond its size starts again.
+                    if topic is None or logged_bytes(cluster.brokers[0], topic) > gigabytes * 1.25e9:
+                        if topic:
+                            server.drop(topic)
+                        topic = server.topic()
+                    found[name, gigabytes, acks].append(kill_and_start(cluster, topic, acks, gigabytes * 1e9))
+                    say("%s, %g GB, acks=%s: %s ms" % (name, gigabytes, acks, shown(found[name, gigabytes, acks][-1])))
 
     def many_partitions(self):
         found = collections.defaultdict(list)
@@ -469,7 +475,7 @@ class Run:
         for count in self.options.partitions:
             start, memory, restarted, cpu = ([found[name, count, what] for name in ("ottla", "kafka")]
                                              for what in ("start", "memory", "restarted", "cpu"))
-            load = "{:,} idle partitions, RF 1".format(count)
+            load = "{:,} empty idle partitions, RF 1".format(count)
             if 6 in self.options.lines:
                 goal = at_most(start[0], START_GOALS_MS[count]) if count in START_GOALS_MS else ("", None)
                 self.add(6, load + ", kill -9", "ms from the start until all have a leader", *start, goal=goal)
@@ -482,6 +488,8 @@ class Run:
         """Gives one broker more and more partitions, and measures it at each count."""
         broker, topics = cluster.brokers[0], {}
         create(cluster, "first", 1, 1)
+        # The broker first returns the memory that only its start needed.
+        time.sleep(IDLE_SECONDS)
         empty = resident(broker)
         for count in counts:
             while sum(topics.values()) < count:

@@ -82,6 +82,7 @@ def create(cluster, topic, partitions, replicas, seconds=30):
 def row(partitions, brokers, seconds):
     with Cluster(brokers) as cluster:
         create(cluster, "first", 1, brokers)  # waits until all brokers are registered
+        time.sleep(5)  # the brokers return the memory that only their start needed
         empty = sum(map(resident, cluster.brokers)) / brokers
         since = time.monotonic()
         create(cluster, TOPIC, partitions, brokers)
