@@ -268,6 +268,8 @@ mod tests {
         ] {
             collect(&mut partition, bytes);
         }
+        // A batch does not wake its partition before it is proposed, so the upkeep may still take the partition for idle.
+        partition.rest();
         let rounds: Vec<usize> =
             std::iter::repeat_with(|| partition.take_pending().len()).take_while(|taken| *taken > 0).collect();
         assert_eq!(rounds, [2, 1, 1, 1], "what does not fit waits, and nothing waits for ever");

@@ -361,3 +361,11 @@ fn any_sequence_of_appends_commits_and_truncations_gives_the_models_verdicts() {
     }
     assert!(seen.iter().all(|count| *count > 1000), "{seen:?}");
 }
+
+#[test]
+fn freeing_memory_keeps_the_batches_that_are_not_committed() {
+    let mut log = Log::new();
+    assert_eq!(log.put(1, 0, 0, 2), Ok(0));
+    log.producers.rest();
+    assert_eq!(log.put(1, 0, 0, 2), Ok(0), "a repeated batch is not appended again");
+}

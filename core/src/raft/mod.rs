@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `replicas` | runs all Raft groups of a broker, with their file of Raft state, disk operations and messages |
 //! | `group` | one raft group |
+//! | `node`, `on_demand` | the Raft library's state and rarely used state, which a sleeping replica frees |
 //! | `cleaner` | limits the disk time and memory that compactions use |
 //! | `throttle`, `tail_budget` | how fast learners may copy; how many entries all logs keep in memory |
 //! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which code waits for each |

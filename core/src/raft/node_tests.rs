@@ -111,3 +111,45 @@ fn packing_changes_no_message_no_vote_and_no_timer() {
     }
     assert!(leaders > 1_000 && followers > 1_000, "{leaders} leaders and {followers} followers were packed");
 }
+
+/// A group in which all replicas have the first entry of replica 1, which leads.
+fn led_group() -> Group {
+    let mut group = Group::new();
+    group.nodes[0].raw().campaign().expect("a voter");
+    group.drive();
+    while !group.network.is_empty() {
+        let message = group.network.remove(0);
+        group.nodes[usize::try_from(message.to - 1).expect("small")].raw().step(message).expect("from a member");
+        group.drive();
+    }
+    group
+}
+
+#[test]
+fn packing_keeps_the_wish_for_old_entries_or_a_snapshot() {
+    for (entries, snapshot) in [(None, None), (Some(Index(2)), None), (None, Some(3))] {
+        let leader = &mut led_group().nodes[0];
+        let catchup = leader.raw().raft.mut_store().catchup.get_mut();
+        catchup.wanted.extend(entries);
+        catchup.snapshot_wanted.extend(snapshot);
+        leader.pack();
+        assert_eq!(leader.unpacked().is_some(), entries.is_some() || snapshot.is_some());
+    }
+}
+
+#[test]
+fn packing_does_not_make_a_committed_entry_durable() {
+    let mut group = led_group();
+    group.nodes[0].raw().propose(Vec::new(), Vec::new()).expect("it leads");
+    group.drive();
+    let mut append = group.network.pop().expect("an append for replica 4");
+    let (follower, durable, term) = (&mut group.nodes[3], append.index, Term(append.term));
+    append.commit = durable + 1;
+    follower.raw().step(append).expect("from the leader");
+    let ready = follower.raw().ready();
+    let log = follower.log_mut();
+    log.append(encode_private(PrivateKind::Noop, log.log_end(), term, &[]), &mut Vec::new());
+    follower.raw().advance_append_async(ready);
+    follower.pack();
+    assert_eq!((follower.committed(), follower.persisted()), (durable + 1, durable));
+}

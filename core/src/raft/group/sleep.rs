@@ -117,6 +117,7 @@ impl RaftGroup {
         self.starting.shrink_to_fit();
         self.membership.contacts.shrink_to_fit();
         self.node.raw().raft.maybe_free_inflight_buffers();
+        assert!(self.tickets.is_empty(), "no ticket outlives the numbers of its raft node: {}", self.id);
         self.node.pack();
     }
 

@@ -2,12 +2,14 @@
 //! disks take no time.
 
 use super::cluster::{Cluster, GROUP};
-use crate::ids::{BrokerId, LogId};
+use super::sending::{Alone, PEER, answer};
+use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::frame::{self, PeerMessage};
 use crate::raft::sleepers::SleepMessage;
 use crate::raft::{RaftGroup, RaftSettings};
+use raft::eraftpb::MessageType;
 
 /// Lets time pass. Returns how many Raft messages of the partition the brokers sent at their ticks.
 fn pass(cluster: &mut Cluster, ms: u64) -> usize {
@@ -215,4 +217,37 @@ fn all_replicas_of_an_idle_partition_write_one_recovery_point_and_then_stay_asle
             1
         );
     }
+}
+
+#[test]
+fn a_leader_wakes_with_the_members_that_it_had_when_it_fell_asleep() {
+    let (mut cluster, leader) = sleeping(3);
+    let (voter, removed) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (now, mut members) = (cluster.now(), cluster.group(leader).members().clone());
+    members.epoch += 1;
+    members.list.remove(removed);
+    cluster.crash(removed, false);
+    for number in [leader, voter] {
+        cluster.nodes[number].as_mut().expect("it runs").replicas.set_members(now, GROUP, &members);
+        cluster.round(number);
+    }
+    pass(&mut cluster, 4_000);
+    assert!(cluster.group(leader).is_packed());
+    assert!(cluster.propose(leader));
+    pass(&mut cluster, 10);
+    assert_eq!(cluster.acked.len(), 2);
+}
+
+/// Packing restarts the numbers of raft's writes. An old write that ends afterwards would report newer ones as durable.
+#[test]
+fn a_follower_stays_awake_until_its_new_term_is_durable() {
+    let (mut alone, term) = (Alone::leader(), Term(3));
+    let mut heartbeat = answer(MessageType::MsgHeartbeat, 0);
+    heartbeat.term = term.0;
+    alone.hear(PEER, &heartbeat);
+    alone.round();
+    let may_sleep = |alone: &Alone| alone.replicas.group(GROUP).expect("it was created").may_sleep_with(PEER, term, Index(2));
+    assert!(!may_sleep(&alone));
+    alone.complete_disk();
+    assert!(may_sleep(&alone));
 }
