@@ -57,7 +57,7 @@ const ASKED: &[(&str, &str)] = &[
     ("bench outage", "--seconds 1 --bootstrap BROKER"),
     ("bench transactions", "--seconds 1 --warm-up 0 --bootstrap BROKER"),
     ("log dump", "DATA --records"),
-    ("log verify", "DATA DATA"),
+    ("log verify", "DATA"),
 ];
 
 /// The output of commands that change something.

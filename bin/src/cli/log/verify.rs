@@ -68,6 +68,7 @@ pub(super) fn verify(folders: &[PathBuf], format: Format, out: &mut impl Write) 
         let folder = folders[nothing].display();
         return Err(format!("{folder}: contains no log; name the data folder of a broker, such as ottla-data/broker-1"));
     }
+    check_distinct(folders)?;
     check_clusters(folders)?;
     let logs: BTreeSet<LogId> = replicas.iter().flatten().map(|files| files.log_id).collect();
     let mut judged = Section::new("logs", COLUMNS);
@@ -92,6 +93,15 @@ pub(super) fn verify(folders: &[PathBuf], format: Format, out: &mut impl Write) 
         }
     }
     outcome
+}
+
+/// Refuses a folder that is named twice, because it always equals itself.
+fn check_distinct(folders: &[PathBuf]) -> Result<(), String> {
+    let mut seen = BTreeSet::new();
+    match folders.iter().find(|folder| folder.canonicalize().is_ok_and(|real| !seen.insert(real))) {
+        None => Ok(()),
+        Some(folder) => Err(format!("{} is named twice; name the data folders of different brokers", folder.display())),
+    }
 }
 
 /// Refuses folders of several clusters, whose logs always differ.

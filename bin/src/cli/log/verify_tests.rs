@@ -192,6 +192,13 @@ fn files_of_a_compaction_that_has_not_ended_are_ignored() {
 }
 
 #[test]
+fn a_folder_is_not_compared_with_itself() {
+    let folder = Scratch::new();
+    let path = data(&folder, "a", &[(FIRST, first())]);
+    assert!(run(&[path.join("../a"), path]).1.expect_err("the same folder").contains("is named twice"));
+}
+
+#[test]
 fn folders_of_two_clusters_are_refused() {
     let folder = Scratch::new();
     let folders = ["a", "b"].map(|name| data(&folder, name, &[(FIRST, first())]));
