@@ -5,19 +5,63 @@
 //!
 //! Source: `core/decisions/2026-12-28-a-sleeping-replica-packs-its-raft-state.md`.
 
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout};
+use std::ffi::c_void;
 use std::time::Duration;
 use std::{io, thread};
 
 /// A broker allocates and frees frames all the time. The system's allocator took a quarter of the CPU time of small requests: it returns
 /// large blocks to the kernel, which must clear them again for the next frame.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
 
+/// Time between two returns of free memory.
 const PERIOD: Duration = Duration::from_secs(3);
 
-// SAFETY: this is the declaration of `mimalloc.h`. Any thread may call the function at any time.
+// SAFETY: these are the declarations of `mimalloc.h`. Any thread may call them at any time, with any argument.
 unsafe extern "C" {
+    safe fn mi_malloc(size: usize) -> *mut c_void;
     safe fn mi_collect(force: bool);
+}
+
+/// As [`MiMalloc`], with less waste:
+/// - It asks for an alignment only if a block might lack it. mimalloc pads aligned blocks, often to its next size.
+/// - It moves a block that shrinks by a quarter. mimalloc keeps a block that shrinks by up to a half, as sorted maps do at each split.
+struct Allocator;
+
+// SAFETY: mimalloc aligns every block to a word. It frees and resizes blocks in the same way, whichever function allocated them.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the contract of `alloc`.
+        if layout.align() <= align_of::<usize>() { mi_malloc(layout.size()).cast() } else { unsafe { MiMalloc.alloc(layout) } }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the contract of `alloc_zeroed`.
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: the block came from mimalloc.
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        if size > layout.size() / 4 * 3 {
+            // SAFETY: the block came from mimalloc, with this layout.
+            return unsafe { MiMalloc.realloc(block, layout, size) };
+        }
+        // SAFETY: the caller guarantees that `size` is not zero. Both blocks have at least `size` bytes, and do not overlap.
+        unsafe {
+            let smaller = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
+            if !smaller.is_null() {
+                smaller.copy_from_nonoverlapping(block, size);
+                self.dealloc(block, layout);
+            }
+            smaller
+        }
+    }
 }
 
 /// Starts the thread that returns free memory. It runs until the process ends.
@@ -35,4 +79,31 @@ pub fn start_returning_memory() -> io::Result<()> {
         }
     };
     thread::Builder::new().name("memory".to_owned()).spawn(run).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_vector_that_shrinks_by_half_moves_to_a_smaller_block() {
+        let mut numbers: Vec<u64> = (0..192).collect();
+        let before = numbers.as_ptr().addr();
+        numbers.truncate(96);
+        numbers.shrink_to_fit();
+        assert!(numbers.as_ptr().addr() != before && numbers.into_iter().eq(0..96));
+    }
+
+    #[test]
+    fn every_block_has_its_alignment() {
+        let sizes = |align| (1..2_000).step_by(7).map(move |size| Layout::from_size_align(size, align).expect("a power of two"));
+        // SAFETY: no size is zero.
+        let blocks: Vec<_> =
+            [1, 8, 16, 64].into_iter().flat_map(sizes).map(|layout| (unsafe { Allocator.alloc(layout) }, layout)).collect();
+        for (block, layout) in blocks {
+            assert!(!block.is_null() && block.addr().is_multiple_of(layout.align()), "{layout:?}");
+            // SAFETY: the block is from above.
+            unsafe { Allocator.dealloc(block, layout) };
+        }
+    }
 }

@@ -262,6 +262,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
             .map_err(|error| format!("The disk threads can't start: {error}."))?;
+    drop(layout);
     let (lookout, flushes) = (inbox.lookout(), disk.flushes());
     let book = PeerBook {
         cluster_id: cluster_id.clone(),

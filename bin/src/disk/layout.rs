@@ -130,9 +130,8 @@ impl Layout {
 
     /// The folder of a log, made known.
     pub fn add_log(&mut self, log_id: LogId, label: &str) -> PathBuf {
-        let folder = self.logs.entry(log_id).or_insert_with(|| self.root.join(format!("{label}.{log_id}")));
-        folder.shrink_to_fit();
-        folder.clone()
+        // The copy has no spare capacity.
+        self.logs.entry(log_id).or_insert_with(|| self.root.join(format!("{label}.{log_id}")).as_path().into()).clone()
     }
 
     /// Forgets a log; its folder, if it has one.

@@ -169,7 +169,8 @@ impl MetaLog {
         if self.must_start_file {
             self.start_file();
         }
-        let data = self.buffer.split().freeze();
+        // A buffer that stayed would keep the size of the largest checkpoint.
+        let data = core::mem::take(&mut self.buffer).freeze();
         let append = MetaAppend { file: FileName::Meta(self.file), position: self.position, data };
         self.position += append.data.len() as u64;
         let flight = Flight { id, round: self.round, file: self.file, sequence: self.sequence, is_durable: false };
