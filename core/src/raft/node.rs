@@ -192,7 +192,7 @@ impl RaftNode {
         self.read(|raft| raft.raft_log.applied, Packed::last_index)
     }
 
-    /// What the leader knows of a member's log.
+    /// Returns how far a member has replicated the log, as far as the leader knows.
     pub(super) fn progress(&self, id: u64) -> Option<&Progress> {
         self.read(|raft| raft.prs().get(id), |packed| packed.members.iter().find(|peer| peer.id == id).map(|peer| &peer.progress))
     }

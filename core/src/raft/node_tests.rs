@@ -65,7 +65,7 @@ impl Group {
         }
     }
 
-    /// All that a caller can read without unpacking.
+    /// Returns each value that a caller can read without unpacking the node.
     fn shown(&self) -> Vec<impl PartialEq + core::fmt::Debug + use<>> {
         let of = |node: &RaftNode| {
             let indexes = [node.last_index(), node.last_term(), node.committed(), node.persisted(), node.applied()];
