@@ -43,7 +43,8 @@ FILL = RECORD_1K + " --acks 1 --warm-up 0 --requests 60000 " + WIDE
 TOPIC_PARTITIONS_MAX = 5000
 KAFKA_PARTITIONS_MAX = 10000
 START_GOALS_MS = {10000: 1000, 100000: 5000}
-IDLE_SECONDS = 10
+# Seconds until a broker has finished the work that follows a start or a new topic.
+SETTLE_SECONDS = 10
 # Seconds for the plain file beside each measurement of line 5.
 DISK_SECONDS = 5
 CPU_PER_GB = "server_CPU_s/GB"
@@ -489,7 +490,7 @@ class Run:
         broker, topics = cluster.brokers[0], {}
         create(cluster, "first", 1, 1)
         # The broker first returns the memory that only its start needed.
-        time.sleep(IDLE_SECONDS)
+        time.sleep(SETTLE_SECONDS)
         empty = resident(broker)
         for count in counts:
             while sum(topics.values()) < count:
@@ -498,17 +499,16 @@ class Run:
                 create(cluster, topic, topics[topic], 1)
                 wait_led(broker, {topic: topics[topic]})
             if 7 in self.options.lines:
-                # The work that follows the creation ends first.
-                time.sleep(IDLE_SECONDS)
+                time.sleep(SETTLE_SECONDS)
                 before = used(broker)
-                time.sleep(IDLE_SECONDS)
-                found[name, count, "cpu"].append((used(broker) - before) / IDLE_SECONDS * 100)
+                time.sleep(self.options.idle_seconds)
+                found[name, count, "cpu"].append((used(broker) - before) / self.options.idle_seconds * 100)
                 found[name, count, "memory"].append((resident(broker) - empty) / count)
             for _ in range(self.options.repeats if 6 in self.options.lines else 1):
                 broker.kill()
                 found[name, count, "start"].append(start_ms(broker, lambda: wait_led(broker, topics)))
             if 7 in self.options.lines:
-                time.sleep(IDLE_SECONDS)
+                time.sleep(SETTLE_SECONDS)
                 found[name, count, "restarted"].append((resident(broker) - empty) / count)
 
 
@@ -553,6 +553,8 @@ def main():
             ("seconds", int, 2, "seconds of one measurement"),
             ("repeats", int, 5, "measurements for each cell"),
             ("cell-seconds", int, 60, "seconds of one measurement in line 5"),
+            # A broker with 100,000 partitions sums up its replicas every 50 s. A shorter measurement would hit or miss that by chance.
+            ("idle-seconds", int, 100, "seconds of one measurement of CPU in line 7"),
             ("warm-up", int, 60, "seconds for Kafka's compiler, for each cluster"),
             ("gigabytes", numbers(float), "1,20", "sizes of the log in line 6"),
             ("partitions", numbers(int), "10000,100000", "partitions in lines 6 and 7; with few, fixed costs dominate")):
