@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Shows how close Ottla comes to the disk and the wire: one table with goals, beside Apache Kafka and the null servers.
 
-    cargo build --release -p ottla && python3 tests/lanes/machine_speed.py      everything; about an hour, and 30 GB of disk
+    cargo build --release -p ottla && python3 tests/lanes/machine_speed.py      everything; about 100 minutes and 30 GB of disk
     python3 tests/lanes/machine_speed.py --lines 1,3 --no-kafka                 only some lines, without Kafka
 
-The lines: 1 durable writes, 2 replication, 3 CPU, 4 fetch, 5 end to end, 6 starts, 7 idle partitions.
+The lines: 1 durable writes, 2 replication, 3 CPU, 4 fetch, 5 end to end, 6 starts, 7 idle partitions, 8 faults.
+Line 8 runs lanes of `.ci/run`, which build this checkout, install packages and need root.
 
 The systems take turns (A B C C B A). A cell is the median with the range of the repeats. A ratio is the median of the ratios within
 each repeat. Lines 6 and 7 measure one system after the other, because of the disk space and the idle CPU. Kafka gets at most 10,000
@@ -18,6 +19,7 @@ import contextlib
 import glob
 import multiprocessing
 import os
+import re
 import resource
 import statistics
 import subprocess
@@ -26,7 +28,7 @@ import threading
 import time
 
 from bench import RECORD_1K, SINGLE, WARM_BYTES, WIDE, Server, bench, figure, null_server, pinned, run_json, shown, warm
-from brokers import Cluster, LaneFailed, binary, say
+from brokers import ROOT, Cluster, LaneFailed, binary, say
 from kafka import Kafka
 from scale import create, resident, used
 from wire import Connection, produce_error, produce_request
@@ -205,6 +207,8 @@ class Run:
             self.kills()
         if lines & {6, 7}:
             self.many_partitions()
+        if 8 in lines:
+            self.faults()
 
     def three_brokers(self):
         with self.servers(3) as servers:
@@ -212,7 +216,10 @@ class Run:
 
     def add(self, line, load, unit, ours, kafka=(), reference=(), reference_name="", goal=("", None)):
         reference = "%s: %s" % (reference_name, cell(reference)) if reference else "-"
-        cells = [str(line), load, unit, cell(ours), cell(kafka), reference, goal[0], {True: "yes", False: "no", None: "-"}[goal[1]]]
+        self.add_text([str(line), load, unit, cell(ours), cell(kafka), reference], goal)
+
+    def add_text(self, cells, goal):
+        cells = cells + [goal[0], {True: "yes", False: "no", None: "-"}[goal[1]]]
         self.rows.append(cells)
         say("done: " + " | ".join(cells))
 
@@ -511,6 +518,24 @@ class Run:
                 time.sleep(SETTLE_SECONDS)
                 found[name, count, "restarted"].append((resident(broker) - empty) / count)
 
+    def faults(self):
+        loads = {"sim": "{:,} simulated seeds".format(self.options.seeds), "fsync": "a failed fsync, then a power cut",
+                 "jepsen": "real faults, with power cuts"}
+        for lane, load in loads.items():
+            result = lane_result(lane, self.options.seeds)
+            # A lane that skipped all or some of its work neither meets nor misses the goal.
+            is_met = False if result.startswith("FAILED") else result == "PASSED" or None
+            self.add_text(["8", load, "result of the lane `%s`" % lane, result, "-", "-"], ("PASSED", is_met))
+
+
+def lane_result(lane, seeds):
+    """Runs a lane of `.ci/run`, and returns what its table says about the lane."""
+    say("running the lane %s; its output is in target/ci/%s.log" % (lane, lane))
+    done = subprocess.run([os.path.join(ROOT, ".ci", "run"), lane], env=dict(os.environ, SIM_SEEDS=str(seeds)),
+                          stdout=subprocess.PIPE, text=True, errors="replace")
+    results = re.findall(r"^%s +\d+ s  (.*)$" % lane, done.stdout, re.MULTILINE)
+    return results[-1] if results else "FAILED (status %d)" % done.returncode
+
 
 def logged_bytes(broker, topic):
     """From the end offset, because a file can be longer than its records. Each record has 1 KiB."""
@@ -549,20 +574,21 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--no-kafka", action="store_true", help="leave Apache Kafka out; it needs Java and Maven")
     for name, kind, default, text in (
-            ("lines", numbers(int), "1,2,3,4,5,6,7", "the lines to measure"),
+            ("lines", numbers(int), "1,2,3,4,5,6,7,8", "the lines to measure"),
             ("seconds", int, 2, "seconds of one measurement"),
             ("repeats", int, 5, "measurements for each cell"),
             ("cell-seconds", int, 60, "seconds of one measurement in line 5"),
             # A broker with 100,000 partitions sums up its replicas every 50 s. A shorter measurement would hit or miss that by chance.
             ("idle-seconds", int, 100, "seconds of one measurement of CPU in line 7"),
             ("warm-up", int, 60, "seconds for Kafka's compiler, for each cluster"),
+            ("seeds", int, 20000, "simulated seeds in line 8"),
             ("gigabytes", numbers(float), "1,20", "sizes of the log in line 6"),
             ("partitions", numbers(int), "10000,100000", "partitions in lines 6 and 7; with few, fixed costs dominate")):
         parser.add_argument("--" + name, type=kind, default=default, help=text + " (default: %(default)s)")
     options = parser.parse_args()
     options.lines = set(options.lines)
-    if not options.lines <= set(range(1, 8)):
-        parser.error("the lines are 1 to 7")
+    if not options.lines <= set(range(1, 9)):
+        parser.error("the lines are 1 to 8")
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     with tempfile.TemporaryDirectory(prefix="ottla-bench-") as folder:
