@@ -11,7 +11,7 @@ The systems take turns (A B C C B A). A cell is the median with the range of the
 each repeat. Lines 6 and 7 measure one system after the other, because of the disk space and the idle CPU. Kafka gets at most 10,000
 partitions. Line 7 has one measurement per cell. Cores and null servers are as in `bench.py`. Kafka answers without an fsync.
 
-Not a test: it never fails because of its figures. A measurement that breaks leaves its cell empty and says why.
+Not a test: it never fails because of its figures. A measurement that breaks says why, and its goal gets no verdict.
 """
 import argparse
 import collections
@@ -71,20 +71,23 @@ def median(values):
     return statistics.median(values) if values else None
 
 
-def cell(values):
-    values = [value for value in values if value is not None]
-    return shown(median(values)) + (" (%s to %s)" % (shown(min(values)), shown(max(values))) if len(values) > 1 else "")
+def cell(repeats):
+    values = [value for value in repeats if value is not None]
+    text = shown(median(values)) + (" (%s to %s)" % (shown(min(values)), shown(max(values))) if len(values) > 1 else "")
+    return text + (", only %d of %d repeats" % (len(values), len(repeats)) if 0 < len(values) < len(repeats) else "")
+
+
+def is_complete(values):
+    return bool(values) and None not in values
 
 
 def at_least(values, bound, text="%s"):
-    """A goal: its text, and whether the median meets it."""
-    found = median(values)
-    return "at least " + text % ("%g" % bound), None if found is None else found >= bound
+    """A goal: its text, and whether the median meets it. If a repeat broke, the goal is neither met nor missed."""
+    return "at least " + text % ("%g" % bound), median(values) >= bound if is_complete(values) else None
 
 
 def at_most(values, bound, text="%s"):
-    found = median(values)
-    return "at most " + text % ("%g" % bound), None if found is None else found <= bound
+    return "at most " + text % ("%g" % bound), median(values) <= bound if is_complete(values) else None
 
 
 def attempt(measure, *arguments):
@@ -378,7 +381,7 @@ class Run:
         calm, cold = ([column(found[name, kind], "p99_us") for name in ("ottla", "kafka")] for kind in ("calm", "cold"))
         load = "producer at 20 MB/s, acks=" + acks
         self.add(4, load, "p99 us", *calm)
-        self.add(4, load + ", beside a consumer that reads from the disk", "p99 us", *cold, plain, "Ottla beside `cat` of the same files")
+        self.add(4, load + ", beside a low-priority consumer that reads from the disk", "p99 us", *cold, plain, "Ottla beside `cat` of the same files")
         self.add_ratio(4, "ratio to p99 without the consumer", ratios(cold[0], calm[0]), at_most, 1.2, ratios(cold[1], calm[1]))
         self.add(4, "the same", "MB/s of the consumer", *(column(found[name, "cold"], "read") for name in ("ottla", "kafka")))
 
@@ -446,9 +449,13 @@ class Run:
             load = "end to end, 1 KiB, acks=1, %d/s (%d %% of the slower system's peak)" % (rate, part)
             for name in ("p50", "p99", "p99.9"):
                 ours, kafka, disk = (column(found[system], name + "_us") for system in ("ottla", "kafka", "disk"))
-                is_better = median(ours) < median(kafka) if median(ours) and median(kafka) else None
+                is_better = median(ours) < median(kafka) if is_complete(ours) and is_complete(kafka) else None
                 goal = ("", None) if name == "p50" else ("below Kafka", is_better)
                 self.add(5, load, name + " us", ours, kafka, disk, "plain file with fdatasync, %d s" % min(seconds, DISK_SECONDS), goal)
+
+    def padded(self, values):
+        """Adds None for each repeat that a failure has prevented."""
+        return values + [None] * (self.options.repeats - len(values))
 
     def kills(self):
         found = collections.defaultdict(list)
@@ -456,7 +463,7 @@ class Run:
             attempt(self.kill_repeatedly, name, found)
         for gigabytes in self.options.gigabytes:
             for acks in ("all", "1"):
-                ours, kafka = (found[name, gigabytes, acks] for name in ("ottla", "kafka"))
+                ours, kafka = (self.padded(found[name, gigabytes, acks]) for name in ("ottla", "kafka"))
                 load = "kill -9 at full load with acks=%s and %g GB of logs" % (acks, gigabytes)
                 self.add(6, load, "ms from the start to an acknowledgement", ours, kafka, goal=at_most(ours, 150))
 
@@ -478,19 +485,23 @@ class Run:
         for name in self.names:
             counts = [count for count in self.options.partitions if name == "ottla" or count <= KAFKA_PARTITIONS_MAX]
             if counts:
-                with self.cluster(name, 1) as cluster:
-                    attempt(self.grow, name, cluster, counts, found)
+                attempt(self.grow_new_cluster, name, counts, found)
         for count in self.options.partitions:
             start, memory, restarted, cpu = ([found[name, count, what] for name in ("ottla", "kafka")]
                                              for what in ("start", "memory", "restarted", "cpu"))
             load = "{:,} empty idle partitions, RF 1".format(count)
             if 6 in self.options.lines:
+                start = [self.padded(values) for values in start]
                 goal = at_most(start[0], START_GOALS_MS[count]) if count in START_GOALS_MS else ("", None)
                 self.add(6, load + ", kill -9", "ms from the start until all have a leader", *start, goal=goal)
             if 7 in self.options.lines:
                 self.add(7, load, "KiB of RSS per partition", *memory, goal=at_most(memory[0], 4))
                 self.add(7, load + ", after a restart", "KiB of RSS per partition", *restarted, goal=at_most(restarted[0], 4))
                 self.add(7, load, "% of a core", *cpu, goal=at_most(cpu[0], 2))
+
+    def grow_new_cluster(self, name, counts, found):
+        with self.cluster(name, 1) as cluster:
+            self.grow(name, cluster, counts, found)
 
     def grow(self, name, cluster, counts, found):
         """Gives one broker more and more partitions, and measures it at each count."""
