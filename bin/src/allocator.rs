@@ -106,4 +106,42 @@ mod tests {
             unsafe { Allocator.dealloc(block, layout) };
         }
     }
+
+    #[test]
+    fn a_block_starts_zeroed_and_keeps_its_bytes_and_alignment_when_resized() {
+        for align in [1, 8, 16, 64, 4_096] {
+            let layout = |size| Layout::from_size_align(size, align).expect("a power of two");
+            // SAFETY: no size is zero, each call has the block's current layout, and only written bytes are read.
+            unsafe {
+                let mut size = 100;
+                let mut blocks = [(); 64].map(|()| Allocator.alloc_zeroed(layout(size)));
+                let mut bytes = [0; 64];
+                for next in [3_000, 2_900, 200, 8, 1, 100] {
+                    for (number, (block, byte)) in (1..).zip(blocks.iter_mut().zip(&mut bytes)) {
+                        *block = Allocator.realloc(*block, layout(size), next);
+                        assert!(!block.is_null() && block.addr().is_multiple_of(align), "{size} to {next}, aligned to {align}");
+                        assert!(std::slice::from_raw_parts(*block, size.min(next)).iter().all(|found| found == byte));
+                        *byte = number;
+                        block.write_bytes(number, next);
+                    }
+                    size = next;
+                }
+                for block in blocks {
+                    Allocator.dealloc(block, layout(size));
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_vector_that_shrinks_frees_its_old_block() {
+        let shrink = |_| {
+            let mut bytes = std::hint::black_box(vec![1_u8; 4_000]);
+            let before = bytes.as_ptr().addr();
+            bytes.truncate(100);
+            bytes.shrink_to_fit();
+            before
+        };
+        assert!((0..2_000).map(shrink).collect::<std::collections::BTreeSet<_>>().len() < 1_000);
+    }
 }
