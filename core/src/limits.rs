@@ -15,6 +15,9 @@ pub const PEER_APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// Bytes of appends from leaders that a broker keeps in memory until its disk has fsynced them, over all partitions. Beyond it
 /// the broker drops appends, and their leaders send no records until it says that there is room.
 pub const APPENDS_UNSYNCED_BYTES_MAX: usize = 128 * 1024 * 1024;
+/// Bytes that the leader of one partition has appended and not yet fsynced. Beyond it, a producer with acks=1 waits until the
+/// disk has caught up, or its records are committed.
+pub const LEADER_UNSYNCED_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Bytes proposed to one log in one round. The rest waits for the next round.
 pub const ROUND_PROPOSE_BYTES_MAX: usize = 1024 * 1024;
 /// Bytes of one frame between brokers: an append, the largest single batch, and headers. The receiver closes the connection on a

@@ -6,7 +6,7 @@ use crate::api::ClientRequest;
 use crate::api::fetch::tests::{fetch_all, from};
 use crate::broker::rig::{Rig, START_MS};
 use crate::input::Input;
-use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX};
+use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX, LEADER_UNSYNCED_BYTES_MAX};
 use crate::protocol::messages::fetch::FetchRequest;
 use crate::protocol::messages::produce::{ProduceRequest, ProduceResponse, request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
@@ -271,6 +271,25 @@ fn acks_1_is_answered_by_the_page_cache_and_acks_all_by_the_disk() {
     assert!(rig.answer::<ProduceRequest>(all, 9).is_none(), "not durable yet");
     rig.release_fsyncs();
     assert_eq!(parts(rig.answer::<ProduceRequest>(all, 9).expect("durable"))[0].base_offset, 1);
+}
+
+#[test]
+fn acks_1_waits_while_the_disk_is_far_behind() {
+    let mut rig = Rig::new();
+    rig.topic("orders", 2, &[]);
+    let large = batch(&[(None, Some(&vec![7; 1_000_000]))]);
+    let request = |partition| to("orders", 1, &[(partition, Some(large.clone()))]);
+    for _ in 0..2 {
+        rig.fsync_stalls = true;
+        for _ in 0..LEADER_UNSYNCED_BYTES_MAX / large.len() {
+            assert_eq!(parts(rig.ask(&request(0), 9))[0].error_code, 0);
+        }
+        let late = rig.send(&request(0), 9);
+        assert!(rig.answer::<ProduceRequest>(late, 9).is_none(), "too much waits for the fsync");
+        assert_eq!(parts(rig.ask(&request(1), 9))[0].error_code, 0, "the other partition goes on");
+        rig.release_fsyncs();
+        assert_eq!(parts(rig.answer::<ProduceRequest>(late, 9).expect("the disk has caught up"))[0].error_code, 0);
+    }
 }
 
 #[test]

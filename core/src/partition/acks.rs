@@ -61,7 +61,7 @@ pub struct AckQueue {
 }
 
 impl AckQueue {
-    /// The asker waits until this broker has written the batch to its page cache.
+    /// The asker waits until this broker reports the batch as written to its page cache.
     pub fn wait_written(&mut self, appended: Appended) {
         push(&mut self.written, appended);
     }

@@ -25,7 +25,7 @@ use std::sync::Arc;
 pub enum Acks {
     /// acks=0: nothing; an error closes the connection.
     None,
-    /// acks=1: the leader's page cache.
+    /// acks=1: the leader's page cache. If its disk is far behind, also the fsync or the commit.
     Leader,
     /// acks=all (-1): the commit.
     All,

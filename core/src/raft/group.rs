@@ -381,7 +381,7 @@ impl RaftGroup {
         Index(self.node.last_index())
     }
 
-    /// The last entry in the page cache, as reported by [`LogEvent::Written`].
+    /// The last entry that [`LogEvent::Written`] has reported. The page cache may have later ones.
     #[must_use]
     pub fn written(&self) -> Index {
         self.shown_written

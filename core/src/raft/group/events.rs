@@ -61,7 +61,8 @@ pub enum LogEvent {
     },
     /// The leader knows all commits of earlier terms, so it may tell clients offsets (KIP-207).
     Serving,
-    /// Entries up to here are in the page cache. Answers producers with acks=1.
+    /// Entries up to here are in the page cache. Answers producers with acks=1. The group delays this event while the disk is
+    /// far behind.
     Written(Index),
     /// Entries up to here are committed. Moves the high watermark to `offset_end` and answers producers with acks=all.
     Committed {

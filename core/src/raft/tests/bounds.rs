@@ -6,7 +6,8 @@ use super::sending::{Alone, NOW, OTHER, PEER, answer, message, vote};
 use crate::disk::{DiskAction, DiskDone, DiskStage, FileName};
 use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::limits::{
-    APPENDS_UNSYNCED_BYTES_MAX, PEER_APPEND_BYTES_MAX, SNAPSHOT_LEASE_MS, SNAPSHOT_PART_BYTES_MAX, SNAPSHOT_RETRY_MS,
+    APPENDS_UNSYNCED_BYTES_MAX, LEADER_UNSYNCED_BYTES_MAX, PEER_APPEND_BYTES_MAX, SNAPSHOT_LEASE_MS, SNAPSHOT_PART_BYTES_MAX,
+    SNAPSHOT_RETRY_MS,
 };
 use crate::log::{ArchiveList, FileRange, LogStart, Manifest, ReplicaLog, encode_private};
 use crate::output::{Output, Outputs};
@@ -371,4 +372,40 @@ fn a_leader_sends_nothing_to_a_follower_without_room() {
     alone.hear(PEER, &answer(MessageType::MsgHeartbeatResponse, 0));
     settle(&mut alone, NOW);
     assert_eq!(appends(&mut alone), [3, 4]);
+}
+
+#[test]
+fn a_leader_far_ahead_of_its_disk_reports_durable_entries_as_written() {
+    let mut alone = Alone::leader();
+    // Entries 3 to 6. Any two of them exceed the limit.
+    let appends = [(); 4].map(|()| {
+        alone.replicas.propose(GROUP, vec![command(LEADER_UNSYNCED_BYTES_MAX / 2)]).expect("it leads");
+        alone.round();
+        let is_entry = |action: &DiskAction| matches!(action, DiskAction::Append { file: FileName::Segment { .. }, .. });
+        alone.disk.iter().rfind(|op| is_entry(&op.action)).expect("it appends").id
+    });
+    let written_after = |alone: &mut Alone, id, stage| {
+        alone.replicas.disk_done(NOW, DiskDone { id, stage }, &mut Outputs::default());
+        alone.round();
+        alone.replicas.group(GROUP).expect("it was created").written()
+    };
+    for id in appends {
+        assert_eq!(written_after(&mut alone, id, DiskStage::Written), Index(2));
+    }
+    assert_eq!(written_after(&mut alone, appends[0], DiskStage::Durable), Index(3), "no follower is needed");
+    assert_eq!(written_after(&mut alone, appends[1], DiskStage::Durable), Index(4));
+    assert_eq!(written_after(&mut alone, appends[2], DiskStage::Durable), Index(6), "the rest is within the limit");
+}
+
+#[test]
+fn a_commit_by_followers_does_not_count_as_the_leaders_write() {
+    let mut alone = Alone::leader();
+    alone.replicas.propose(GROUP, vec![command(LEADER_UNSYNCED_BYTES_MAX)]).expect("it leads");
+    alone.round();
+    for follower in [PEER, OTHER] {
+        alone.hear(follower, &answer(MessageType::MsgAppendResponse, 3));
+    }
+    alone.round();
+    let group = alone.replicas.group(GROUP).expect("it was created");
+    assert_eq!((group.view().commit, group.written()), (Index(3), Index(2)));
 }
