@@ -15,7 +15,7 @@ import signal
 import sys
 import time
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 PADDING = b" " + b"x" * 400  # so that segments roll during the run
 # `socket.timeout.ms` keeps its default of a minute, longer than any fault. When librdkafka (2.16) gives up a request by itself,
@@ -28,6 +28,8 @@ GROUPS = {
     "cooperative": {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "partition.assignment.strategy": "cooperative-sticky"},
     "kip-848": {"group.protocol": "consumer"},
 }
+COORDINATOR_MOVED = (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE)
+RESTARTS_MAX = 3  # of one member, see `is_stuck`
 stopping = []
 
 
@@ -94,6 +96,12 @@ def read(bootstrap, topic, partitions, out):
     client.close()
 
 
+def is_stuck(error):
+    """Whether this error of `poll` says that an OffsetFetch missed the coordinator. librdkafka (2.16) does not retry that request,
+    and never reads the new partitions (its issue 5586). The application needs a new consumer."""
+    return error.code() in COORDINATOR_MOVED and error.str().startswith("Failed to fetch committed offsets")
+
+
 def member(bootstrap, topic, partitions, out, group):
     """Reads as a member of a group until SIGTERM, and commits what it has read every 100 ms and before it gives partitions away."""
     uncommitted = {}
@@ -120,15 +128,26 @@ def member(bootstrap, topic, partitions, out, group):
             out.write("%s %d %s\n" % ("assigned" if what == "assigned" else "revoked", now(), " ".join(str(tp.partition) for tp in moved)))
         return write
 
-    client = Consumer(dict(COMMON, **GROUPS[group], **{
-        "bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest"}))
-    client.subscribe([topic], on_assign=changed("assigned"), on_revoke=changed("revoked"), on_lost=changed("lost"))
-    due = 0
+    def join():
+        consumer = Consumer(dict(COMMON, **GROUPS[group], **{
+            "bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest"}))
+        consumer.subscribe([topic], on_assign=changed("assigned"), on_revoke=changed("revoked"), on_lost=changed("lost"))
+        return consumer
+
+    client, due, restarts = join(), 0, 0
     while not stopping:
         m = client.poll(0.1)
         if m is not None and m.error() is None:
             out.write("read %d %d %d %d %d\n" % ((now(), m.partition(), m.offset()) + message_of(m.value())))
             uncommitted[m.partition()] = m.offset() + 1
+        elif m is not None and is_stuck(m.error()):
+            restarts += 1
+            if restarts > RESTARTS_MAX:
+                out.write("error a member needs more than %d restarts: %s\n" % (RESTARTS_MAX, m.error()))
+            client.close()
+            uncommitted.clear()
+            out.write("restarted %d\n" % now())
+            client = join()
         elif m is not None:
             out.write("error %s\n" % m.error())
         if uncommitted and now() > due:

@@ -164,11 +164,12 @@ def trial(args, dice, cluster):
 
 def report(group, events):
     """Prints how much the members of a group have done."""
-    of = {kind: [e for one in events for e in one if e[0] == kind] for kind in ("read", "assigned", "committed")}
+    of = {kind: [e for one in events for e in one if e[0] == kind] for kind in ("read", "assigned", "committed", "restarted")}
     different = len({(e[2], e[3]) for e in of["read"]})
-    say("group %s: %d members, %d of them killed; %d assignments; %d messages read, %d of them again; %d commits, %d answers to the observer"
+    say("group %s: %d members, %d of them killed; %d assignments; %d messages read, %d of them again; %d commits, %d answers to the observer; "
+        "%d restarts after a failed OffsetFetch"
         % (group.name, len(events), len(group.killed), len(of["assigned"]), len(of["read"]), len(of["read"]) - different, len(of["committed"]),
-           len(group.fetched)))
+           len(group.fetched), len(of["restarted"])))
 
 
 def lane():

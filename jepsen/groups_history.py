@@ -4,6 +4,7 @@ A member writes an event for each thing that it sees, with the time in milliseco
 
     ("assigned", time, partitions)           ("read", time, partition, offset, message)
     ("revoked", time, partitions)            ("committed", begin, end, {partition: offset})
+    ("restarted", time, []): the member has closed its consumer, and joins with a new one
 
 Knows neither processes nor clients.
 """
@@ -50,6 +51,8 @@ def follow(n, events, read, seen):
         elif kind == "revoked":
             for partition in rest[0]:
                 begun.pop(partition, None)
+        elif kind == "restarted":
+            begun.clear()
         elif kind == "committed":
             end, offsets = rest
             for partition, offset in offsets.items():
@@ -116,6 +119,10 @@ def check_the_check():
     only("when 2 was next", joins + reads(1, 0, 1) + rebalance + reads(6, 1, 1, 2))
     only("when 3 was next", joins + reads(1, 0, 1) + rebalance + reads(6, 2, 2))
     only("does not own", joins + reads(1, 0, 1, 2) + [("revoked", 9, [0])] + reads(10, 2))
+    restarted = first + [("restarted", 10, [])]
+    assert check(restarted + later + reads(21, 2)) == []
+    only("does not own", restarted + reads(21, 2))
+    only("went back", restarted + later + reads(21, 0, 1, 2))
     only("has two messages", joins + reads(1, 0, 1, 2), later + [("read", 21, 0, 2, a)])
     only("went back from 2 (member 0, 11 ms earlier) to 0 (the start of member 1)", first, later + reads(21, 0, 1, 2))
     only("went back", first, later + reads(21, 2), fetched=[(30, 31, {0: 2}), (32, 33, {0: 1})])

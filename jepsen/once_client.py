@@ -15,8 +15,8 @@ import signal
 import sys
 import time
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
-from fire_client import COMMON, message_of
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from fire_client import COMMON, COORDINATOR_MOVED, is_stuck, message_of
 
 SESSION_MS = 6000
 # How the members share partitions. Programs of both clients can be in the same group.
@@ -42,7 +42,7 @@ class Program:
         self.out.write("%s %s\n" % (word, self.transaction if text is None else text))
 
     def run(self):
-        """Copies until SIGTERM. An error that ends the producer, such as being fenced, is raised."""
+        """Copies until SIGTERM. An error that ends the consumer or the producer, such as being fenced, is raised."""
         producer, consumer = Producer(self.producing), Consumer(self.consuming)
         try:
             insist(producer.init_transactions)
@@ -60,6 +60,8 @@ class Program:
             m = consumer.poll(0.05)
             if m is not None and m.error() is None:
                 self.batch.append(m)
+            elif m is not None and is_stuck(m.error()):
+                raise KafkaException(m.error())
             elif m is not None:
                 self.tell("error", m.error())
 
@@ -125,6 +127,10 @@ def main():
                 copying.run()
             except KafkaException as e:
                 copying.tell("error", "the program starts again: %s" % e.args[0])
+            except KafkaError as e:  # `poll` raises the error of `committed` in `take_over` without its KafkaException
+                if e.code() not in COORDINATOR_MOVED:
+                    raise
+                copying.tell("error", "the program starts again: %s" % e)
         out.write("end\n")
 
 
