@@ -10,12 +10,13 @@ PROGRAM decides the transactional id, which stays the same over all starts of th
 `committed N` and `aborted N` for transaction N, and `error TEXT` when the brokers refuse something. After SIGTERM, the program ends
 after its transaction and writes `end`.
 """
+import functools
 import random
 import signal
 import sys
 import time
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from fire_client import COMMON, COORDINATOR_MOVED, is_stuck, message_of
 
 SESSION_MS = 6000
@@ -36,7 +37,7 @@ class Program:
                                                                 "auto.offset.reset": "earliest", "isolation.level": "read_committed"})
         self.transaction = (program * 1000 + start) * 1000000
         self.batch = []
-        self.callbacks = dict({"on_assign": take_over} if protocol == "consumer" else {}, on_revoke=self.release, on_lost=self.release)
+        self.callbacks = dict(on_assign=functools.partial(take_over, protocol), on_revoke=self.release, on_lost=self.release)
 
     def tell(self, word, text=None):
         self.out.write("%s %s\n" % (word, self.transaction if text is None else text))
@@ -97,14 +98,16 @@ class Program:
             consumer.seek(TopicPartition(self.source, p, offset))
 
 
-def take_over(consumer, partitions):
+def take_over(protocol, consumer, partitions):
     """Fetches the offsets of new partitions, and waits for open transactions. librdkafka would do that by itself, but it applies
-    `auto.offset.reset` if it gets further partitions while it waits. rewind.py shows that."""
+    `auto.offset.reset` if its assignment changes while it waits. rewind.py shows that."""
     found = consumer.committed(partitions, timeout=30) if partitions else []
     for tp in found:
         if tp.error:
             raise KafkaException(tp.error)
-    consumer.incremental_assign([TopicPartition(tp.topic, tp.partition, tp.offset if tp.offset >= 0 else OFFSET_BEGINNING) for tp in found])
+    assign = consumer.incremental_assign if protocol == "consumer" else consumer.assign
+    # With OFFSET_BEGINNING instead of 0, a late answer to ListOffsets could rewind the next assignment.
+    assign([TopicPartition(tp.topic, tp.partition, max(tp.offset, 0)) for tp in found])
 
 
 def insist(call, *args):
