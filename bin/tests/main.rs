@@ -47,6 +47,7 @@ mod schema_tool;
 mod secure_client;
 mod secured;
 mod security_init;
+mod stop;
 #[cfg(target_os = "linux")]
 mod systemd;
 mod tls;

@@ -102,6 +102,14 @@ pub trait Disk: 'static {
     fn is_waiting(&self) -> bool {
         false
     }
+
+    /// Whether all written appends are fsynced. The node waits for that at the end of a graceful stop.
+    ///
+    /// # Errors
+    /// A data folder has failed, described in one sentence.
+    fn is_synced(&self) -> Result<bool, String> {
+        Ok(true)
+    }
 }
 
 /// Runs a task for at most `ms`; `None` after that.

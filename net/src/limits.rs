@@ -42,6 +42,8 @@ pub const ARRIVAL_DELAY_MS_MAX: u64 = 1_000;
 pub const ARRIVALS_DELAYED_MAX: usize = 64;
 /// Addresses whose recent connections the broker remembers for their quota. Beyond that, it forgets the least busy one.
 pub const ARRIVAL_ADDRESSES_MAX: usize = 10_000;
+/// Milliseconds that a graceful stop waits for the last fsyncs. After that, the broker exits with an error.
+pub const STOP_SYNC_MS_MAX: u64 = 20_000;
 /// Bytes read from a socket at once. An active connection keeps a buffer of this size; after a second or two of silence it has none.
 pub const READ_BYTES: usize = 64 * 1024;
 /// Bytes a frame buffer starts with, whatever size the frame claims: it grows as bytes arrive.

@@ -8,6 +8,7 @@ mod alarm;
 mod gateway;
 mod look;
 mod start;
+mod stop;
 
 pub use start::NodeSettings;
 
@@ -29,9 +30,6 @@ use ottla_core::security::SecurityNews;
 use ottla_core::{Broker, disk::DiskOp, error::Fatal, input::Input};
 use slog::Logger;
 use std::sync::Arc;
-
-/// Milliseconds for writing the last replies after a graceful stop.
-const GOODBYE_MS_MAX: u64 = 500;
 
 /// Why a node ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -72,8 +70,7 @@ impl<H: Host> Node<H> {
         let mut first = None;
         loop {
             if let Some(ended) = self.round(first.take()) {
-                self.say_goodbye().await;
-                return ended;
+                return self.finish(ended).await;
             }
             // Connections write replies and read requests before the next round, even if it could start at once.
             yield_once().await;
@@ -168,11 +165,5 @@ impl<H: Host> Node<H> {
             Either::Left((fact, _)) => fact,
             Either::Right(_) => None,
         }
-    }
-
-    /// Waits until the clients have read their last replies, up to [`GOODBYE_MS_MAX`].
-    async fn say_goodbye(&mut self) {
-        let is_all_written = self.clients.write_all_within(&self.host, GOODBYE_MS_MAX).await;
-        self.chronicle.said_goodbye(is_all_written);
     }
 }

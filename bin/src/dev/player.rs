@@ -121,8 +121,11 @@ impl<'a> Player<'a> {
             say("The plan's rates of faults, such as net.loss_ppm, apply only in the simulator.");
         }
         let played = self.rounds(repeats, stops);
-        // A paused broker could not stop.
-        self.brokers.iter().for_each(|broker| broker.signal(Kill::CONT));
+        // A broker can't stop while it is paused or its disk hangs.
+        for broker in self.brokers.iter_mut() {
+            broker.signal(Kill::CONT);
+            broker.tell(&Trouble::Healed.write(Duration::ZERO));
+        }
         played
     }
 

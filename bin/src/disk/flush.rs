@@ -206,6 +206,12 @@ impl Flusher {
         state.dirty.keys().chain(&state.syncing).any(|name| name.log_id() == Some(log_id))
     }
 
+    /// Whether no file waits for an fsync, and none is running.
+    pub fn is_idle(&self) -> bool {
+        let state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.dirty.is_empty() && state.syncing.is_empty()
+    }
+
     /// Wakes as many threads as there are files to sync: once per round, after all appends of it.
     pub fn go(&self) {
         let state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);

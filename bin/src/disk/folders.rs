@@ -323,6 +323,16 @@ impl Disk for Folders {
     fn is_waiting(&self) -> bool {
         !self.first().waiting.is_empty()
     }
+
+    fn is_synced(&self) -> Result<bool, String> {
+        let mut disks = self.places.iter().filter_map(|place| Some((&place.spec.path, place.disk.as_ref()?)));
+        // In this order, because a flusher reports a failure before it becomes idle.
+        if !disks.clone().all(|(_, disk)| disk.flusher.is_idle()) {
+            return Ok(false);
+        }
+        let failed = disks.find(|(_, disk)| disk.report.has_failed());
+        failed.map_or(Ok(true), |(path, _)| Err(format!("the data folder {path} had an error during the stop")))
+    }
 }
 
 #[cfg(test)]

@@ -136,6 +136,20 @@ impl Broker {
         assert!(status.is_ok_and(|status| status.success()));
     }
 
+    /// Injects a fault for `ms` into a broker that runs with `--faults-from-parent`.
+    pub fn fault(&mut self, name: &str, ms: u32) {
+        writeln!(self.process.stdin.as_mut().expect("piped"), r#"{{"fault": ["{name}"], "ms": {ms}}}"#).expect("it runs");
+    }
+
+    /// Its exit code, if it ends within this time.
+    pub fn exit_within(&mut self, time: Duration) -> Option<i32> {
+        let since = Instant::now();
+        while since.elapsed() < time && self.process.try_wait().expect("it is our child").is_none() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        self.process.try_wait().expect("it is our child")?.code()
+    }
+
     /// The most memory that the process had so far, bytes.
     pub fn memory_most(&self) -> usize {
         self.status("VmHWM:")

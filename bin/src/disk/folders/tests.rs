@@ -368,3 +368,13 @@ fn a_stop_cuts_the_zeros_off_before_it_unlocks_the_folder() {
     let mut reader = Reader::new(&events, &mut buffer);
     assert_eq!([(); 2].map(|()| reader.next().expect("an event").wd()), [cut, unlock]);
 }
+
+#[test]
+fn a_stop_notices_a_failure_of_any_folder() {
+    for place in 0..3 {
+        let mut fixture = Fixture::with_log_in(place);
+        fixture.until(|fixture| fixture.folders.is_synced() == Ok(true));
+        fixture.folders.disk(place).report.broke("a test".to_owned());
+        assert!(fixture.folders.is_synced().is_err_and(|reason| reason.contains(&fixture.root(place).display().to_string())));
+    }
+}

@@ -1,0 +1,33 @@
+//! Tests that a graceful stop waits for the fsync of records with acks=1.
+
+use crate::broker::Broker;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+/// A broker that has handed over its leaderships, while its disk hangs with acknowledged records.
+fn stopping_with_a_hung_disk(name: &str) -> Broker {
+    let mut broker = Broker::start(name);
+    broker.restart_after(|start| _ = start.args(["--stop-with-parent", "--faults-from-parent"]).stdin(Stdio::piped()));
+    broker.print(&["topic", "create", "orders", "--partitions", "1"]);
+    broker.feed(&["produce", "orders"], "durable\n");
+    broker.fault("hung-disk", 60_000);
+    // Two records, because another thread of the broker reads the fault, perhaps only after the first one.
+    for record in ["first\n", "second\n"] {
+        broker.feed(&["produce", "orders", "--acks", "1"], record);
+    }
+    broker.signal("TERM");
+    let since = Instant::now();
+    while !broker.log().contains("has finished handing over") {
+        assert!(since.elapsed() < Duration::from_secs(20), "{}", broker.log());
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    assert_eq!(broker.exit_within(Duration::from_millis(700)), None, "the broker did not wait");
+    broker
+}
+
+#[test]
+fn a_graceful_stop_waits_for_the_fsync_of_records_with_acks_1() {
+    let mut broker = stopping_with_a_hung_disk("stop-waits");
+    broker.fault("healed", 0);
+    assert_eq!(broker.exit_within(Duration::from_secs(30)), Some(0), "{}", broker.log());
+}
