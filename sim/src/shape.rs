@@ -69,6 +69,7 @@ impl Shape {
                 segment_bytes_cap: plan.get(Setting::SegmentBytesCap),
                 controller_segment_bytes_min: plan.get(Setting::ControllerSegmentBytesMin),
                 recovery_point_bytes: plan.get(Setting::RecoveryPointBytes),
+                unsynced_bytes_max: plan.count(Setting::UnsyncedBytesMax),
                 commit_news_ms: plan.get(Setting::RaftCommitNewsMs),
                 idle_ticks: plan.get(Setting::RaftIdleTicks),
                 sleep_ticks: plan.get(Setting::RaftSleepTicks),

@@ -37,6 +37,8 @@ pub struct RaftSettings {
     pub controller_segment_bytes_min: u64,
     /// An active segment grows by this much between two recovery points. Startup reads only what follows the last one.
     pub recovery_point_bytes: u64,
+    /// Producers with acks=1 wait while the leader has more bytes of their partition to fsync.
+    pub unsynced_bytes_max: usize,
     /// Milliseconds after which a leader tells its followers of a commit, if no append has done so. `u64::MAX`: only with the
     /// next heartbeat.
     pub commit_news_ms: u64,
@@ -66,6 +68,7 @@ impl Default for RaftSettings {
             controller_segment_bytes_min: crate::limits::CONTROLLER_SEGMENT_BYTES_MIN,
             // A quarter less than 32 MiB: the log grows on while the files of a recovery point are written.
             recovery_point_bytes: 24 * 1024 * 1024,
+            unsynced_bytes_max: crate::limits::LEADER_UNSYNCED_BYTES_MAX,
             commit_news_ms: 4,
             idle_ticks: 30,
             sleep_ticks: 6_000,

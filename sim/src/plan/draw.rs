@@ -212,6 +212,9 @@ fn raft(plan: &mut Plan, theme: Theme) {
         plan.set(Setting::RaftSleepTicks, if is_lossy { dice.between(3, 10) } else { LONG_SLEEP_TICKS });
     }
     plan.set(Setting::RaftStartsWithoutWrites, u64::from(dice.below(4) != 0));
+    if dice.below(4) == 0 {
+        plan.set(Setting::UnsyncedBytesMax, dice.log_between(50, 2 * 1024));
+    }
 }
 
 /// The usual delays of network, disks and brokers.

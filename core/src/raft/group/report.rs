@@ -3,7 +3,6 @@
 
 use super::{LogEvent, RaftGroup, Role, Round, Shown};
 use crate::ids::Index;
-use crate::limits::LEADER_UNSYNCED_BYTES_MAX;
 use crate::mutant::Mutant;
 
 impl RaftGroup {
@@ -30,7 +29,7 @@ impl RaftGroup {
             self.shown = shown;
         }
         // Slows producers with acks=1 down to the disk's speed. A commit answers them too.
-        let is_disk_behind = self.pipeline.unsynced() > LEADER_UNSYNCED_BYTES_MAX;
+        let is_disk_behind = self.pipeline.unsynced() > round.config.raft.unsynced_bytes_max;
         let written = if is_disk_behind { self.pipeline.durable() } else { self.pipeline.written() };
         if written > self.shown_written {
             self.shown_written = written;
