@@ -172,7 +172,7 @@ pub struct RaftGroup {
     /// Whether the group needs the producer state, and whether it has asked for it.
     wants_producers: bool,
     is_asking_producers: bool,
-    side_files: SideFiles,
+    side_files: OnDemand<SideFiles>,
     copies: OnDemand<Copies>,
     lending: OnDemand<Lending>,
     /// Messages about snapshots that wait for the end of the visit.
@@ -211,7 +211,7 @@ pub struct RaftGroup {
     imposed: ((u64, StateRole, u64), usize),
     /// Ticks for which the preferred leader keeps running for leader.
     eager: usize,
-    vacancy: Option<Vacancy>,
+    vacancy: Option<Box<Vacancy>>,
     commit_news: CommitNews,
     sleep: Sleep,
     /// The last term whose leader asked this replica to take over.
@@ -227,9 +227,9 @@ pub struct RaftGroup {
     pub(crate) counted: usize,
 }
 
-// Each idle partition has one. The allocator's next size is 1,536 bytes, where groups would share pages with the state that sleeping
-// replicas free, and keep those pages in use. Put state that few replicas need into an `OnDemand`.
-const _: () = assert!(size_of::<RaftGroup>() <= 1280);
+// Each idle partition has one. The allocator's next size is 1,280 bytes.
+// Put state that few replicas need into an `OnDemand`.
+const _: () = assert!(size_of::<RaftGroup>() <= 1024);
 
 impl core::fmt::Debug for RaftGroup {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
@@ -269,7 +269,7 @@ impl RaftGroup {
             producers_file: start.producers_file,
             wants_producers: false,
             is_asking_producers: false,
-            side_files: SideFiles::new(start.producers_file),
+            side_files: SideFiles::new(start.producers_file).into(),
             copies: OnDemand::default(),
             lending: OnDemand::default(),
             said: Vec::new(),

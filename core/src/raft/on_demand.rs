@@ -14,13 +14,19 @@ pub(super) trait Empty: Default + 'static {
 }
 
 /// A value that its first mutable borrow allocates.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct OnDemand<T>(Option<Box<T>>);
 
 impl<T: Empty> OnDemand<T> {
     /// Frees the value if it is empty.
     pub(super) fn rest(&mut self) {
         self.0.take_if(|value| value.is_empty());
+    }
+}
+
+impl<T: Empty> From<T> for OnDemand<T> {
+    fn from(value: T) -> OnDemand<T> {
+        OnDemand((!value.is_empty()).then(|| Box::new(value)))
     }
 }
 

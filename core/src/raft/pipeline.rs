@@ -11,6 +11,7 @@
 //! durable before it counts as written.
 
 use super::disk_queue::{DiskQueue, Owner};
+use super::on_demand::{Empty, OnDemand};
 use crate::disk::{DiskAction, FileName};
 use crate::ids::{DiskId, Index, LogId};
 use crate::log::{ReplicaLog, Truncation, Write};
@@ -60,20 +61,41 @@ struct Barrier {
     truncation: Option<u64>,
 }
 
-/// The disk operations of one group.
-#[derive(Debug)]
-pub(crate) struct Pipeline {
-    log_id: LogId,
+/// The operations that wait or run.
+#[derive(Debug, Default)]
+struct Open {
     queue: VecDeque<Work>,
     flights: VecDeque<Flight>,
-    /// How many appends, from the front, the log knows as written.
-    counted: usize,
-    barrier: Option<Box<Barrier>>,
     reads: SortedSet<DiskId>,
     /// Files to delete when no read that began before this operation is open.
     removals: VecDeque<(DiskId, Vec<FileName>)>,
     /// Open deletions. An install may reuse the names of these files, so it waits for them.
     removing: SortedSet<DiskId>,
+}
+
+impl Empty for Open {
+    const EMPTY: &Open = &Open {
+        queue: VecDeque::new(),
+        flights: VecDeque::new(),
+        reads: SortedSet::new(),
+        removals: VecDeque::new(),
+        removing: SortedSet::new(),
+    };
+
+    fn is_empty(&self) -> bool {
+        let Open { queue, flights, reads, removals, removing } = self;
+        queue.is_empty() && flights.is_empty() && reads.is_empty() && removals.is_empty() && removing.is_empty()
+    }
+}
+
+/// The disk operations of one group.
+#[derive(Debug)]
+pub(crate) struct Pipeline {
+    log_id: LogId,
+    open: OnDemand<Open>,
+    /// How many appends, from the front, the log knows as written.
+    counted: usize,
+    barrier: Option<Box<Barrier>>,
     writes: u64,
     writes_durable: u64,
     /// Bytes of appends that are not fsynced.
@@ -88,13 +110,9 @@ impl Pipeline {
     pub(crate) fn new(log_id: LogId, operations: usize, round: u64, durable: Index) -> Pipeline {
         Pipeline {
             log_id,
-            queue: VecDeque::new(),
-            flights: VecDeque::new(),
+            open: OnDemand::default(),
             counted: 0,
             barrier: Some(Box::new(Barrier { operations, round, truncation: None })),
-            reads: SortedSet::new(),
-            removals: VecDeque::new(),
-            removing: SortedSet::new(),
             writes: 0,
             writes_durable: 0,
             unsynced: 0,
@@ -107,7 +125,7 @@ impl Pipeline {
     pub(crate) fn append(&mut self, writes: Vec<Write>, is_awaited: bool, is_cold: bool) {
         self.writes += writes.len() as u64;
         self.unsynced += writes.iter().map(bytes_of).sum::<usize>();
-        self.queue.extend(writes.into_iter().map(|write| Work::Append { write, is_awaited, is_cold }));
+        self.open.queue.extend(writes.into_iter().map(|write| Work::Append { write, is_awaited, is_cold }));
     }
 
     /// How many appends were added so far.
@@ -130,17 +148,17 @@ impl Pipeline {
                 *end = (*end).min(length);
             }
         };
-        for flight in &mut self.flights {
+        for flight in &mut self.open.flights {
             clamp(flight.file, &mut flight.end, &mut flight.last_index);
         }
-        for work in &mut self.queue {
+        for work in &mut self.open.queue {
             if let Work::Append { write, .. } = work {
                 clamp(write.file, &mut write.end, &mut write.last_index);
             }
         }
         self.written = self.written.min(last);
         self.durable = self.durable.min(last);
-        self.queue.push_back(Work::Truncation { number, round, truncation });
+        self.open.queue.push_back(Work::Truncation { number, round, truncation });
     }
 
     /// Adds an install of copies whose last entry is `last`. Its record is in `round` of the meta log.
@@ -153,11 +171,11 @@ impl Pipeline {
         remove: Vec<FileName>,
     ) {
         // Open appends belong to the log that is being replaced.
-        for flight in &mut self.flights {
+        for flight in &mut self.open.flights {
             flight.end = 0;
             flight.last_index = Index(0);
         }
-        for work in &mut self.queue {
+        for work in &mut self.open.queue {
             if let Work::Append { write, .. } = work {
                 write.end = 0;
                 write.last_index = Index(0);
@@ -165,26 +183,26 @@ impl Pipeline {
         }
         self.written = last;
         self.durable = last;
-        self.queue.push_back(Work::Install { number, round, rename, remove });
+        self.open.queue.push_back(Work::Install { number, round, rename, remove });
     }
 
     /// Adds files to delete. Later reads and writes do not touch them.
     pub(crate) fn remove(&mut self, files: Vec<FileName>, disk: &DiskQueue) {
         if !files.is_empty() {
-            self.removals.push_back((disk.next_id(), files));
+            self.open.removals.push_back((disk.next_id(), files));
         }
     }
 
     /// Whether a read that began earlier still holds up a deletion.
     pub(crate) fn has_removals(&self) -> bool {
-        !self.removals.is_empty()
+        !self.open.removals.is_empty()
     }
 
     /// Issues all operations that can go now. Adds the numbers of completed truncations to `made`.
     pub(crate) fn pump(&mut self, round_durable: u64, disk: &mut DiskQueue, out: &mut Outputs, made: &mut Vec<u64>) {
-        while self.removals.front().is_some_and(|(mark, _)| self.reads.first().is_none_or(|read| read >= mark)) {
-            let (_, files) = self.removals.pop_front().expect("looked at above");
-            self.removing.insert(disk.issue(Owner::Removal(self.log_id), DiskAction::Remove { files }, out));
+        while self.open.removals.front().is_some_and(|(mark, _)| self.open.reads.first().is_none_or(|read| read >= mark)) {
+            let (_, files) = self.open.removals.pop_front().expect("looked at above");
+            self.open.removing.insert(disk.issue(Owner::Removal(self.log_id), DiskAction::Remove { files }, out));
         }
         loop {
             if let Some(barrier) = &self.barrier {
@@ -194,24 +212,24 @@ impl Pipeline {
                 made.extend(barrier.truncation);
                 self.barrier = None;
             }
-            match self.queue.front() {
+            match self.open.queue.front() {
                 None => return,
                 Some(Work::Truncation { round, .. } | Work::Install { round, .. })
-                    if !self.flights.is_empty() || !self.reads.is_empty() || round_durable < *round =>
+                    if !self.open.flights.is_empty() || !self.open.reads.is_empty() || round_durable < *round =>
                 {
                     return;
                 }
-                Some(Work::Install { .. }) if !self.removing.is_empty() => return,
+                Some(Work::Install { .. }) if !self.open.removing.is_empty() => return,
                 Some(Work::Append { .. } | Work::Truncation { .. } | Work::Install { .. }) => {}
             }
             let owner = Owner::Group(self.log_id);
-            match self.queue.pop_front().expect("looked at above") {
+            match self.open.queue.pop_front().expect("looked at above") {
                 Work::Append { write, is_awaited, is_cold } => {
                     let bytes = bytes_of(&write);
                     let action =
                         DiskAction::Append { file: write.file, position: write.position, data: write.data, is_awaited, is_cold };
                     let id = disk.issue(Owner::Append(self.log_id), action, out);
-                    self.flights.push_back(Flight {
+                    self.open.flights.push_back(Flight {
                         id,
                         bytes,
                         file: write.file,
@@ -248,9 +266,7 @@ impl Pipeline {
 
     /// Frees the memory of empty queues.
     pub(crate) fn rest(&mut self) {
-        self.queue.shrink_to_fit();
-        self.flights.shrink_to_fit();
-        self.removals.shrink_to_fit();
+        self.open.rest();
     }
 
     /// Whether a barrier is open.
@@ -260,10 +276,10 @@ impl Pipeline {
 
     /// An append is in the page cache. Completions may come in any order.
     pub(crate) fn append_written(&mut self, id: DiskId, log: &mut ReplicaLog) {
-        if let Some(flight) = self.flights.iter_mut().find(|flight| flight.id == id) {
+        if let Some(flight) = self.open.flights.iter_mut().find(|flight| flight.id == id) {
             flight.is_written = true;
         }
-        while let Some(flight) = self.flights.get(self.counted).filter(|flight| flight.is_written) {
+        while let Some(flight) = self.open.flights.get(self.counted).filter(|flight| flight.is_written) {
             self.written = self.written.max(flight.last_index);
             log.written(flight.file, flight.end, flight.last_index);
             self.counted += 1;
@@ -273,11 +289,11 @@ impl Pipeline {
     /// An append is fsynced. Completions may come in any order.
     pub(crate) fn append_durable(&mut self, id: DiskId, log: &mut ReplicaLog) {
         self.append_written(id, log);
-        if let Some(flight) = self.flights.iter_mut().find(|flight| flight.id == id) {
+        if let Some(flight) = self.open.flights.iter_mut().find(|flight| flight.id == id) {
             flight.is_durable = true;
         }
-        while self.flights.front().is_some_and(|flight| flight.is_durable) {
-            let flight = self.flights.pop_front().expect("looked at above");
+        while self.open.flights.front().is_some_and(|flight| flight.is_durable) {
+            let flight = self.open.flights.pop_front().expect("looked at above");
             self.durable = self.durable.max(flight.last_index);
             self.writes_durable += 1;
             self.unsynced -= flight.bytes;
@@ -294,15 +310,15 @@ impl Pipeline {
 
     /// A deletion is complete.
     pub(crate) fn removal_done(&mut self, id: DiskId) {
-        self.removing.remove(&id);
+        self.open.removing.remove(&id);
     }
 
     pub(crate) fn read_started(&mut self, id: DiskId) {
-        self.reads.insert(id);
+        self.open.reads.insert(id);
     }
 
     pub(crate) fn read_done(&mut self, id: DiskId) {
-        self.reads.remove(&id);
+        self.open.reads.remove(&id);
     }
 
     /// How many appends, in order, are fsynced.

@@ -10,6 +10,7 @@ use crate::disk::{DiskAction, FileName};
 use crate::ids::{DiskId, Index, LogId};
 use crate::output::Outputs;
 use crate::raft::disk_queue::{DiskQueue, Owner};
+use crate::raft::on_demand::Empty;
 use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 
@@ -22,6 +23,15 @@ pub(super) struct SideFiles {
     writes: SortedMap<DiskId, Index>,
     /// The write of a segment's index.
     index: Option<DiskId>,
+}
+
+impl Empty for SideFiles {
+    const EMPTY: &SideFiles = &SideFiles { producers: SortedSet::new(), writes: SortedMap::new(), index: None };
+
+    fn is_empty(&self) -> bool {
+        let SideFiles { producers, writes, index } = self;
+        producers.is_empty() && writes.is_empty() && index.is_none()
+    }
 }
 
 impl SideFiles {

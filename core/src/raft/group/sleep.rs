@@ -109,6 +109,7 @@ impl RaftGroup {
         self.lag.suspend();
         self.log_mut().rest();
         self.pipeline.rest();
+        self.side_files.rest();
         self.copies.rest();
         self.lending.rest();
         self.tickets.shrink_to_fit();

@@ -54,14 +54,14 @@ impl RaftGroup {
             return false;
         }
         let before = self.members.voters().filter(|voter| *voter != peer && self.precedes(*voter, self.me)).count();
-        self.vacancy = Some(Vacancy {
+        self.vacancy = Some(Box::new(Vacancy {
             leader: peer,
             term: self.term(),
             asks_at: now.plus_ms(TURN_MS * before as u64),
             pause_ms: 2 * TURN_MS,
             ends_at: now.plus_ms(config.raft.tick_ms * config.raft.election_ticks as u64),
             is_silence: false,
-        });
+        }));
         true
     }
 
@@ -98,12 +98,13 @@ impl RaftGroup {
 
     /// Asks for pre-votes if it is this follower's turn.
     pub(super) fn fill_vacancy(&mut self, config: &ReplicasConfig, now: Instant) {
-        self.vacancy = self.vacancy(now);
-        let Some(vacancy) = self.vacancy.filter(|vacancy| vacancy.asks_at <= now) else { return };
+        self.vacancy = self.vacancy(now).map(Box::new);
+        let Some(vacancy) = self.vacancy(now).filter(|vacancy| vacancy.asks_at <= now) else { return };
         let has_voted = self.term() > vacancy.term && self.node.vote() != INVALID_ID;
         // A follower that copies the leader's log can't win, and would lose its copy.
         if !has_voted && !self.copies.is_copying() && self.campaign(config) {
-            self.vacancy = Some(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), pause_ms: 2 * vacancy.pause_ms, ..vacancy });
+            self.vacancy =
+                Some(Box::new(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), pause_ms: 2 * vacancy.pause_ms, ..vacancy }));
         }
     }
 
@@ -124,13 +125,13 @@ impl RaftGroup {
         let (mine, theirs) = ((self.node.last_term(), self.node.last_index()), (message.log_term, message.index));
         if mine > theirs || mine == theirs && is_first {
             // The other one may have ignored an earlier request, before it lost the leader itself.
-            self.vacancy = Some(Vacancy { asks_at: now, pause_ms: 2 * TURN_MS, ..vacancy });
+            self.vacancy = Some(Box::new(Vacancy { asks_at: now, pause_ms: 2 * TURN_MS, ..vacancy }));
             return is_asking;
         }
         if is_asking {
             self.withdraw(INVALID_ID);
         }
-        self.vacancy = Some(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), ..vacancy });
+        self.vacancy = Some(Box::new(Vacancy { asks_at: now.plus_ms(vacancy.pause_ms), ..vacancy }));
         false
     }
 
@@ -143,7 +144,8 @@ impl RaftGroup {
     }
 
     fn vacancy(&self, now: Instant) -> Option<Vacancy> {
-        self.vacancy.filter(|vacancy| (vacancy.term == self.term() || self.leader().is_none()) && now < vacancy.ends_at)
+        let vacancy = self.vacancy.as_deref().copied();
+        vacancy.filter(|vacancy| (vacancy.term == self.term() || self.leader().is_none()) && now < vacancy.ends_at)
     }
 
     /// Whether `one` has its turn before `other`. All replicas of a log agree on that.
