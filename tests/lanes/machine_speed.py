@@ -6,6 +6,7 @@
 
 The lines: 1 durable writes, 2 replication, 3 CPU, 4 fetch, 5 end to end, 6 starts, 7 idle partitions, 8 faults.
 Line 8 runs lanes of `.ci/run`, which build this checkout, install packages and need root.
+The environment variable OTTLA selects another binary for lines 1 to 7.
 
 The systems take turns (A B C C B A). A cell is the median with the range of the repeats. A ratio is the median of the ratios within
 each repeat. Lines 6 and 7 measure one system after the other, because of the disk space and the idle CPU. Kafka gets at most 10,000
@@ -366,9 +367,9 @@ class Run:
         self.add_ratio(4, "ratio to null", ratios(rate[1][0], rate[1][2]), at_least, 0.9, ratios(rate[1][1], rate[1][2]))
         self.add(4, "the same", "CPU s/GB", *cpu[1], "page-cache null")
         self.add(4, "ten consumers of the same records", "MB/s", *rate[10], "page-cache null")
-        self.add_ratio(4, "ratio to one consumer", ratios(rate[10][0], rate[1][0]), at_least, 1, ratios(rate[10][1], rate[1][1]))
+        self.add_ratio(4, "MB/s, ratio to one consumer", ratios(rate[10][0], rate[1][0]), at_least, 1, ratios(rate[10][1], rate[1][1]))
         self.add(4, "the same", "CPU s/GB", *cpu[10], "page-cache null")
-        self.add_ratio(4, "ratio to one consumer", ratios(cpu[10][0], cpu[1][0]), at_most, 0.8, ratios(cpu[10][1], cpu[1][1]))
+        self.add_ratio(4, "CPU, ratio to one consumer", ratios(cpu[10][0], cpu[1][0]), at_most, 0.8, ratios(cpu[10][1], cpu[1][1]))
 
     def cold_reads(self, servers, topics, acks):
         measures = {}
