@@ -21,8 +21,10 @@
 //!   completes each of their open and later operations, usually with `Abandoned`. It still performs `RemoveLog`.
 
 mod folders;
+mod read_bytes;
 
 pub use folders::{Folder, FolderNews, FolderOrder, FolderRules, Volume};
+pub use read_bytes::ReadBytes;
 
 use crate::ids::{DiskId, Index, LogId, Offset};
 use bytes::Bytes;
@@ -199,7 +201,7 @@ pub enum DiskStage {
     /// The operation survives a power cut.
     Durable,
     /// The bytes of a read.
-    Read(Bytes),
+    Read(ReadBytes),
     /// The operation failed, described in one sentence. The broker stops.
     Failed(String),
     /// The log is offline. The host may have performed any part of the operation.

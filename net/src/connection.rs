@@ -296,9 +296,9 @@ impl Connection {
         self.close_joined();
         let mut slices = Vec::new();
         let mut bytes = 0;
-        while bytes < WRITE_BYTES
-            && slices.len() < WRITE_SLICES
-            && let Some(slice) = self.ready.pop_front()
+        // The few bytes that end a large Fetch response are not worth a write of their own.
+        while slices.len() < WRITE_SLICES
+            && let Some(slice) = self.ready.pop_front_if(|slice| bytes < WRITE_BYTES || slice.len() < SLICE_BYTES_MIN)
         {
             bytes += slice.len();
             slices.push(slice);

@@ -32,6 +32,7 @@ use file::SimFile;
 use further::Further;
 use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, FileName, Inventory};
 use ottla_core::ids::{DiskId, LogId};
+use ottla_core::log::CheckedBlock;
 use ottla_core::mutant::Mutant;
 use ottla_core::sorted::SortedMap;
 use std::borrow::Cow;
@@ -385,10 +386,13 @@ impl SimDisk {
                 DiskStage::Failed(READ_ERROR.to_string())
             } else {
                 let data = self.read_now(*file, *position, *length).map_err(|what| format!("read {id}: {what}"))?;
-                DiskStage::Read(match pending.misread {
+                let data = match pending.misread {
                     Some(dice) => self.elsewhere(*file, *position, data, dice),
                     None => data,
-                })
+                };
+                // Every other read comes with checked CRCs, as when consumers share it.
+                let shared = id.0.is_multiple_of(2).then(|| CheckedBlock::new(data.clone()).read(0..data.len()));
+                DiskStage::Read(shared.flatten().unwrap_or_else(|| data.into()))
             }
         } else {
             self.apply(&mut pending, &mut changes)?;

@@ -41,7 +41,7 @@ pub use room::volume_of;
 use bytes::Bytes;
 use flush::{Flusher, Hints, NewFile, Syncs};
 use handles::Handles;
-use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName};
+use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName, ReadBytes};
 use ottla_core::ids::{DiskId, LogId};
 use preallocation::Preallocation;
 use reads::Reads;
@@ -329,7 +329,7 @@ impl FileDisk {
         Some((previous, self.layout.path(previous)?))
     }
 
-    fn read_at_once(&mut self, name: FileName, position: u64, length: u32) -> Option<Bytes> {
+    fn read_at_once(&mut self, name: FileName, position: u64, length: u32) -> Option<ReadBytes> {
         // Later appends replace the zeros beyond the end, so the cache must not keep them.
         let end = self.lengths.get(&name).copied().unwrap_or(u64::MAX);
         self.reads.at_once(name, position, usize::try_from(length).ok()?, end, || {
@@ -455,13 +455,13 @@ fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
             // The cache keeps no read-only handles, because they can't append.
             let file = kept.map_or_else(|| File::open(path).map(Arc::new), Ok)?;
             if *is_cold && let Some(data) = uncached::read(&file, *position, *length) {
-                return Ok(DiskStage::Read(data));
+                return Ok(DiskStage::Read(data.into()));
             }
             let data = read_exact(&file, *position, *length)?;
             if !is_cold {
                 reads::read_ahead(&file, position + u64::from(*length), *length);
             }
-            return Ok(DiskStage::Read(data));
+            return Ok(DiskStage::Read(data.into()));
         }
         Job::SyncFolder(folder) => sync_folder(folder)?,
         Job::Chore(Chore(chore)) => chore()?,

@@ -5,15 +5,16 @@
 //! also takes over once the loop has read [`ROUND_BYTES`] in one iteration, so that consumers do not delay producers.
 //!
 //! When two recent reads of a file mostly overlap, the broker assumes that several consumers are reading the same records. It
-//! then reads larger blocks of that file, and caches them for a second. For a single consumer the broker caches nothing,
-//! because reusing one buffer for each read is faster.
+//! then reads larger blocks of that file, checks their CRCs once, and caches them for a second. For a single consumer the broker
+//! caches nothing, because reusing one buffer for each read is faster.
 //!
 //! Invariants: the file blocks that the broker caches for consumers take at most about [`BLOCKS_BYTES_MAX`] of memory. The
 //! cache never returns stale bytes after a file is truncated, deleted or renamed. A Fetch response holds on to buffers of at
 //! most four times its own size.
 
 use bytes::{Bytes, BytesMut};
-use ottla_core::disk::FileName;
+use ottla_core::disk::{FileName, ReadBytes};
+use ottla_core::log::CheckedBlock;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::ops::Range;
@@ -41,7 +42,7 @@ pub struct Reads {
     /// Oldest first, each with whether it repeated another one.
     recent: VecDeque<(FileName, Range<u64>, bool)>,
     /// Oldest first, each with its position.
-    blocks: VecDeque<(FileName, u64, Bytes)>,
+    blocks: VecDeque<(FileName, u64, CheckedBlock)>,
     /// Buffers of earlier reads, which are free again when their responses are written.
     spare: VecDeque<Bytes>,
     round_bytes: usize,
@@ -58,7 +59,7 @@ impl Reads {
         length: usize,
         records_end: u64,
         open: impl FnOnce() -> Option<F>,
-    ) -> Option<Bytes> {
+    ) -> Option<ReadBytes> {
         self.used_at = Some(Instant::now());
         let available = usize::try_from(records_end.saturating_sub(position)).unwrap_or(usize::MAX);
         let is_shared = length >= SHARED_BYTES_MIN && self.note(name, position..position + length as u64);
@@ -74,10 +75,12 @@ impl Reads {
         let mut buffer = self.buffer(wanted);
         let count = read_cached(file.as_ref(), position, &mut buffer[..wanted.min(available)]);
         let buffer = buffer.freeze();
-        let data = (count >= length).then(|| buffer.slice(..length));
-        if is_shared && data.is_some() {
+        if is_shared && count >= length {
             self.keep(name, position, buffer.slice(..count));
-        } else if wanted >= SHARED_BYTES_MIN {
+            return self.kept(name, position, length);
+        }
+        let data = (count >= length).then(|| buffer.slice(..length).into());
+        if wanted >= SHARED_BYTES_MIN {
             self.spare.push_front(buffer);
             self.spare.truncate(SPARE_MAX);
         }
@@ -95,18 +98,17 @@ impl Reads {
         is_shared
     }
 
-    fn kept(&self, name: FileName, position: u64, length: usize) -> Option<Bytes> {
+    fn kept(&self, name: FileName, position: u64, length: usize) -> Option<ReadBytes> {
         self.blocks.iter().rev().filter(|(file, ..)| *file == name).find_map(|(_, begin, block)| {
             let skip = usize::try_from(position.checked_sub(*begin)?).ok()?;
-            let data = block.get(skip..skip.checked_add(length)?)?;
-            Some(if 4 * length >= block.len() { block.slice_ref(data) } else { Bytes::copy_from_slice(data) })
+            block.read(skip..skip.checked_add(length)?)
         })
     }
 
     fn keep(&mut self, name: FileName, position: u64, block: Bytes) {
-        self.blocks.push_back((name, position, block));
+        self.blocks.push_back((name, position, CheckedBlock::new(block)));
         while self.blocks.len() * READ_BYTES_MAX > BLOCKS_BYTES_MAX {
-            self.spare.extend(self.blocks.pop_front().map(|(.., block)| block));
+            self.spare.extend(self.blocks.pop_front().map(|(.., block)| block.into_data()));
         }
         self.spare.drain(..self.spare.len().saturating_sub(SPARE_MAX));
     }
@@ -194,7 +196,7 @@ mod tests {
                 count += 1;
                 Some(file.clone())
             });
-            assert!(data.as_deref() == Some(&content[position..position + LENGTH]), "at {position}");
+            assert!(data.as_ref().map(|read| &read.data()[..]) == Some(&content[position..position + LENGTH]), "at {position}");
             reads.end_round();
         }
         assert_eq!(reads.at_once(NAME, content.len() as u64 - 1, 2, u64::MAX, || Some(file.clone())), None, "the file ends");

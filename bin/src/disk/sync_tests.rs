@@ -244,7 +244,7 @@ fn only_cold_appends_leave_the_page_cache_and_they_can_be_read() {
     }
     assert_eq!(lengths.recv_timeout(Duration::from_secs(30)), Ok(position));
     let read = |position| DiskAction::Read { file, position, length: 3, is_cold: true };
-    assert_eq!(perform(3, read(uncached::STEP_BYTES + 1)), Some(DiskStage::Read("bcx".into())));
+    assert_eq!(perform(3, read(uncached::STEP_BYTES + 1)), Some(DiskStage::Read(Bytes::from("bcx").into())));
     assert!(matches!(perform(4, read(position - 2)), Some(DiskStage::Failed(_))), "the file is shorter");
 }
 

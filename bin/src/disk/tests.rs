@@ -132,7 +132,7 @@ fn consumers_that_share_a_read_never_get_the_zeros_beyond_the_end() {
         fixture.append(segment(0), position, &PARTS);
         fixture.stages(2);
         for _ in 0..2 {
-            assert!(fixture.read(segment(0), position, 40_000) == DiskStage::Read(Bytes::from_static(&LARGE)));
+            assert!(fixture.read(segment(0), position, 40_000) == DiskStage::Read(Bytes::from_static(&LARGE).into()));
         }
     }
 }
@@ -147,7 +147,7 @@ fn an_append_is_reported_as_written_then_as_durable_and_can_be_read() {
         let own: Vec<&DiskStage> = stages.iter().filter(|(of, _)| *of == id).map(|(_, stage)| stage).collect();
         assert_eq!(own, [&DiskStage::Written, &DiskStage::Durable]);
     }
-    assert_eq!(fixture.read(segment(0), 2, 5), DiskStage::Read(Bytes::from_static(b"cdefg")));
+    assert_eq!(fixture.read(segment(0), 2, 5), DiskStage::Read(Bytes::from_static(b"cdefg").into()));
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn a_cut_file_goes_on_at_its_new_end() {
     assert_eq!(fixture.done().stage, DiskStage::Durable);
     fixture.append(segment(0), 2, &[b"XY"]);
     fixture.stages(2);
-    assert_eq!(fixture.read(segment(0), 0, 4), DiskStage::Read(Bytes::from_static(b"abXY")));
+    assert_eq!(fixture.read(segment(0), 0, 4), DiskStage::Read(Bytes::from_static(b"abXY").into()));
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn a_renamed_file_takes_the_place_of_another_and_goes_on() {
     }
     fixture.append(segment(0), 3, &[b"def"]);
     fixture.stages(2);
-    assert_eq!(fixture.read(segment(0), 0, 6), DiskStage::Read(Bytes::from_static(b"abcdef")));
+    assert_eq!(fixture.read(segment(0), 0, 6), DiskStage::Read(Bytes::from_static(b"abcdef").into()));
     fixture.append(copy, 0, &[b"next"]);
     fixture.stages(2);
     let (_, inventory) = Layout::scan(fixture.folder.path()).expect("readable");
@@ -340,7 +340,7 @@ fn more_files_than_handles_are_no_problem() {
     }
     fixture.stages(120);
     for base in 0..20 {
-        assert_eq!(fixture.read(segment(base), 6, 3), DiskStage::Read(Bytes::from_static(b"abc")));
+        assert_eq!(fixture.read(segment(base), 6, 3), DiskStage::Read(Bytes::from_static(b"abc").into()));
     }
 }
 
@@ -397,13 +397,13 @@ fn consumers_that_share_a_block_never_get_truncated_bytes() {
     // The core goes on reading the first half while the pool has not truncated the file yet.
     fixture.disk.forget_files([file]);
     for _ in 0..3 {
-        assert_eq!(fixture.read(file, 0, length), DiskStage::Read(Bytes::from_static(&[b'a'; HALF])));
+        assert_eq!(fixture.read(file, 0, length), DiskStage::Read(Bytes::from_static(&[b'a'; HALF]).into()));
     }
     let path = fixture.disk.layout.path(file).expect("it has a folder");
     run(&Job::Truncate { path, length: length.into() }, &fixture.disk.handles).expect("it is truncated");
     fixture.append(file, length.into(), &[&[b'b'; HALF]]);
     fixture.stages(2);
-    assert!(fixture.read(file, length.into(), length) == DiskStage::Read(Bytes::from_static(&[b'b'; HALF])));
+    assert!(fixture.read(file, length.into(), length) == DiskStage::Read(Bytes::from_static(&[b'b'; HALF]).into()));
 }
 
 #[test]

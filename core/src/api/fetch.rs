@@ -16,7 +16,7 @@
 
 use super::fetch_session::SessionUse;
 use super::{READ_COMMITTED, TopicKey, View, check_epoch};
-use crate::disk::FileName;
+use crate::disk::{FileName, ReadBytes};
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Offset, TopicId};
 use crate::log::{ReadPlan, RecordRun, Stretch};
 use crate::mutant::Mutant;
@@ -199,7 +199,7 @@ impl FetchJob {
     ///
     /// # Errors
     /// The log is damaged there, with a description. No consumer may get these bytes.
-    pub fn read_done(&mut self, view: &View<'_>, part: usize, data: &Bytes) -> Result<(), String> {
+    pub fn read_done(&mut self, view: &View<'_>, part: usize, data: &ReadBytes) -> Result<(), String> {
         let answers = self.due.as_mut().expect("only a due fetch reads");
         let Records::Disk(read) = std::mem::take(&mut answers[part].records) else {
             unreachable!("part {part} of a fetch was read twice");

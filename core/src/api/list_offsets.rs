@@ -13,7 +13,7 @@
 //! For a client with `read_committed`, ListOffsets finds no record at or after the last stable offset.
 
 use super::{READ_COMMITTED, TopicKey, View};
-use crate::disk::FileName;
+use crate::disk::{FileName, ReadBytes};
 use crate::ids::{LeaderEpoch, LogId, Offset};
 use crate::limits::{TIME_LOOKUP_BYTES_MAX, TIME_LOOKUP_BYTES_PER_REQUEST_MAX};
 use crate::log::{ReadPlan, RecordRun, SearchEnd, Sought, Stretch, TimeSearch, TimeSearched, TimedRecord, TimedStretch};
@@ -23,7 +23,6 @@ use crate::protocol::messages::list_offsets::{ListOffsetsRequest, ListOffsetsRes
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::RaftGroup;
 use crate::sorted::SortedMap;
-use bytes::Bytes;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -213,7 +212,7 @@ impl ListOffsetsJob {
     ///
     /// # Errors
     /// The log is damaged there, with a description. No client may get an answer from it.
-    pub fn read_done(&mut self, view: &View<'_>, data: &Bytes) -> Result<Option<LookupStep>, String> {
+    pub fn read_done(&mut self, view: &View<'_>, data: &ReadBytes) -> Result<Option<LookupStep>, String> {
         if let Some(lookup) = self.lookup()
             && let Some(Readable { raft, .. }) = self.leader(view, lookup)
             && lookup.from >= raft.log().log_start()

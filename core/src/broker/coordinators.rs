@@ -13,6 +13,7 @@ use crate::coordinator::group::Groups;
 use crate::coordinator::tally::Tally;
 use crate::coordinator::transaction::Transactions;
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorRecord, Effect, Producer, Runtime};
+use crate::disk::ReadBytes;
 use crate::error::Fatal;
 use crate::ids::{LogId, Offset};
 use crate::limits::COORDINATOR_LOAD_BYTES;
@@ -393,7 +394,7 @@ impl Broker {
         }
     }
 
-    fn finish_load<C: Kind>(&mut self, now: Now, log_id: LogId, number: u64, data: &Bytes, out: &mut Outputs) {
+    fn finish_load<C: Kind>(&mut self, now: Now, log_id: LogId, number: u64, data: &ReadBytes, out: &mut Outputs) {
         let Some(Load { from, end, stretch }) = C::of_kind(&mut self.coordinators).reads.remove(&(log_id, number)) else {
             return;
         };

@@ -19,6 +19,7 @@
 
 use super::Broker;
 use crate::coordinator::group::{Groups, belongs_to};
+use crate::disk::ReadBytes;
 use crate::error::Fatal;
 use crate::ids::{BrokerId, LogId, Offset};
 use crate::limits::{METRICS_PARTITIONS_MAX, TIME_LOOKUP_BYTES_PER_REQUEST_MAX};
@@ -288,7 +289,7 @@ impl Broker {
     }
 
     /// The batch at a committed offset was read: answers the coordinator.
-    pub(super) fn group_lag_read(&mut self, now: Now, (from, log_id, offset): Question, data: &Bytes, out: &mut Outputs) {
+    pub(super) fn group_lag_read(&mut self, now: Now, (from, log_id, offset): Question, data: &ReadBytes, out: &mut Outputs) {
         let Some(Look { start, end, stretch, markers }) = self.group_lag.reads.remove(&(from, log_id, offset)) else { return };
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         match raft.log().finish_read(start, end, 1, stretch, data, self.config.mutant) {

@@ -453,7 +453,7 @@ impl Rig {
                 self.reads.push(length);
                 let position = usize::try_from(position).expect("small files");
                 let data = &self.files[&file][position..position + length as usize];
-                stage = DiskStage::Read(Bytes::copy_from_slice(data));
+                stage = DiskStage::Read(Bytes::copy_from_slice(data).into());
                 if self.read_stalls_from.take_if(|bytes| length >= *bytes).is_some() {
                     return self.stalled.push(DiskDone { id: op.id, stage });
                 }

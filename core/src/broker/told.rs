@@ -5,12 +5,12 @@ use super::Broker;
 use super::markers::Marker;
 use crate::controller::ControllerResponse;
 use crate::coordinator::transaction::Producer;
+use crate::disk::ReadBytes;
 use crate::ids::LogId;
 use crate::log::TimeSearched;
 use crate::output::Outputs;
 use crate::partition::{AppendEnd, Asker};
 use crate::time::Now;
-use bytes::Bytes;
 
 /// An outcome.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(super) enum Told {
     /// How an append to this log ended.
     Append(LogId, AppendEnd),
     /// Bytes of a log.
-    Read(Bytes),
+    Read(ReadBytes),
     /// The end of a search by time.
     Searched(TimeSearched),
     /// The controller's answer.

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `replica_log` | the log of one replica: segments of plain Kafka v2 batches, which are also raft's log |
 //! | `segment`, `segment_index`, `tail`, `epochs` | a segment and its sparse index; the newest entries in memory; leader epochs |
+//! | `checked_block` | checks CRCs once for all consumers that share a read |
 //! | `members` | which brokers have a replica of a log, and which of them vote |
 //! | `scan` | reads a log back at startup |
 //! | `archive`, `archive_index`, `archive_list` | the older part of a log that was compacted |
@@ -19,6 +20,7 @@ mod archive;
 mod archive_index;
 mod archive_list;
 mod batch;
+mod checked_block;
 mod compact_command;
 mod compaction;
 mod epochs;
@@ -44,6 +46,7 @@ pub(crate) use archive_list::ArchiveList;
 #[cfg(test)]
 pub(crate) use batch::test_batch;
 pub(crate) use batch::{Batch, encode_private, private_payload};
+pub use checked_block::CheckedBlock;
 pub use compact_command::{CompactCommand, Until};
 pub use compaction::Compaction;
 pub(crate) use compaction::{CompactionStep, Piece};

@@ -39,7 +39,7 @@ use super::sleepers::Sleepers;
 use super::tail_budget::TailBudget;
 use super::throttle::{Held, Throttle};
 use super::{LogEvent, LogView, Proposal, ProposeError, Proposed, RaftGroup, ReplicasConfig};
-use crate::disk::{DiskAction, FileName};
+use crate::disk::{DiskAction, FileName, ReadBytes};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, Index, LogId, Term};
 use crate::log::{MetaLog, MetaRecord, MetaState, ProducerTable, Promises};
@@ -74,7 +74,7 @@ pub struct ReadDone {
     /// The token that the caller gave to [`Replicas::read`].
     pub token: u64,
     /// The requested bytes. Empty if the replica has gone offline.
-    pub data: Bytes,
+    pub data: ReadBytes,
 }
 
 /// Counters of dropped messages, for metrics.

@@ -206,7 +206,7 @@ impl Cluster {
                 if done.stage == DiskStage::Durable {
                     self.nodes[node].aimed.last = Some(ottla_plan::Step::Sync);
                 }
-                let read = if let DiskStage::Read(data) = &done.stage { data.clone() } else { Bytes::new() };
+                let read = if let DiskStage::Read(read) = &done.stage { read.data().clone() } else { Bytes::new() };
                 if let DiskStage::Failed(what) = &done.stage {
                     self.trace.fault(self.now, Some(node), format!("disk of broker {node} failed: {what}"));
                 }

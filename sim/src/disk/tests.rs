@@ -231,7 +231,7 @@ fn a_misread_returns_another_place_once_and_changes_nothing() {
             );
             let (done, _) = disk.advance(DiskId(id), false).expect("legal").expect("told once");
             let DiskStage::Read(data) = done.stage else { panic!("it is read") };
-            data
+            data.data().clone()
         };
         let right = read(&mut disk, 30, 0);
         disk.misread(1_000, 500_000);
@@ -264,7 +264,7 @@ fn a_misread_after_a_rename_may_return_the_old_file() {
         disk.submit(5, DiskOp { id: DiskId(4), action });
         let (done, _) = disk.advance(DiskId(4), false).expect("legal").expect("told once");
         let DiskStage::Read(data) = done.stage else { panic!("it is read") };
-        seen[usize::from(data.iter().all(|byte| *byte == 3))] += 1;
+        seen[usize::from(data.data().iter().all(|byte| *byte == 3))] += 1;
     }
     assert!(seen[0] > 10 && seen[1] > 10, "{seen:?}");
 }

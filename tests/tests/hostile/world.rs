@@ -214,7 +214,7 @@ impl World {
             }
             DiskAction::Read { file, position, length, .. } => {
                 let from = usize::try_from(position).expect("small files");
-                stage = DiskStage::Read(Bytes::copy_from_slice(&self.files[&file][from..from + length as usize]));
+                stage = DiskStage::Read(Bytes::copy_from_slice(&self.files[&file][from..from + length as usize]).into());
             }
             DiskAction::Truncate { file, length } => {
                 self.files.get_mut(&file).expect("it exists").truncate(usize::try_from(length).expect("small files"));

@@ -97,12 +97,14 @@ impl Replica {
                 ReadPlan::Disk { file, position, length, stretch } => {
                     let at = usize::try_from(position).expect("small");
                     let data = &self.files[&file][at..at + usize::try_from(length).expect("small")];
-                    self.log.finish_read(next, end, 200, stretch, &Bytes::copy_from_slice(data), Mutant::None).expect("undamaged")
+                    self.log
+                        .finish_read(next, end, 200, stretch, &Bytes::copy_from_slice(data).into(), Mutant::None)
+                        .expect("undamaged")
                 }
             };
             let before = next;
-            for slice in &run.slices {
-                let Ok(batch) = Batch::parse_whole(slice) else { continue };
+            for slice in &run.whole_batches() {
+                let batch = Batch::parse(slice).expect("a batch");
                 let header = BatchHeader::parse(slice).expect("a batch");
                 each_record(slice, &header, |offset, record| {
                     if offset >= next && !header.is_control() {

@@ -3,11 +3,13 @@
 
 use super::reading::RunBuilder;
 use super::{CatchUpPlan, RecordRun, ReplicaLog, Stretch};
+use crate::disk::ReadBytes;
 use crate::ids::{Index, Offset};
 use crate::log::batch::{Batch, BatchError};
 use crate::mutant::Mutant;
 use crate::record::verify_crc;
 use bytes::Bytes;
+use core::ops::Range;
 
 impl ReplicaLog {
     /// The entries from `low` on, from the bytes that were read for `plan`. The error describes damage in one sentence. Offset
@@ -70,10 +72,12 @@ impl ReplicaLog {
         end: Offset,
         bytes_max: u32,
         stretch: Stretch,
-        read: &Bytes,
+        bytes: &ReadBytes,
         mutant: Mutant,
     ) -> Result<RecordRun, String> {
-        let mut run = RunBuilder::new(from, end, bytes_max);
+        let (read, mut run) = (bytes.data(), RunBuilder::new(end, bytes_max));
+        // Neighbouring batches share one slice, so the response need not copy or list each of them.
+        let mut parts: Vec<Range<usize>> = Vec::new();
         let (mut at, mut next) = (0, stretch.offset);
         let mut is_known = mutant.is(Mutant::PlaceNotChecked);
         // Entries after `end` may be truncated during the read.
@@ -92,33 +96,35 @@ impl ReplicaLog {
             if is_elsewhere(&stretch, at, &batch, &mut is_known) {
                 return Err(damage("another batch"));
             }
-            let data = read.slice(at..(at + batch.length).min(read.len()));
+            let (start, data) = (at, &read[at..(at + batch.length).min(read.len())]);
             at += data.len();
             next = batch.end_offset;
             if batch.end_offset <= from || batch.is_private {
                 continue;
             }
             if data.len() < batch.length {
-                if run.is_empty() {
+                if parts.is_empty() {
                     return Err(damage("its length is wrong"));
                 }
-                run.take(&data, batch.end_offset, batch.is_private);
-                break;
-            }
-            if self.epochs.knows(batch.base_offset) && batch.term.leader_epoch() != self.epochs.epoch_at(batch.base_offset) {
+            } else if self.epochs.knows(batch.base_offset) && batch.term.leader_epoch() != self.epochs.epoch_at(batch.base_offset)
+            {
                 return Err(damage("its leader epoch is wrong"));
-            }
-            if !mutant.is(Mutant::ReadNotChecked) && !verify_crc(&data) {
+            } else if !mutant.is(Mutant::ReadNotChecked) && !bytes.is_checked_until(at) && !verify_crc(data) {
                 return Err(damage("its CRC does not match"));
             }
-            if !run.take(&data, batch.end_offset, batch.is_private) {
+            let Some(length) = run.take(data.len(), batch.end_offset) else { break };
+            match parts.last_mut() {
+                Some(last) if last.end == start => last.end += length,
+                Some(_) | None => parts.push(start..start + length),
+            }
+            if run.is_full() {
                 break;
             }
         }
-        if run.is_empty() && !stretch.has_gaps {
+        if parts.is_empty() && !stretch.has_gaps {
             Err(format!("log {}: no batch has the record at offset {from}", self.log_id))
         } else {
-            Ok(run.finish())
+            Ok(run.finish(parts.into_iter().map(|part| read.slice(part)).collect()))
         }
     }
 }
@@ -134,8 +140,8 @@ fn is_elsewhere(stretch: &Stretch, at: usize, batch: &Batch, is_known: &mut bool
 mod tests {
     use super::*;
     use crate::ids::{LogId, Term};
-    use crate::log::ReadPlan;
     use crate::log::batch::{encode_private, test_batch};
+    use crate::log::{CheckedBlock, ReadPlan};
     use crate::record::{PrivateKind, patch_offset_and_epoch};
     use bytes::BytesMut;
 
@@ -172,7 +178,7 @@ mod tests {
                 panic!("nothing is in memory");
             };
             stretches = stretches.max(position);
-            let read = |bytes| log.finish_read(from, end, 300, stretch, &range(bytes, position, length), Mutant::None);
+            let read = |bytes| log.finish_read(from, end, 300, stretch, &range(bytes, position, length).into(), Mutant::None);
             assert!(read(&own).expect("its own").bytes > 0);
             let what = read(&foreign).expect_err("offsets, epochs and CRCs fit");
             assert!(what.contains("another batch"), "{what}");
@@ -185,6 +191,21 @@ mod tests {
             assert!(what.contains("another batch"), "{what}");
         }
         assert!(stretches > 0, "there are several stretches");
+    }
+
+    #[test]
+    fn a_shared_read_finds_the_same_damage_as_any_other_read() {
+        let (log, own) = filled(5, 4);
+        let ReadPlan::Disk { stretch, .. } = log.plan_read(Offset(0), Offset(4), 1000) else { panic!("nothing is in memory") };
+        let finish = |read: ReadBytes| log.finish_read(Offset(0), Offset(4), 1000, stretch, &read, Mutant::None);
+        let records = own.slice(filled(5, 0).1.len()..);
+        assert_eq!(finish(own.clone().into()).map(|run| run.slices), Ok(vec![records]), "all batches share one slice");
+        for at in 0..own.len() {
+            let mut damaged = own.to_vec();
+            damaged[at] ^= 1;
+            let shared = CheckedBlock::new(damaged.clone().into()).read(0..own.len()).expect("the whole block");
+            assert_eq!(finish(shared), finish(Bytes::from(damaged).into()), "byte {at}");
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ use bytes::Bytes;
 /// Records for a Fetch response: whole batches, of which the last may be cut short. Without private control batches.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RecordRun {
-    /// The bytes, in the order of the log.
+    /// The bytes, in the order of the log. Each slice has one or more batches.
     pub slices: Vec<Bytes>,
     /// Total size.
     pub bytes: usize,
@@ -123,13 +123,15 @@ impl ReplicaLog {
             return ReadPlan::Empty;
         }
         if let Some(entries) = self.tail.at_offset(from) {
-            let mut run = RunBuilder::new(from, end, bytes_max);
-            for entry in entries {
-                if !run.take(&entry.data, entry.end, entry.is_private) {
+            let (mut run, mut slices) = (RunBuilder::new(end, bytes_max), Vec::new());
+            for entry in entries.filter(|entry| entry.end > from && !entry.is_private) {
+                let Some(length) = run.take(entry.data.len(), entry.end) else { break };
+                slices.push(entry.data.slice(..length));
+                if run.is_full() {
                     break;
                 }
             }
-            return match run.finish() {
+            return match run.finish(slices) {
                 run if run.bytes == 0 => ReadPlan::Empty,
                 run => ReadPlan::Ready(run),
             };
@@ -153,44 +155,43 @@ impl ReplicaLog {
     }
 }
 
-/// Collects the bytes for a [`RecordRun`].
+/// Decides how many bytes of each batch go into a [`RecordRun`].
 pub(super) struct RunBuilder {
-    run: RecordRun,
-    from: Offset,
+    bytes: usize,
     end: Offset,
     bytes_max: usize,
 }
 
 impl RunBuilder {
-    pub(super) fn new(from: Offset, end: Offset, bytes_max: u32) -> RunBuilder {
-        RunBuilder { run: RecordRun::default(), from, end, bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX) }
+    pub(super) fn new(end: Offset, bytes_max: u32) -> RunBuilder {
+        RunBuilder { bytes: 0, end, bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX) }
     }
 
-    /// Adds a batch, whose bytes may be cut short. False if the run is complete.
-    pub(super) fn take(&mut self, data: &Bytes, batch_end: Offset, is_private: bool) -> bool {
-        if batch_end <= self.from || is_private {
-            return true;
-        }
+    /// Counts a batch, and returns how many of its bytes fit: all of the first one. `None` if the run ends before the batch.
+    pub(super) fn take(&mut self, length: usize, batch_end: Offset) -> Option<usize> {
         if batch_end > self.end {
-            return false;
+            return None;
         }
-        if self.run.slices.is_empty() {
-            self.run.bytes = data.len();
-            self.run.slices.push(data.clone());
-            return self.run.bytes < self.bytes_max;
-        }
-        let room = self.bytes_max - self.run.bytes;
-        let length = data.len().min(room);
-        self.run.bytes += length;
-        self.run.slices.push(data.slice(..length));
-        self.run.bytes < self.bytes_max
+        let length = if self.bytes == 0 { length } else { length.min(self.bytes_max - self.bytes) };
+        self.bytes += length;
+        Some(length)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.run.slices.is_empty()
+    /// Whether no further batch may be taken.
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= self.bytes_max
     }
 
-    pub(super) fn finish(self) -> RecordRun {
-        self.run
+    pub(super) fn finish(self, slices: Vec<Bytes>) -> RecordRun {
+        RecordRun { slices, bytes: self.bytes }
+    }
+}
+
+#[cfg(test)]
+impl RecordRun {
+    /// The batches that a client reads: it ignores one that is cut short.
+    pub(crate) fn whole_batches(&self) -> Vec<Bytes> {
+        let mut rest = Bytes::from(self.slices.concat());
+        core::iter::from_fn(|| Some(rest.split_to(crate::log::Batch::parse_whole(&rest).ok()?.length))).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Passes each completed disk operation to the replica that waits for it.
 
 use super::{ReadDone, Replicas};
-use crate::disk::{DiskAction, DiskDone, DiskStage};
+use crate::disk::{DiskAction, DiskDone, DiskStage, ReadBytes};
 use crate::error::Fatal;
 use crate::ids::{DiskId, LogId};
 use crate::output::{Output, Outputs};
@@ -41,7 +41,7 @@ impl Replicas {
                 assert!(!self.groups.contains_key(&log_id), "the host abandons only operations of offline logs: {log_id}");
                 self.operation_of_removed(log_id, out);
                 let Owner::Client { token, .. } = owner else { return None };
-                Some(ReadDone { token, data: Bytes::new() })
+                Some(ReadDone { token, data: ReadBytes::default() })
             }
         }
     }
@@ -122,7 +122,7 @@ impl Replicas {
         has_place
     }
 
-    fn read_done(&mut self, id: DiskId, data: Bytes, out: &mut Outputs) -> Option<ReadDone> {
+    fn read_done(&mut self, id: DiskId, read: ReadBytes, out: &mut Outputs) -> Option<ReadDone> {
         match self.disk.take(id) {
             Some(Owner::Client { log_id, token }) => {
                 if let Some(log_id) = log_id {
@@ -134,13 +134,13 @@ impl Replicas {
                         None => self.operation_of_removed(log_id, out),
                     }
                 }
-                Some(ReadDone { token, data })
+                Some(ReadDone { token, data: read })
             }
             Some(Owner::Group(log_id)) => {
                 let may_read_ahead = self.may_read_ahead(log_id);
                 match self.groups.get_mut(&log_id) {
                     Some(replica) => {
-                        if let Err(what) = replica.catch_up_read_done(&self.config, id, &data, may_read_ahead) {
+                        if let Err(what) = replica.catch_up_read_done(&self.config, id, read.data(), may_read_ahead) {
                             out.push(Output::Halt(Fatal::Corrupt(what)));
                         }
                         self.touch(log_id);
@@ -150,13 +150,13 @@ impl Replicas {
                 None
             }
             Some(Owner::Copy(log_id)) => {
-                self.copy_done(log_id, id, Some(data), out);
+                self.copy_done(log_id, id, Some(read.data().clone()), out);
                 None
             }
             Some(Owner::Loan { log_id, to }) => {
                 match self.groups.get_mut(&log_id) {
                     Some(replica) => {
-                        if let Some(part) = replica.part_read(id, to, data) {
+                        if let Some(part) = replica.part_read(id, to, read.data().clone()) {
                             self.outbox.bulk(to, MessageKind::Copy.number(), part);
                         }
                         self.touch(log_id);

@@ -266,7 +266,7 @@ fn a_leader_sends_segments_in_parts_and_keeps_them_until_the_follower_is_silent(
         read.action,
         DiskAction::Read { file: large.file(GROUP), position: 7, length: SNAPSHOT_PART_BYTES_MAX, is_cold: true }
     );
-    let stage = DiskStage::Read(Bytes::from(vec![7; part_bytes()]));
+    let stage = DiskStage::Read(Bytes::from(vec![7; part_bytes()]).into());
     leader.alone.replicas.disk_done(NOW, DiskDone { id: read.id, stage }, &mut Outputs::default());
     // Retention removes the segment from the log, but the file stays until the follower was silent for the time of the lease.
     let first = manifest.files[0].file(GROUP);

@@ -87,7 +87,7 @@ impl MemDisk {
                 let data = &self.files[&file].data;
                 let from = usize::try_from(position).expect("small");
                 let read = &data[from..from + usize::try_from(length).expect("small")];
-                DiskStage::Read(Bytes::copy_from_slice(read))
+                DiskStage::Read(Bytes::copy_from_slice(read).into())
             }
             DiskAction::Truncate { file, length } => {
                 let mem = self.files.get_mut(&file).expect("a truncated file exists");

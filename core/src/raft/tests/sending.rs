@@ -161,7 +161,7 @@ impl Alone {
             if let DiskAction::Append { file, data, .. } = &action {
                 files.entry(*file).or_default().extend(data.concat());
             } else if let DiskAction::Read { file, position, length, .. } = action {
-                stage = DiskStage::Read(Bytes::copy_from_slice(&files[&file][position as usize..][..length as usize]));
+                stage = DiskStage::Read(Bytes::copy_from_slice(&files[&file][position as usize..][..length as usize]).into());
             }
             let mut out = Outputs::default();
             self.replicas.disk_done(NOW, DiskDone { id, stage }, &mut out);

@@ -186,10 +186,7 @@ fn damage_below_the_durable_mark_is_refused() {
 
 /// Equal for a client, which ignores a last batch that is cut short.
 fn assert_same_records(one: &RecordRun, other: &RecordRun) {
-    let whole = |run: &RecordRun| -> Vec<Bytes> {
-        run.slices.iter().filter(|slice| crate::log::Batch::parse_whole(slice).is_ok()).cloned().collect()
-    };
-    assert_eq!(whole(one), whole(other));
+    assert_eq!(one.whole_batches(), other.whole_batches());
 }
 
 #[test]
@@ -216,15 +213,16 @@ fn records_come_back_as_they_were_written_from_memory_and_disk() {
                     let mut damaged = data.to_vec();
                     damaged[bit / 8] ^= 1 << (bit % 8);
                     // A read drops batches before the requested one, and a last batch that is cut short.
-                    if let Ok(run) = log.finish_read(from, end, 300, stretch, &Bytes::from(damaged), Mutant::None) {
+                    if let Ok(run) = log.finish_read(from, end, 300, stretch, &Bytes::from(damaged).into(), Mutant::None) {
                         assert_same_records(
                             &run,
-                            &log.finish_read(from, end, 300, stretch, &Bytes::copy_from_slice(data), Mutant::None)
+                            &log.finish_read(from, end, 300, stretch, &Bytes::copy_from_slice(data).into(), Mutant::None)
                                 .expect("whole"),
                         );
                     }
                 }
-                log.finish_read(from, end, 300, stretch, &Bytes::copy_from_slice(data), Mutant::None).expect("nothing is damaged")
+                log.finish_read(from, end, 300, stretch, &Bytes::copy_from_slice(data).into(), Mutant::None)
+                    .expect("nothing is damaged")
             }
         };
         assert_eq!(run.bytes, run.slices.iter().map(Bytes::len).sum::<usize>());
