@@ -28,8 +28,8 @@ impl CheckedBlock {
         CheckedBlock { data, ends }
     }
 
-    /// A read from the block, or `None` if the block ends earlier. Copies less than a quarter of the block, so that a small response
-    /// does not keep the whole block in memory.
+    /// A read from the block, or `None` if the block ends earlier. Copies the bytes if they are less than a quarter of the block,
+    /// so that a small response does not keep the whole block in memory.
     #[must_use]
     pub fn read(&self, range: Range<usize>) -> Option<ReadBytes> {
         let start = range.start;
@@ -53,6 +53,15 @@ mod tests {
     use crate::ids::{Offset, Term};
     use crate::log::test_batch;
     use crate::record::patch_offset_and_epoch;
+
+    #[test]
+    fn only_a_large_read_keeps_the_block_in_memory() {
+        for (length, is_kept) in [(99, false), (100, true)] {
+            let block = CheckedBlock::new(vec![0; 400].into());
+            let _read = block.read(0..length);
+            assert_eq!(block.into_data().is_unique(), !is_kept, "{length} bytes");
+        }
+    }
 
     #[test]
     fn a_read_is_checked_from_the_start_of_a_batch_up_to_the_first_damage() {

@@ -264,7 +264,7 @@ impl Pipeline {
         }
     }
 
-    /// Frees the memory of empty queues.
+    /// Frees the queues if all are empty.
     pub(crate) fn rest(&mut self) {
         self.open.rest();
     }
@@ -377,5 +377,20 @@ mod tests {
         pipeline.removal_done(first[0].0);
         let second = asked(&mut pipeline, &mut disk);
         assert!(matches!(second[..], [(_, DiskAction::Rename { .. })]), "{second:?}");
+    }
+
+    #[test]
+    fn a_sleeping_replica_remembers_its_open_reads_and_deletions() {
+        let changes: [fn(&mut Open); 3] = [
+            |open| _ = open.reads.insert(DiskId(1)),
+            |open| _ = open.removing.insert(DiskId(1)),
+            |open| open.removals.push_back((DiskId(1), Vec::new())),
+        ];
+        for change in changes {
+            let mut pipeline = Pipeline::new(LogId(5), 0, 0, Index(1));
+            change(&mut pipeline.open);
+            pipeline.rest();
+            assert_eq!(pipeline.open.reads.len() + pipeline.open.removing.len() + pipeline.open.removals.len(), 1);
+        }
     }
 }

@@ -37,7 +37,7 @@ pub struct RaftSettings {
     pub controller_segment_bytes_min: u64,
     /// An active segment grows by this much between two recovery points. Startup reads only what follows the last one.
     pub recovery_point_bytes: u64,
-    /// Producers with acks=1 wait while the leader has more bytes of their partition to fsync.
+    /// Producers with acks=1 wait while the leader has to fsync more bytes of their partition than this.
     pub unsynced_bytes_max: usize,
     /// Milliseconds after which a leader tells its followers of a commit, if no append has done so. `u64::MAX`: only with the
     /// next heartbeat.

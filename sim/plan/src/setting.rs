@@ -122,7 +122,7 @@ settings! {
     RecoveryPointBytes "log.recovery_point_bytes" Limit u64::MAX, 100, u64::MAX, CALM,
         "An active segment grows by so many bytes between two recovery points.";
     UnsyncedBytesMax "log.unsynced_bytes_max" Number 32 * MIB, 1, 64 * MIB, CALM,
-        "Producers with acks=1 wait while the leader has more bytes of their partition to fsync.";
+        "Producers with acks=1 wait while the leader has to fsync more bytes of their partition than this.";
     RaftCommitNewsMs "raft.commit_news_ms" Limit u64::MAX, 1, u64::MAX, CALM,
         "Milliseconds after which a leader tells its followers of a commit, if no append has done so.";
     RaftIdleTicks "raft.idle_ticks" Limit u64::MAX, 1, u64::MAX, CALM,

@@ -1,7 +1,7 @@
 //! Validates bytes from the disk before a client or follower receives them. Checks the CRC, and compares the fields outside the
 //! CRC with the values that the log expects.
 
-use super::reading::RunBuilder;
+use super::reading::RunBudget;
 use super::{CatchUpPlan, RecordRun, ReplicaLog, Stretch};
 use crate::disk::ReadBytes;
 use crate::ids::{Index, Offset};
@@ -75,7 +75,7 @@ impl ReplicaLog {
         bytes: &ReadBytes,
         mutant: Mutant,
     ) -> Result<RecordRun, String> {
-        let (read, mut run) = (bytes.data(), RunBuilder::new(end, bytes_max));
+        let (read, mut run) = (bytes.data(), RunBudget::new(end, bytes_max));
         // Neighbouring batches share one slice, so the response need not copy or list each of them.
         let mut parts: Vec<Range<usize>> = Vec::new();
         let (mut at, mut next) = (0, stretch.offset);
@@ -206,6 +206,37 @@ mod tests {
             let shared = CheckedBlock::new(damaged.clone().into()).read(0..own.len()).expect("the whole block");
             assert_eq!(finish(shared), finish(Bytes::from(damaged).into()), "byte {at}");
         }
+    }
+
+    #[test]
+    fn a_read_has_no_private_batch_and_stops_at_its_end_and_at_its_size() {
+        let (log, own) = filled(5, 4);
+        let ReadPlan::Disk { stretch, .. } = log.plan_read(Offset(0), Offset(4), 1000) else { panic!("nothing is in memory") };
+        let records = own.slice(filled(5, 0).1.len()..);
+        let one = records.len() / 4;
+        let (before, after) = own.split_at(own.len() - 2 * one);
+        let read = Bytes::from([before, &encode_private(PrivateKind::Noop, Offset(2), Term(4), &[]), after].concat()).into();
+        for (end, length) in [(3, 3 * one), (4, 4 * one)] {
+            for bytes_max in 0..1000 {
+                let run = log.finish_read(Offset(0), Offset(end), bytes_max, stretch, &read, Mutant::None).expect("no damage");
+                let length = (bytes_max as usize).clamp(one, length);
+                assert_eq!((run.bytes, &run.slices.concat()[..]), (length, &records[..length]), "{bytes_max} bytes up to {end}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_read_from_memory_has_no_private_batch_and_stops_at_its_end() {
+        let (mut log, mut records) = (ReplicaLog::born(LogId(5), u64::MAX, 1 << 20), Vec::new());
+        for offset in (0..3).map(Offset) {
+            log.append(encode_private(PrivateKind::Noop, offset, Term(4), &[]), &mut Vec::new());
+            let mut batch = test_batch(1, 40, -1, 1_000);
+            patch_offset_and_epoch(&mut batch, offset, Term(4).leader_epoch());
+            records.push(batch.to_vec());
+            log.append(batch.freeze(), &mut Vec::new());
+        }
+        let ReadPlan::Ready(run) = log.plan_read(Offset(0), Offset(2), 1000) else { panic!("everything is in memory") };
+        assert_eq!(run.slices.concat(), records[..2].concat());
     }
 
     #[test]

@@ -123,7 +123,7 @@ impl ReplicaLog {
             return ReadPlan::Empty;
         }
         if let Some(entries) = self.tail.at_offset(from) {
-            let (mut run, mut slices) = (RunBuilder::new(end, bytes_max), Vec::new());
+            let (mut run, mut slices) = (RunBudget::new(end, bytes_max), Vec::new());
             for entry in entries.filter(|entry| entry.end > from && !entry.is_private) {
                 let Some(length) = run.take(entry.data.len(), entry.end) else { break };
                 slices.push(entry.data.slice(..length));
@@ -156,15 +156,15 @@ impl ReplicaLog {
 }
 
 /// Decides how many bytes of each batch go into a [`RecordRun`].
-pub(super) struct RunBuilder {
+pub(super) struct RunBudget {
     bytes: usize,
     end: Offset,
     bytes_max: usize,
 }
 
-impl RunBuilder {
-    pub(super) fn new(end: Offset, bytes_max: u32) -> RunBuilder {
-        RunBuilder { bytes: 0, end, bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX) }
+impl RunBudget {
+    pub(super) fn new(end: Offset, bytes_max: u32) -> RunBudget {
+        RunBudget { bytes: 0, end, bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX) }
     }
 
     /// Counts a batch, and returns how many of its bytes fit: all of the first one. `None` if the run ends before the batch.

@@ -120,3 +120,15 @@ impl RaftGroup {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sleeping_replica_remembers_its_side_files() {
+        assert!(SideFiles::new(None).is_empty());
+        assert!(!SideFiles::new(Some(Index(7))).is_empty());
+        assert!(!SideFiles { index: Some(DiskId(1)), ..SideFiles::default() }.is_empty());
+    }
+}
