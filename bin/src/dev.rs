@@ -45,7 +45,7 @@ const METRICS_PORTS: u16 = 200;
 /// Pause between two questions whether the brokers are ready.
 const READY_EVERY: Duration = Duration::from_millis(20);
 const READY_MAX: Duration = Duration::from_secs(30);
-const STOP_MAX: Duration = Duration::from_secs(10);
+const STOP_MAX: Duration = Duration::from_millis(ottla_core::limits::STOP_MS_MAX + ottla_net::limits::STOP_SYNC_MS_MAX + 5_000);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 const EXAMPLES: &str = "\

@@ -1,6 +1,8 @@
 //! Tests that a graceful stop waits for the fsync of records with acks=1.
 
 use crate::broker::Broker;
+use std::io::Read;
+use std::net::TcpStream;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -15,13 +17,19 @@ fn stopping_with_a_hung_disk(name: &str) -> Broker {
     for record in ["first\n", "second\n"] {
         broker.feed(&["produce", "orders", "--acks", "1"], record);
     }
+    let connect = || TcpStream::connect(&broker.address).expect("it listens");
+    let earlier = connect();
     broker.signal("TERM");
     let since = Instant::now();
-    while !broker.log().contains("has finished handing over") {
+    while !broker.log().contains("for its last fsyncs") {
         assert!(since.elapsed() < Duration::from_secs(20), "{}", broker.log());
         std::thread::sleep(Duration::from_millis(10));
     }
-    assert_eq!(broker.exit_within(Duration::from_millis(700)), None, "the broker did not wait");
+    for mut client in [earlier, connect()] {
+        client.set_read_timeout(Some(Duration::from_secs(5))).expect("it is open");
+        assert_eq!(client.read(&mut [0]).ok(), Some(0), "the broker disconnects its clients");
+    }
+    assert_eq!(broker.exit_within(Duration::from_millis(100)), None, "the broker did not wait");
     broker
 }
 

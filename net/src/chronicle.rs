@@ -154,6 +154,12 @@ impl Chronicle {
         }
     }
 
+    /// Reports an event after the last round.
+    pub(crate) fn tell_at(&mut self, now: Now, event: Event) {
+        self.rows.now = now;
+        self.rows.tell(event);
+    }
+
     fn advance(&mut self, now: Now) {
         let took_us = now.monotonic.since_us(core::mem::replace(&mut self.rows.now, now).monotonic);
         if took_us >= PAUSE_MS * 1000 && self.counts_at.is_some() {

@@ -85,6 +85,8 @@ struct Registry {
     /// The topics with `compression.type`.
     intakes: RefCell<Intakes>,
     open: RefCell<BTreeMap<ConnectionId, Rc<Client>>>,
+    /// The broker stops, and takes no new connections.
+    is_closed: Cell<bool>,
 }
 
 struct Client {
@@ -128,6 +130,7 @@ impl Clients {
             counters: ClientCounters::default(),
             intakes: RefCell::default(),
             open: RefCell::default(),
+            is_closed: Cell::new(false),
         }))
     }
 
@@ -156,13 +159,17 @@ impl Clients {
         host.spawn(write(self.clone(), host.clone(), writer, client));
     }
 
-    /// Waits until all replies are written, and returns whether they are.
-    async fn write_all_within<H: Host>(&self, host: &H, ms: u64) -> bool {
+    /// Waits up to `ms` until all replies are written, then closes all connections. Returns whether the replies were written.
+    async fn close_all_within<H: Host>(&self, host: &H, ms: u64) -> bool {
         let end = host.now().monotonic.plus_ms(ms);
         while !self.all_written() && host.now().monotonic < end {
             host.sleep_until(host.now().monotonic.plus_ms(10)).await;
         }
-        self.all_written()
+        let is_all_written = self.all_written();
+        // Otherwise producers with acks=0 would go on sending while the broker waits for its disk.
+        self.0.is_closed.set(true);
+        self.0.open.take().values().for_each(|client| self.leave(client, "the broker stops"));
+        is_all_written
     }
 
     /// Hands a response to its connection, unless that is closed.
@@ -267,8 +274,11 @@ impl Clients {
         connection.wants_bytes() && (!self.is_full() || connection.has_claimed())
     }
 
-    /// Registers a new connection, and closes an old one if necessary. `None` if a bound is reached.
+    /// Registers a new connection, and closes an old one if necessary. `None` if a bound is reached, or the broker stops.
     fn enter(&self, from: String, listener: ListenerId, now: Instant) -> Option<Rc<Client>> {
+        if self.0.is_closed.get() {
+            return None;
+        }
         let (id, evicted) = match self.0.neighbours.census.enter(self.0.neighbours.own, address_of(&from), &self.0.limits) {
             Ok(seated) => seated,
             Err(Full::Address) => {

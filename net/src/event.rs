@@ -106,6 +106,7 @@ events! {
     Stopped "broker_stopped" Info Both { took_ms: u64 } "shutdown: the broker has finished handing over partition leadership";
     RepliesUnread "replies_unread" Warning Log {}
         "shutdown: the broker stopped waiting for some clients to read their last responses";
+    StopSyncing "stop_syncing" Info Log { seconds: u64 } "shutdown: the broker waits up to {seconds} s for its last fsyncs";
     Halted "broker_halted" Error Timeline { detail: String } "the broker can't continue: {detail}";
     PeerGone "broker_gone" Warning Timeline { peer: i32 } "the connection to broker {peer} broke";
     PeerBack "broker_back" Info Timeline { peer: i32 } "broker {peer} can be reached again";

@@ -103,10 +103,13 @@ pub trait Disk: 'static {
         false
     }
 
+    /// A graceful stop begins.
+    fn begin_stop(&mut self) {}
+
     /// Whether all written appends are fsynced. The node waits for that at the end of a graceful stop.
     ///
     /// # Errors
-    /// A data folder has failed, described in one sentence.
+    /// A data folder has failed during the stop, described in one sentence.
     fn is_synced(&self) -> Result<bool, String> {
         Ok(true)
     }

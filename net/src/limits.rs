@@ -48,7 +48,7 @@ pub const STOP_SYNC_MS_MAX: u64 = 20_000;
 pub const READ_BYTES: usize = 64 * 1024;
 /// Bytes a frame buffer starts with, whatever size the frame claims: it grows as bytes arrive.
 pub const FRAME_BYTES_FIRST: usize = 256 * 1024;
-/// Bytes of replies gathered into one vectored write.
+/// Bytes of replies gathered into one vectored write. A small rest of a reply may follow them.
 pub const WRITE_BYTES: usize = 1024 * 1024;
 /// Slices of one vectored write, Linux's `IOV_MAX`.
 pub const WRITE_SLICES: usize = 1024;

@@ -95,6 +95,8 @@ impl<H: Host> Node<H> {
                         request.tell_folders(|| self.disk.folders());
                     } else if let Input::Closed { connection } = &input {
                         self.clients.home.release(*connection);
+                    } else if let Input::Stop = &input {
+                        self.disk.begin_stop();
                     }
                     self.chronicle.sees(&input, now);
                     self.watch.sees(&input, now.monotonic);

@@ -61,6 +61,8 @@ pub struct Folders {
     full_logs: SortedSet<LogId>,
     /// Whether a log has come, gone or moved since.
     are_logs_new: bool,
+    /// From the start of a graceful stop: the reports of the folders that were online then, with their paths.
+    stopping: Option<Vec<(String, Report)>>,
     inbox: Inbox,
     log: Logger,
 }
@@ -115,8 +117,20 @@ impl Folders {
         let absent = links.logs()?.into_iter().filter(|(log_id, _)| layout.log_folder(*log_id).is_none());
         let absent = absent.map(|(log_id, link)| (log_id, Absent { name: link.name, is_from_start: true })).collect();
         let (rules, moves, full_logs) = Default::default();
-        let mut folders =
-            Folders { places, links, absent, rules, moves, reserve, is_full: false, full_logs, are_logs_new: false, inbox, log };
+        let mut folders = Folders {
+            places,
+            links,
+            absent,
+            rules,
+            moves,
+            reserve,
+            is_full: false,
+            full_logs,
+            are_logs_new: false,
+            stopping: None,
+            inbox,
+            log,
+        };
         for (log_id, path) in layout.logs() {
             assert!(folders.place_of(log_id).is_some(), "{} is in no data folder, and would be deleted", path.display());
         }
@@ -324,14 +338,19 @@ impl Disk for Folders {
         !self.first().waiting.is_empty()
     }
 
+    fn begin_stop(&mut self) {
+        let online = self.places.iter().filter_map(|place| Some((place.spec.path.clone(), place.disk.as_ref()?.report.clone())));
+        self.stopping.get_or_insert_with(|| online.collect());
+    }
+
     fn is_synced(&self) -> Result<bool, String> {
-        let mut disks = self.places.iter().filter_map(|place| Some((&place.spec.path, place.disk.as_ref()?)));
         // In this order, because a flusher reports a failure before it becomes idle.
-        if !disks.clone().all(|(_, disk)| disk.flusher.is_idle()) {
+        if !self.places.iter().filter_map(|place| place.disk.as_ref()).all(|disk| disk.flusher.is_idle()) {
             return Ok(false);
         }
-        let failed = disks.find(|(_, disk)| disk.report.has_failed());
-        failed.map_or(Ok(true), |(path, _)| Err(format!("the data folder {path} had an error during the stop")))
+        let failed =
+            self.stopping.iter().flatten().find_map(|(path, report)| Some(format!("in {path}, {}", report.first_error()?)));
+        failed.map_or(Ok(true), Err)
     }
 }
 

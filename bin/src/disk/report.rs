@@ -9,8 +9,7 @@ use ottla_core::ids::DiskId;
 use ottla_core::input::Input;
 use ottla_net::{Inbox, Timing};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 /// Durations of fsyncs.
@@ -21,7 +20,7 @@ pub type Flushes = Arc<Mutex<Timing>>;
 pub(super) struct Report {
     inbox: Inbox,
     flushes: Flushes,
-    has_failed: Arc<AtomicBool>,
+    first_error: Arc<OnceLock<String>>,
     /// `None` for the first folder.
     further: Option<Arc<Mutex<Failure>>>,
 }
@@ -37,12 +36,12 @@ pub(super) struct Failure {
 impl Report {
     /// For the first folder.
     pub fn first(inbox: Inbox) -> Report {
-        Report { inbox, flushes: Flushes::default(), has_failed: Arc::default(), further: None }
+        Report { inbox, flushes: Flushes::default(), first_error: Arc::default(), further: None }
     }
 
     /// For a further folder of the same broker.
     pub fn further(&self) -> Report {
-        Report { has_failed: Arc::default(), further: Some(Arc::default()), ..self.clone() }
+        Report { first_error: Arc::default(), further: Some(Arc::default()), ..self.clone() }
     }
 
     pub fn is_further(&self) -> bool {
@@ -50,7 +49,11 @@ impl Report {
     }
 
     pub fn has_failed(&self) -> bool {
-        self.has_failed.load(Ordering::Acquire)
+        self.first_error().is_some()
+    }
+
+    pub fn first_error(&self) -> Option<&String> {
+        self.first_error.get()
     }
 
     pub fn flushes(&self) -> Flushes {
@@ -85,7 +88,7 @@ impl Report {
     /// Reports the first failure.
     pub fn failed(&self, id: DiskId, reason: String) {
         let further = self.lock();
-        if self.has_failed.swap(true, Ordering::AcqRel) {
+        if self.first_error.set(reason.clone()).is_err() {
             return;
         }
         match further {

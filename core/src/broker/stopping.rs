@@ -1,6 +1,6 @@
 //! A graceful stop: the broker hands its leaderships to other brokers, then the process ends.
 //!
-//! For records with acks=all, `kill -9` is as safe as a graceful stop, which saves nothing extra to disk. A graceful stop hands
+//! For records with acks=all, `kill -9` is as safe as a graceful stop. A graceful stop hands
 //! over the broker's leaderships first, so that clients need not wait for an election. The server then waits for the last fsyncs.
 
 use super::Broker;

@@ -36,7 +36,7 @@ pub(crate) enum Order {
     Resume,
     /// Report the metrics.
     Look(oneshot::Sender<ClientMetrics>),
-    /// Report within so many milliseconds whether all replies are written.
+    /// Close all connections within so many milliseconds, and report whether all replies are written.
     Finish(u64, oneshot::Sender<bool>),
 }
 
@@ -154,9 +154,9 @@ impl Shards {
         });
     }
 
-    /// Waits until all replies are written, and returns whether they are.
-    pub(crate) async fn write_all_within<H: Host>(&self, host: &H, ms: u64) -> bool {
-        let home = self.home.write_all_within(host, ms);
+    /// Closes the connections of all shards within `ms`. Returns whether all replies were written.
+    pub(crate) async fn close_all_within<H: Host>(&self, host: &H, ms: u64) -> bool {
+        let home = self.home.close_all_within(host, ms);
         if self.batches.is_empty() {
             return home.await;
         }
@@ -188,7 +188,7 @@ impl Clients {
             Order::Look(reader) => _ = reader.send(self.metrics(now)),
             Order::Finish(ms, answer) => {
                 let (clients, own) = (self.clone(), host.clone());
-                host.spawn(async move { _ = answer.send(clients.write_all_within(&own, ms).await) });
+                host.spawn(async move { _ = answer.send(clients.close_all_within(&own, ms).await) });
             }
         }
     }

@@ -1,8 +1,9 @@
-//! Ends a broker after the last pass of its main loop: writes the last replies, and waits for the last fsyncs.
+//! Ends a broker after the last pass of its main loop: writes the last replies, disconnects the clients, and waits for the last fsyncs.
 //!
 //! Invariant: a graceful stop succeeds only when the records with acks=1 are durable too, as in Kafka.
 
 use super::{Ended, Node};
+use crate::event::Event;
 use crate::host::{Disk, Host};
 use crate::limits::STOP_SYNC_MS_MAX;
 use ottla_core::error::Fatal;
@@ -11,21 +12,31 @@ use ottla_core::error::Fatal;
 const GOODBYE_MS_MAX: u64 = 500;
 /// Milliseconds between two looks at the disk.
 const LOOK_MS: u64 = 2;
+/// The broker logs a wait for the disk after so many milliseconds.
+const QUIET_MS: u64 = 500;
 
 impl<H: Host> Node<H> {
     pub(super) async fn finish(&mut self, ended: Ended) -> Ended {
-        let is_all_written = self.clients.write_all_within(&self.host, GOODBYE_MS_MAX).await;
+        let is_all_written = self.clients.close_all_within(&self.host, GOODBYE_MS_MAX).await;
         self.chronicle.said_goodbye(is_all_written);
         if ended != Ended::Stopped {
             return ended;
         }
-        let since = self.host.now().monotonic;
+        let (since, mut is_logged) = (self.host.now().monotonic, false);
         loop {
-            let now = self.host.now().monotonic;
-            if let Some(ended) = outcome(self.disk.is_synced(), now.since_us(since) / 1000) {
+            let now = self.host.now();
+            let waited_ms = now.monotonic.since_us(since) / 1000;
+            if let Some(ended) = outcome(self.disk.is_synced(), waited_ms) {
+                if let Ended::Halted(fatal) = &ended {
+                    self.chronicle.tell_at(now, Event::Halted { detail: fatal.to_string() });
+                    self.chronicle.take().for_each(&mut self.timeline);
+                }
                 return ended;
             }
-            self.host.sleep_until(now.plus_ms(LOOK_MS)).await;
+            if waited_ms >= QUIET_MS && !core::mem::replace(&mut is_logged, true) {
+                self.chronicle.tell_at(now, Event::StopSyncing { seconds: STOP_SYNC_MS_MAX / 1000 });
+            }
+            self.host.sleep_until(now.monotonic.plus_ms(LOOK_MS)).await;
         }
     }
 }

@@ -374,7 +374,11 @@ fn a_stop_notices_a_failure_of_any_folder() {
     for place in 0..3 {
         let mut fixture = Fixture::with_log_in(place);
         fixture.until(|fixture| fixture.folders.is_synced() == Ok(true));
+        fixture.folders.begin_stop();
         fixture.folders.disk(place).report.broke("a test".to_owned());
-        assert!(fixture.folders.is_synced().is_err_and(|reason| reason.contains(&fixture.root(place).display().to_string())));
+        // Takes a further folder offline, as during the handover. Then the operator sends a second signal.
+        fixture.folders.attend();
+        fixture.folders.begin_stop();
+        assert_eq!(fixture.folders.is_synced(), Err(format!("in {}, a test", fixture.root(place).display())));
     }
 }
