@@ -304,3 +304,21 @@ fn a_compaction_reads_less_at_once_while_it_keeps_most_records() {
     assert_eq!([next(0, 0), next(100, 0), next(CHUNK_BYTES, 0)], [CHUNK_BYTES, CHUNK_BYTES, PIECE_BYTES as u64]);
     assert_eq!(next(CHUNK_BYTES, 1 << 20), 1 << 20, "a large batch comes with one read");
 }
+
+#[test]
+fn a_read_of_compacted_records_notices_a_damaged_offset() {
+    let mut replica = Replica::new(u64::MAX, 1 << 16);
+    (0..6).for_each(|key| replica.put(&batch(0, &[(key, Some(1))])));
+    replica.put(&batch(0, &[(0, Some(2))]));
+    replica.compact(Until::Itself, 0, 0).expect("the first record goes");
+    let (log, end) = (&replica.log, replica.log.log_end());
+    let ReadPlan::Disk { file, stretch, .. } = log.plan_read(Offset(0), end, 10_000) else { panic!("nothing is in memory") };
+    let read = |bytes: Vec<u8>| log.finish_read(Offset(0), end, 10_000, stretch, &Bytes::from(bytes).into(), Mutant::None);
+    let batches = read(replica.files[&file].clone()).expect("undamaged").whole_batches();
+    assert_eq!(batches.len(), 6);
+    for (number, bit) in (0..6).flat_map(|number| (0..64).map(move |bit| (number, bit))) {
+        let mut damaged = replica.files[&file].clone();
+        damaged[number * batches[0].len() + bit / 8] ^= 1 << (bit % 8);
+        assert!(read(damaged).is_err(), "bit {bit} of batch {number}");
+    }
+}

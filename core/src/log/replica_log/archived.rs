@@ -44,11 +44,12 @@ impl ReplicaLog {
         let useful = file.row_end(last - 1) - row.position;
         let length = (file.row_end(number) - row.position + u64::from(bytes_max)).min(useful);
         let length = u32::try_from(length).unwrap_or(u32::MAX);
+        let rows_read = file.rows.partition_point(|other| other.position < row.position + u64::from(length));
         Some(ReadPlan::Disk {
             file: file.range.file(self.log_id),
             position: row.position,
             length,
-            stretch: Stretch::archived(row),
+            stretch: Stretch::archived(row, file.rows[rows_read - 1].end),
         })
     }
 

@@ -76,6 +76,10 @@ impl ReplicaLog {
         mutant: Mutant,
     ) -> Result<RecordRun, String> {
         let (read, mut run) = (bytes.data(), RunBudget::new(end, bytes_max));
+        if stretch.archived_end.is_some_and(|last| !has_ascending_offsets(read, stretch.offset..last)) {
+            let first = stretch.offset;
+            return Err(format!("log {}, a compacted batch from offset {first} on is damaged: its offset is wrong", self.log_id));
+        }
         // Neighbouring batches share one slice, so the response need not copy or list each of them.
         let mut parts: Vec<Range<usize>> = Vec::new();
         let (mut at, mut next) = (0, stretch.offset);
@@ -90,7 +94,7 @@ impl ReplicaLog {
                 Err(BatchError::Short(_)) => break,
                 Err(BatchError::Invalid(what)) => return Err(damage(what)),
             };
-            if batch.base_offset < next || (batch.base_offset > next && !stretch.has_gaps) {
+            if batch.base_offset < next || (batch.base_offset > next && stretch.archived_end.is_none()) {
                 return Err(damage("its offset is wrong"));
             }
             if is_elsewhere(&stretch, at, &batch, &mut is_known) {
@@ -121,12 +125,25 @@ impl ReplicaLog {
                 break;
             }
         }
-        if parts.is_empty() && !stretch.has_gaps {
+        if parts.is_empty() && stretch.archived_end.is_none() {
             Err(format!("log {}: no batch has the record at offset {from}", self.log_id))
         } else {
             Ok(run.finish(parts.into_iter().map(|part| read.slice(part)).collect()))
         }
     }
+}
+
+/// Whether compacted batches begin with the first of `offsets`, ascend, and stay within them. Also looks at batches that the reader
+/// does not get: an offset that is too high looks like a gap, until the next batch contradicts it.
+fn has_ascending_offsets(read: &[u8], offsets: Range<Offset>) -> bool {
+    let (mut at, mut next) = (0, offsets.start);
+    while let Some(Ok(batch)) = read.get(at..).map(Batch::parse) {
+        if batch.base_offset < next || (at == 0 && batch.base_offset > next) || batch.end_offset > offsets.end {
+            return false;
+        }
+        (at, next) = (at + batch.length, batch.end_offset);
+    }
+    true
 }
 
 /// Whether the disk returned a batch from another place. Looks at the first batch that is no no-op, once per read (`is_known`).

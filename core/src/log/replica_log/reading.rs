@@ -47,17 +47,17 @@ pub struct Stretch {
     /// Length of the part whose first batch is known, not counting no-ops.
     length: u64,
     mark: Option<Mark>,
-    /// Whether the range is in the archive, where offsets have gaps.
-    pub(super) has_gaps: bool,
+    /// Only for a range in the archive, where offsets have gaps: none of its batches ends after this offset.
+    pub(super) archived_end: Option<Offset>,
 }
 
 impl Stretch {
-    pub(super) fn archived(row: &ArchivedRow) -> Stretch {
-        Stretch { offset: row.offset, length: 0, mark: Some(Mark { at: 0, crc: row.crc }), has_gaps: true }
+    pub(super) fn archived(row: &ArchivedRow, end: Offset) -> Stretch {
+        Stretch { offset: row.offset, length: 0, mark: Some(Mark { at: 0, crc: row.crc }), archived_end: Some(end) }
     }
 
     fn of(row: &Row, end: u64) -> Stretch {
-        Stretch { offset: row.offset, length: end.saturating_sub(row.position), mark: row.mark, has_gaps: false }
+        Stretch { offset: row.offset, length: end.saturating_sub(row.position), mark: row.mark, archived_end: None }
     }
 
     /// Whether the first batch that is no no-op begins `at` bytes after the beginning, or earlier.
