@@ -21,7 +21,7 @@ fn basic(http: &Http, login: &str) -> Http {
 fn a_user_logs_in_until_its_password_changes() {
     let (address, audit) = (format!("127.0.0.1:{}", free_port()), folder("console-login").join("audit.log"));
     let settings = format!("ottla.console.listener={address}\nottla.audit.log.file={}", audit.display());
-    let (secured, http) = (Secured::with_user("console-login", &settings), Http::at(&address));
+    let (secured, http) = (Secured::start("console-login", &settings), Http::at(&address));
     // The PLAINTEXT listener admits a super user without a login, and the console still does not.
     assert_eq!(http.get("/api/topics").refusal(), (401, "LOGIN_REQUIRED".into()));
     let me = http.get("/api/me").ok();
@@ -71,7 +71,7 @@ fn a_user_logs_in_until_its_password_changes() {
 #[test]
 fn a_login_that_waits_does_not_keep_its_parsed_json() {
     let address = format!("127.0.0.1:{}", free_port());
-    let secured = Secured::with_user("console-crowd", &format!("ottla.console.listener={address}"));
+    let secured = Secured::start("console-crowd", &format!("ottla.console.listener={address}"));
     // Each body takes 2 MB when it is parsed.
     let deep = format!(",{}0{}", r#"{"":"#.repeat(100), "}".repeat(100)).repeat(32);
     let (body, before) = (format!(r#"{{"user":"a","password":"b","x":[0{deep}]}}"#), secured.broker.memory_most());
@@ -121,7 +121,7 @@ fn with_tls(name: &str, more: &str) -> (Secured, u16, String) {
     let settings = format!(
         "ottla.console.listener=127.0.0.1:{port}\nottla.http.tls.enable=true\nlistener.name.http.ssl.client.auth=requested\n{more}"
     );
-    let secured = Secured::with_user(name, &settings);
+    let secured = Secured::start(name, &settings);
     let login = json!({ "user": "admin", "password": secured.password() }).to_string();
     (secured, port, login)
 }

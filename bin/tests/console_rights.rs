@@ -41,7 +41,7 @@ fn a_session_of_plain_survives_a_restart_but_not_a_new_password() {
 #[test]
 fn the_right_to_describe_the_cluster_shows_no_setting_and_no_quota() {
     let address = format!("127.0.0.1:{}", free_port());
-    let secured = Secured::with_user("rights-events", &format!("ottla.console.listener={address}"));
+    let secured = Secured::start("rights-events", &format!("ottla.console.listener={address}"));
     let admin = Http::at(&address).login("admin", &secured.password());
     admin.post("/api/users", &json!({ "name": "ann", "password": "a long password" })).ok();
     admin.post("/api/acls", &json!({ "principal": "ann", "resource_type": "cluster", "operation": "describe" })).ok();

@@ -108,7 +108,7 @@ fn a_read_only_console_changes_no_subject() {
 #[test]
 fn the_acls_of_a_topic_guard_its_subjects_also_in_the_viewer() {
     let address = format!("127.0.0.1:{}", free_port());
-    let secured = Secured::with_user("schemas-acls", &format!("ottla.console.listener={address}"));
+    let secured = Secured::start("schemas-acls", &format!("ottla.console.listener={address}"));
     let admin = Http::at(&address).login("admin", &secured.password());
     admin.post("/api/users", &json!({ "name": "ann", "password": "a long password" })).ok();
     admin.post("/api/acls", &json!({ "principal": "ann", "resource_type": "topic", "name": "orders", "operation": "read" })).ok();

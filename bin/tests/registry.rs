@@ -123,7 +123,7 @@ fn users_log_in_and_need_no_right_on_the_topic_of_the_registry() {
     let console = format!("127.0.0.1:{}", free_port());
     let settings =
         format!("ottla.registry.listener={address}\nottla.console.listener={console}\nottla.audit.log.file={}", audit.display());
-    let secured = Secured::with_user("registry-acls", &settings);
+    let secured = Secured::start("registry-acls", &settings);
     let as_user = |name: &str, password: &str| {
         let login = base64::engine::general_purpose::STANDARD.encode(format!("{name}:{password}"));
         Http::at(&address).with("Authorization", &format!("Basic {login}"))
@@ -159,7 +159,7 @@ fn users_log_in_and_need_no_right_on_the_topic_of_the_registry() {
 fn wrong_passwords_delay_only_their_own_address() {
     let address = format!("127.0.0.1:{}", free_port());
     let settings = format!("ottla.registry.listener={address}\nconnection.failed.authentication.delay.ms=100000");
-    let secured = Secured::with_user("registry-guesses", &settings);
+    let secured = Secured::start("registry-guesses", &settings);
     let login =
         |password: &str| format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("admin:{password}")));
     let guess = format!("GET /subjects HTTP/1.1\r\nHost: x\r\nAuthorization: {}\r\n\r\n", login("a guess"));

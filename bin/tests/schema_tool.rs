@@ -281,7 +281,7 @@ fn an_older_registry_works_and_can_not_write_to_the_terminal() {
 #[test]
 fn the_sasl_password_goes_only_to_the_clusters_registry() {
     let address = format!("127.0.0.1:{}", free_port());
-    let secured = Secured::with_user("schema-login", &format!("ottla.registry.listener={address}\nottla.http.tls.enable=true"));
+    let secured = Secured::start("schema-login", &format!("ottla.registry.listener={address}\nottla.http.tls.enable=true"));
     let admin = secured.client("SASL_SSL", &format!("schema.registry.url=https://{address}"));
     succeed(&admin, "schema level --set FULL");
     assert!(succeed(&admin, "schema list").contains("no subjects that you may read"));

@@ -37,14 +37,10 @@ impl Secured {
                  listener.security.protocol.map=MUTUAL:SSL,CONTROLLER:SASL_SSL\nlistener.name.mutual.ssl.client.auth=required\n\
                  super.users=User:admin;User:ANONYMOUS;User:CN=broker-1\ngroup.initial.rebalance.delay.ms=0\n{settings}"
             );
-        Secured { broker: Broker::start_with(name, ports["PLAINTEXT"], ("broker.properties", &text), &[]), keys, ports }
-    }
-
-    /// The same, once the first user exists. Until then, the console answers a login with 503.
-    pub fn with_user(name: &str, settings: &str) -> Secured {
-        let secured = Secured::start(name, settings);
-        assert!((0..500).any(|_| secured.broker.print(&["user", "list"]).contains("admin")));
-        secured
+        let broker = Broker::start_with(name, ports["PLAINTEXT"], ("broker.properties", &text), &[]);
+        // Until the first user exists, the console answers a login with 503.
+        assert!((0..500).any(|_| broker.print(&["user", "list"]).contains("admin")));
+        Secured { broker, keys, ports }
     }
 
     /// The address of a listener.
