@@ -1,7 +1,7 @@
 //! [`FileDisk`]: performs the broker's disk operations in one data folder on a real file system. [`Folders`] has one for each
 //! folder of `log.dirs`.
 //!
-//! `FileDisk` implements the disk operations of [`ottla_core::disk`], and never interprets the content of files. Appends, and
+//! `FileDisk` implements the disk operations of [`ottla_core::disk`], and lets the core interpret all file content. Appends, and
 //! reads that hit the page cache, run on the caller's thread, because they take only microseconds. Operations that wait for the
 //! device run on other threads: fsyncs, other reads, and the creation and deletion of files. An append blocks its caller only
 //! while `handles_max` files already wait for an fsync.
