@@ -76,7 +76,7 @@ mod tests {
             value: (*value).to_string(),
             origin: Origin::CommandLine,
         };
-        let layers = Layers { entries: pairs.iter().map(entry).collect(), faults: Vec::new() };
+        let layers = Layers { entries: pairs.iter().map(entry).collect(), ..Layers::default() };
         let (settings, wrong) = LogSettings::read(&layers.counting());
         (settings, wrong.into_iter().map(|(_, sentence)| sentence).collect())
     }

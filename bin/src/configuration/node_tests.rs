@@ -16,7 +16,7 @@ message.max.bytes 2000
 /// The configuration of a file without environment and options.
 fn read(text: &str) -> Result<NodeConfiguration, String> {
     let entry = |line: java_properties::Line| Entry { name: line.name, value: line.value, origin: Origin::CommandLine };
-    let layers = Layers { entries: java_properties::parse_lines(text).into_iter().map(entry).collect(), faults: Vec::new() };
+    let layers = Layers { entries: java_properties::parse_lines(text).into_iter().map(entry).collect(), ..Layers::default() };
     let mut faults = Vec::new();
     let node = NodeConfiguration::read(&layers.counting(), &mut faults);
     node.filter(|_| faults.is_empty()).ok_or_else(|| faults.first().expect("there is a reason").sentence.clone())
