@@ -63,6 +63,7 @@ impl Algorithm {
 impl Keys {
     /// Reads a JWKS, and leaves out the keys of other types and uses. The result may be empty.
     pub(super) fn parse(json: &[u8]) -> Result<Keys, String> {
+        let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
         let set: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON: {error}"))?;
         Ok(Keys(set["keys"].as_array().ok_or("it is no JWKS: it has no list \"keys\"")?.iter().filter_map(Key::parse).collect()))
     }

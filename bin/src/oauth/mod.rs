@@ -6,6 +6,7 @@
 //!
 //! Source: KIP-768, RFC 7515, RFC 7517, RFC 7519.
 
+mod groups;
 mod http;
 mod keys;
 mod limits;

@@ -17,7 +17,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::{Value, json};
 use slog::{Discard, Logger, o};
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
@@ -260,4 +260,57 @@ fn keys_from_another_machine_without_tls_are_exposed() {
     assert!(
         !["https://idp/keys", "http://localhost:1", "http://127.0.0.1", "http://[::1]", "file:/k"].into_iter().any(is_exposed)
     );
+}
+
+#[test]
+fn no_group_is_missed_in_silence() {
+    let issuer = Issuer::new();
+    let keys = keys(&[issuer.jwk("one")]);
+    for (path, claims, expected) in [
+        ("groups", json!({"groups": null, "_claim_names": {"groups": "src1"}}), Err("left the user's groups out")),
+        ("groups", json!({"groups": null, "hasgroups": true}), Err("groups out")),
+        ("groups", json!({"groups": [], "hasgroups": "true"}), Err("groups out")),
+        ("groups", json!({"groups": null, "groups:src1": {}}), Err("groups out")),
+        ("groups", json!({"_claim_names": {"groups": "src1"}}), Err("groups out")),
+        ("roles", json!({"_claim_names": {"groups": "src1"}}), Err("groups out")),
+        ("roles", json!({"roles": ["a"], "_claim_names": {"roles": "src1"}}), Err("groups out")),
+        ("realm.roles", json!({"_claim_names": {"realm": "src1"}}), Err("groups out")),
+        ("realm.roles", json!({"realm": [{"roles": ["a"]}]}), Err("no JSON object")),
+        ("groups", json!({"groups": null, "Groups": ["a"]}), Err("letter case")),
+        ("groups", json!({"groups": "a,b"}), Err("one text")),
+        ("groups", json!({"groups": "[\"a\"]"}), Err("one text")),
+        ("$['groups']", json!({}), Err("JSONPath")),
+        ("", json!({"hasgroups": true}), Ok("")),
+        ("groups", json!({"groups": null, "hasgroups": false, "_claim_names": {"address": "src1"}}), Ok("")),
+        ("roles", json!({"roles": ["a"], "hasgroups": true}), Ok("Group:a")),
+        ("$.groups", json!({}), Ok("Group:sales")),
+        ("groups", json!({"groups": "CN=Sales Team,DC=org"}), Ok("Group:CN=Sales Team,DC=org")),
+        ("scope", json!({"scope": "a b"}), Ok("Group:a|Group:b")),
+        ("access.my.app.roles", json!({"access": {"my": {}, "my.app": {"roles": ["a,b"]}}}), Ok("Group:a,b")),
+        ("kubernetes.io.namespace", json!({"kubernetes.io": {"namespace": "a"}}), Ok("Group:a")),
+    ] {
+        let rules = ClaimRules { groups_claim: path.into(), ..rules() };
+        let got = rules.check(&issuer.token(Value::Null, claims.clone()), &keys, NOW).map(|(who, _)| who.groups.join("|"));
+        match expected {
+            Ok(groups) => assert_eq!(got.as_deref(), Ok(groups), "{path} in {claims}"),
+            Err(part) => assert!(got.as_ref().is_err_and(|why| why.contains(part)), "{path} in {claims}: {got:?}"),
+        }
+    }
+}
+
+/// Kubernetes has only the second type.
+#[test]
+fn keys_come_in_either_media_type_and_with_a_byte_order_mark() {
+    for only in ["application/json", "application/jwk-set+json"] {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let source = KeySource::parse(&format!("http://{}/", listener.local_addr().expect("bound"))).expect("a URL");
+        std::thread::spawn(move || {
+            let (mut socket, _) = listener.accept()?;
+            let head = BufReader::new(&socket).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+            let is_accepted = head.filter(|line| line.starts_with("Accept:") && line.contains(only)).count() == 1;
+            let keys = answer(&format!("\u{feff}{}", jwks(&[Issuer::new().jwk("one")])));
+            socket.write_all(if is_accepted { keys.as_bytes() } else { b"HTTP/1.1 406 Not Acceptable\r\n\r\n" })
+        });
+        assert_eq!(source.load(None).map(|keys| keys.len()), Ok(1), "{only}");
+    }
 }

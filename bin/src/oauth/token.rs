@@ -10,10 +10,9 @@
 //! Source: RFC 7519, RFC 8725; Kafka `BrokerJwtValidator`. Unlike Kafka, Ottla does not require the claim `iat` (issued at). It
 //! can also read the user's groups from a claim, for ACLs with `Group:` principals.
 
+use super::groups::groups;
 use super::keys::{Algorithm, Keys, from_base64};
-use super::limits::{GROUPS_MAX, NAME_BYTES_MAX};
-use ottla_core::security::{Identity, Proof};
-use ottla_core::time::WallTime;
+use super::limits::NAME_BYTES_MAX;
 use serde_json::Value;
 
 /// The reason for which newer keys might help.
@@ -35,16 +34,25 @@ pub struct ClaimRules {
     pub groups_claim: String,
 }
 
+/// What a valid token proves.
+#[derive(Debug)]
+pub(super) struct Login {
+    pub user: String,
+    /// As ACLs name them.
+    pub groups: Vec<String>,
+    /// The end of the session, in milliseconds since 1970.
+    pub until_ms: i64,
+}
+
 impl ClaimRules {
-    /// The identity that a token proves, and the end of its session. The error is for the broker's logs.
-    pub(super) fn check(&self, token: &str, keys: &Keys, now: WallTime) -> Result<(Identity, WallTime), &'static str> {
-        let claims = signed_claims(token, keys)?;
+    /// Checks the claims from [`signed_claims`]. The error is for the broker's logs.
+    pub(super) fn login(&self, claims: &Value, now_ms: i64) -> Result<Login, &'static str> {
         let expiry = millis(&claims["exp"]).ok_or("the token has no exp")?;
         let last = expiry.saturating_add(self.skew_ms);
-        if now.0 >= last {
+        if now_ms >= last {
             return Err("the token has expired");
         }
-        if !claims["nbf"].is_null() && millis(&claims["nbf"]).is_none_or(|first| now.0.saturating_add(self.skew_ms) < first) {
+        if !claims["nbf"].is_null() && millis(&claims["nbf"]).is_none_or(|first| now_ms.saturating_add(self.skew_ms) < first) {
             return Err("the token is not valid yet; compare the clocks");
         }
         if self.issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
@@ -55,26 +63,21 @@ impl ClaimRules {
         if !(audiences.is_empty() && self.audiences.is_empty() || audiences.iter().any(is_ours)) {
             return Err("the token's aud is not in sasl.oauthbearer.expected.audience");
         }
-        let user = name(&claims[&self.user_claim])
+        let user = claims[&self.user_claim]
+            .as_str()
+            .filter(|name| is_usable(name))
             .ok_or("the token has no usable name in the claim of sasl.oauthbearer.sub.claim.name")?;
-        let identity = Identity { groups: self.groups(&claims)?, ..Identity::user(user, Proof::Sasl) };
-        Ok((identity, WallTime(if now.0 < expiry { expiry } else { last })))
-    }
-
-    fn groups(&self, claims: &Value) -> Result<Vec<String>, &'static str> {
-        if self.groups_claim.is_empty() {
-            return Ok(Vec::new());
+        let groups = groups(claims, &self.groups_claim)?;
+        if !groups.iter().all(|name| is_usable(name)) {
+            return Err("a group in the token is no usable name");
         }
-        let nested = || self.groups_claim.split('.').fold(claims, |object, name| &object[name]);
-        let groups = one_or_many(claims.get(&self.groups_claim).unwrap_or_else(nested));
-        if groups.len() > GROUPS_MAX {
-            return Err("the token has too many groups");
-        }
-        groups.iter().map(|group| Ok(format!("Group:{}", name(group).ok_or("a group in the token is no usable name")?))).collect()
+        let groups = groups.iter().map(|name| format!("Group:{name}")).collect();
+        Ok(Login { user: user.to_string(), groups, until_ms: if now_ms < expiry { expiry } else { last } })
     }
 }
 
-fn signed_claims(token: &str, keys: &Keys) -> Result<Value, &'static str> {
+/// The claims of a token that one of the keys has signed.
+pub(super) fn signed_claims(token: &str, keys: &Keys) -> Result<Value, &'static str> {
     let object = |part: &str| serde_json::from_slice(&from_base64(part)?).ok().filter(Value::is_object);
     let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
     let (header, claims) = signed.split_once('.').ok_or(MALFORMED)?;
@@ -99,6 +102,6 @@ fn one_or_many(value: &Value) -> &[Value] {
     value.as_array().map_or(if value.is_null() { &[] } else { std::slice::from_ref(value) }, Vec::as_slice)
 }
 
-fn name(value: &Value) -> Option<&str> {
-    value.as_str().filter(|name| !name.trim().is_empty() && name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control))
+fn is_usable(name: &str) -> bool {
+    !name.trim().is_empty() && name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control)
 }

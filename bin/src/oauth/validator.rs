@@ -12,9 +12,10 @@ use super::KeySource;
 use super::keys::Keys;
 use super::limits::JWKS_PAUSE_MS_MIN;
 use super::source::web_client;
-use super::token::{ClaimRules, UNKNOWN_KEY};
+use super::token::{ClaimRules, UNKNOWN_KEY, signed_claims};
 use crate::configuration::ListenerSettings;
 use ottla_core::security::sasl::{BearerValidator, BearerVerdict};
+use ottla_core::security::{Identity, Proof};
 use ottla_core::time::WallTime;
 use slog::{Logger, info, warn};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -115,6 +116,14 @@ impl Validator {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ClaimRules {
+    /// The identity that a token proves, and the end of its session. The error is for the broker's logs.
+    pub(super) fn check(&self, token: &str, keys: &Keys, now: WallTime) -> Result<(Identity, WallTime), &'static str> {
+        let login = self.login(&signed_claims(token, keys)?, now.0)?;
+        Ok((Identity { groups: login.groups, ..Identity::user(&login.user, Proof::Sasl) }, WallTime(login.until_ms)))
     }
 }
 
