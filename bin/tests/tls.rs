@@ -104,10 +104,13 @@ fn a_client_gets_in_with_a_trusted_certificate_that_a_rule_matches() {
 
 #[test]
 fn a_certificate_is_worthless_without_its_key() {
-    let (_broker, a, _) = start("tls-stolen", "ssl.client.auth=required");
+    let settings = format!("ssl.client.auth=required\nlistener.name.b.ssl.truststore.location={}", fixture("java/ca.pem"));
+    let (_broker, a, b) = start("tls-stolen", &settings);
     for version in [&TLS12, &rustls::version::TLS13] {
         let is_served = |key| TlsClient::signing(version, a, Some(("alice.pem", key))).is_served();
         assert!(is_served("alice.pem") && !is_served("stranger.pem"), "{version:?}");
+        let is_served = |key| TlsClient::signing(version, b, Some(("java/v1.pem", key))).is_served();
+        assert!(is_served("java/v1.pem") && !is_served("stranger.pem"), "{version:?}");
     }
 }
 
@@ -185,7 +188,7 @@ fn a_store_that_cannot_be_used_stops_the_start_and_fails_the_check() {
             format!("listeners=A://h:1,CONTROLLER://h:2\n{AUTHORIZER}"),
             "without a cluster secret a program could pose as a broker",
         ),
-        (stores("real.jks"), "keytool -importkeystore"),
+        (stores("java/trust.jceks"), "keytool -importkeystore"),
         (stores("broker.pem") + "ssl.client.auth=yes", "is not none, requested or required"),
         (stores("broker.pem") + "ssl.enabled.protocols=TLSv1.1", "must name TLSv1.2 or TLSv1.3"),
     ] {
@@ -251,4 +254,49 @@ fn a_broker_must_have_a_certificate_for_its_host_unless_the_check_is_off() {
     is_kept_out(&first, "strict", &settings, "not valid for name");
     let settings = settings + "listener.name.controller.ssl.endpoint.identification.algorithm=";
     logs(&Broker::start_with("tls-any-host", two.0, ("broker.properties", &settings), &[]), "connected to broker 1");
+}
+
+#[test]
+fn the_stores_of_kafkas_manual_work_between_brokers_and_in_tools() {
+    let java = |key: &str| {
+        let (key, trust) = (fixture(&format!("java/{key}")), fixture("java/trust.jks"));
+        format!("ssl.keystore.location={key}\nssl.keystore.password=store-secret\nssl.truststore.location={trust}\n")
+    };
+    let (one, two, secure) = ((free_port(), free_port()), (free_port(), free_port()), free_port());
+    let by_name = |id, ports| member(id, ports, one.1, "broker.pem").replace("127.0.0.1", "localhost");
+    let manual = java("manual.jks") + "ssl.key.password=schl\\u00fcssel\n";
+    let settings = by_name(1, one).replace(",CONTROLLER:", &format!(",SSL://localhost:{secure},CONTROLLER:")) + &manual;
+    let first = Broker::start_with("tls-jks", one.0, ("broker.properties", &settings), &[]);
+    first.print(&["topic", "create", "orders", "--partitions", "1", "--replication-factor", "1"]);
+    let file = first.folder.join("client.properties");
+    for client in [manual, java("several.jks") + "ssl.enabled.protocols=TLSv1.2"] {
+        std::fs::write(&file, format!("security.protocol=SSL\n{client}")).expect("writable");
+        let list = ["topic", "list", "--bootstrap-server", &format!("localhost:{secure}"), "--command-config"];
+        let output = ottla().args(list).arg(&file).output().expect("the program was built for this test");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("orders"), "{output:?}");
+    }
+    let settings = by_name(2, two) + &java("bouncy.p12");
+    logs(&Broker::start_with("tls-bouncy", two.0, ("broker.properties", &settings), &[]), "connected to broker 1");
+}
+
+#[test]
+fn the_check_names_a_certificate_that_other_brokers_would_refuse() {
+    let folder = folder("tls-doubt");
+    let file = folder.join("broker.properties");
+    for (key, cause) in [
+        ("java/v1.pem", None),
+        ("java/sha1.pem", Some("UnsupportedSignatureAlgorithm")),
+        ("java/server-only.pem", Some("client authentication")),
+        ("broker.pem", Some("UnknownIssuer")),
+    ] {
+        let settings = member(1, (1, 2), 2, key).replace("/ca.pem", "/java/ca.pem");
+        std::fs::write(&file, format!("{settings}log.dirs={}", folder.join("data").display())).expect("writable");
+        let output = ottla().args(["config", "check"]).arg(&file).output().expect("the program was built for this test");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            cause.map_or(!said.contains("will refuse"), |cause| said.contains(cause)) && output.status.success(),
+            "{output:?}"
+        );
+    }
+    std::fs::remove_dir_all(folder).expect("it is ours");
 }

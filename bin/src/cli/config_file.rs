@@ -74,8 +74,12 @@ impl Check {
             Err(reason) => return Ok(unreadable(&reason)),
         };
         let mut judgement = layers.judge(Thoroughness::Everything);
-        let stores = judgement.node.as_ref().and_then(|node| ListenerCredentials::load(node).err());
-        judgement.faults.extend(stores.map(|sentence| Finding { origin: None, sentence }));
+        let finding = |sentence| Finding { origin: None, sentence };
+        match judgement.node.as_ref().map(ListenerCredentials::load) {
+            Some(Ok(credentials)) => judgement.remarks.extend(credentials.doubts().into_iter().map(finding)),
+            Some(Err(sentence)) => judgement.faults.push(finding(sentence)),
+            None => {}
+        }
         let notes: Vec<Finding> = judgement.remarks.iter().cloned().chain(judgement.idle_findings()).collect();
         match self.print.output {
             Format::Table => tell(&notes, &judgement.faults),

@@ -60,9 +60,9 @@ impl Encryption {
     pub fn read(setting: Lookup<'_>) -> Result<Encryption, String> {
         let settings = in_javas_names(setting)?;
         let trusted = trust_store(&settings)?.unwrap_or_else(system_authorities);
-        let key = key_store(&settings)?;
-        let has_certificate = key.is_some();
-        let config = client_config(&settings, Trust::new(trusted, &Arc::new(provider())), key)?;
+        let keys = key_store(&settings)?;
+        let has_certificate = !keys.is_empty();
+        let config = client_config(&settings, Trust::new(trusted, &Arc::new(provider())), keys)?;
         Ok(Encryption { config, has_certificate, trusted: source_of_trust(setting).into() })
     }
 

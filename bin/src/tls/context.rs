@@ -6,18 +6,22 @@
 //! prefix of that listener.
 
 use super::certificate::Certificate;
+use super::choice::Choice;
 use super::principal::PrincipalRules;
 use super::stores::{KEY_STORE, TRUST_STORE, key_store, trust_store};
 use super::trust::Trust;
 use crate::configuration::{CLIENT_AUTH, ListenerSettings, Protocol};
 use ottla_core::security::{Identity, Proof};
 use rustls::client::Resumption;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 const RULES: &str = "ssl.principal.mapping.rules";
@@ -32,6 +36,8 @@ pub struct Context {
     pub name: String,
     /// The last second in which that certificate is valid, since 1970.
     pub expiry: u64,
+    /// Why brokers with these settings would refuse this one's certificate; `None` on a listener for clients.
+    pub doubt: Option<String>,
     /// `None` if SASL names the user.
     rules: Option<PrincipalRules>,
 }
@@ -39,7 +45,8 @@ pub struct Context {
 impl Context {
     /// Reads the stores. `dials`: the broker also connects to listeners like this one. The error is a sentence without a full stop.
     pub fn load(settings: &ListenerSettings, protocol: Protocol, dials: bool) -> Result<Context, String> {
-        let key = key_store(settings)?.ok_or(format!("TLS needs a key and a certificate; set {KEY_STORE}"))?;
+        let keys = key_store(settings)?;
+        let key = keys.first().cloned().ok_or(format!("TLS needs a key and a certificate; set {KEY_STORE}"))?;
         let own = key.cert.first().and_then(|der| Certificate::parse(der));
         let (name, expiry) = own.map(|own| (own.name().unwrap_or_default(), own.valid.1)).unwrap_or_default();
         let (provider, versions) = algorithms(settings)?;
@@ -61,10 +68,11 @@ impl Context {
         server.ignore_client_order = true;
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
-        let client = dials.then(|| client_config(settings, trust_for("other brokers")?, Some(key))).transpose()?;
+        let client = dials.then(|| client_config(settings, trust_for("other brokers")?, keys)).transpose()?;
+        let doubt = trust.filter(|_| dials).and_then(|trust| doubt(trust, &key, protocol.client_auth(settings) != "none"));
         let rules = PrincipalRules::parse(settings.get(RULES).unwrap_or("DEFAULT"));
         let rules = rules.map_err(|why| format!("{}: {why}", settings.name_of(RULES)))?;
-        Ok(Context { server: Arc::new(server), client, name, expiry, rules: (!protocol.has_sasl()).then_some(rules) })
+        Ok(Context { server: Arc::new(server), client, name, expiry, doubt, rules: (!protocol.has_sasl()).then_some(rules) })
     }
 
     /// The identity of a client with this verified certificate.
@@ -76,11 +84,26 @@ impl Context {
     }
 }
 
+/// Checks a broker's own certificate as another broker would, except for the host.
+fn doubt(mut trust: Trust, key: &CertifiedKey, is_client_too: bool) -> Option<String> {
+    trust.checks_host = false;
+    let ((own, signers), now) = (key.cert.split_first()?, UnixTime::now());
+    let as_server = trust.verify_server_cert(own, signers, &ServerName::from(Ipv4Addr::LOCALHOST), &[], now).err();
+    let error = as_server.or_else(|| trust.verify_client_cert(own, signers, now).err().filter(|_| is_client_too))?;
+    // Some errors go on with long lists of bytes.
+    let error = error.to_string();
+    let cause = error.trim_start_matches("invalid peer certificate: ").split("Context").next()?;
+    Some(format!(
+        "brokers with the same trust store will refuse this broker's certificate ({cause}); have an authority in that store sign it \
+         again, with `openssl x509 -req -sha256 -extfile FILE` and the line extendedKeyUsage=serverAuth,clientAuth in FILE"
+    ))
+}
+
 /// The configuration for connections to brokers.
 pub fn client_config(
     settings: &ListenerSettings,
     mut trust: Trust,
-    key: Option<CertifiedKey>,
+    keys: impl IntoIterator<Item = CertifiedKey>,
 ) -> Result<Arc<ClientConfig>, String> {
     const HOST_CHECK: &str = "ssl.endpoint.identification.algorithm";
     trust.checks_host = match settings.given(HOST_CHECK).unwrap_or("https") {
@@ -91,10 +114,7 @@ pub fn client_config(
     let (provider, versions) = algorithms(settings)?;
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&versions);
     let builder = builder.map_err(|error| error.to_string())?.dangerous().with_custom_certificate_verifier(Arc::new(trust));
-    let mut config = match key {
-        Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
-        None => builder.with_no_client_auth(),
-    };
+    let mut config = builder.with_client_cert_resolver(Arc::new(Choice(keys.into_iter().map(Arc::new).collect())));
     config.resumption = Resumption::disabled();
     Ok(Arc::new(config))
 }

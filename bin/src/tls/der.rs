@@ -88,3 +88,13 @@ impl<'a> Der<'a> {
         Some((inside.oid()?, inside))
     }
 }
+
+/// Writes one value.
+pub fn encode(tag: u8, content: &[u8]) -> Vec<u8> {
+    let digits = content.len().to_be_bytes();
+    match &digits[content.len().leading_zeros() as usize / 8..] {
+        [] => vec![tag, 0],
+        [short @ ..0x80] => [&[tag, *short], content].concat(),
+        long => [&[tag, 0x80 | long.len() as u8], long, content].concat(),
+    }
+}

@@ -1,9 +1,11 @@
 //! Decrypts the keys and certificates that a password protects in a key store.
 //!
 //! Source: RFC 8018 for PBES2 with PBKDF2, the encryption that OpenSSL 3 and Java 12 use. RFC 7292, appendices B and C, for
-//! Triple DES and RC2, which their older versions use.
+//! Triple DES and RC2, which their older versions use. OpenJDK's `KeyProtector` for the keys in a JKS store.
 
+use super::ber::to_der;
 use super::der::{Der, OCTETS, SEQUENCE};
+use super::limits::STORE_ITERATIONS_MAX;
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit};
 use ring::{digest, pbkdf2};
@@ -14,8 +16,9 @@ const PBKDF2: &str = "1.2.840.113549.1.5.12";
 const SHA1_TRIPLE_DES: &str = "1.2.840.113549.1.12.1.3";
 const SHA1_RC2_128: &str = "1.2.840.113549.1.12.1.5";
 const SHA1_RC2_40: &str = "1.2.840.113549.1.12.1.6";
-/// A damaged count of iterations must not keep the broker busy for hours.
-const ITERATIONS_MAX: u32 = 10_000_000;
+const JKS: &str = "1.3.6.1.4.1.42.2.17.1.1";
+/// Stands for an empty password that lacks the final zero of RFC 7292, as Bouncy Castle encodes it.
+const NO_BYTES: &str = "\0";
 
 /// Why a store stays closed.
 #[derive(Debug, PartialEq, Eq)]
@@ -40,11 +43,33 @@ pub enum Derived {
 pub fn decrypt_key(bytes: &[u8], password: &str) -> Result<Vec<u8>, Locked> {
     let mut fields = Der(bytes).enter(SEQUENCE).ok_or(Locked::Damaged)?;
     let (algorithm, sealed) = fields.typed().zip(fields.take(OCTETS)).ok_or(Locked::Damaged)?;
-    decrypt(algorithm, sealed, password)
+    if algorithm.0 == JKS { decrypt_jks(sealed, password) } else { decrypt(algorithm, sealed, password) }
+}
+
+/// A chain of hashes, which begins with the salt, masks the key. A hash of the key follows.
+fn decrypt_jks(sealed: &[u8], password: &str) -> Result<Vec<u8>, Locked> {
+    let (salt, rest) = sealed.split_at_checked(digest::SHA1_OUTPUT_LEN).ok_or(Locked::Damaged)?;
+    let (masked, sum) = rest.split_last_chunk::<{ digest::SHA1_OUTPUT_LEN }>().ok_or(Locked::Damaged)?;
+    let mask = std::iter::successors(Some(sha1_after(password, salt)), |last| Some(sha1_after(password, last))).flatten();
+    let plain: Vec<u8> = masked.iter().zip(mask).map(|(byte, mask)| byte ^ mask).collect();
+    if sha1_after(password, &plain) == sum { Ok(plain) } else { Err(Locked::Password) }
+}
+
+/// The hash of JKS: SHA-1 of the password in UTF-16, followed by the bytes.
+pub fn sha1_after(password: &str, bytes: &[u8]) -> Vec<u8> {
+    let password: Vec<u8> = password.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &[&password, bytes].concat()).as_ref().to_vec()
 }
 
 /// Decrypts one ASN.1 sequence.
-pub fn decrypt((algorithm, mut parameters): (String, Der<'_>), sealed: &[u8], password: &str) -> Result<Vec<u8>, Locked> {
+pub fn decrypt(algorithm: (String, Der<'_>), sealed: &[u8], password: &str) -> Result<Vec<u8>, Locked> {
+    match decrypt_with(algorithm.clone(), sealed, password) {
+        Err(Locked::Password) if password.is_empty() => decrypt_with(algorithm, sealed, NO_BYTES),
+        outcome => outcome,
+    }
+}
+
+fn decrypt_with((algorithm, mut parameters): (String, Der<'_>), sealed: &[u8], password: &str) -> Result<Vec<u8>, Locked> {
     let mut parameters = parameters.enter(SEQUENCE).ok_or(Locked::Damaged)?;
     let plain = match algorithm.as_str() {
         PBES2 => decrypt_pbes2(parameters, sealed, password)?,
@@ -61,14 +86,14 @@ pub fn decrypt((algorithm, mut parameters): (String, Der<'_>), sealed: &[u8], pa
         _ => return Err(Locked::Algorithm(algorithm)),
     };
     // One wrong password in 256 gives a right padding.
-    let is_whole = |plain: &Vec<u8>| Der(plain).any().is_some_and(|value| value.tag == SEQUENCE && value.whole == plain);
-    plain.filter(is_whole).ok_or(Locked::Password)
+    let mut values = Der(plain.as_deref().unwrap_or_default());
+    to_der(&mut values).filter(|value| value.starts_with(&[SEQUENCE]) && values.is_empty()).ok_or(Locked::Password)
 }
 
 /// The next two values.
 pub fn salt_and_iterations<'a>(fields: &mut Der<'a>) -> Result<(&'a [u8], NonZeroU32), Locked> {
     let salt = fields.take(OCTETS).ok_or(Locked::Damaged)?;
-    let iterations = if fields.is_empty() { Some(1) } else { fields.number().filter(|count| *count <= ITERATIONS_MAX) };
+    let iterations = if fields.is_empty() { Some(1) } else { fields.number().filter(|count| *count <= STORE_ITERATIONS_MAX) };
     Ok((salt, iterations.and_then(NonZeroU32::new).ok_or(Locked::Damaged)?))
 }
 
@@ -116,7 +141,8 @@ pub fn derive(
 ) -> Vec<u8> {
     let block = hash.block_len();
     let repeated = |part: &[u8]| -> Vec<u8> { part.iter().copied().cycle().take(part.len().next_multiple_of(block)).collect() };
-    let password: Vec<u8> = password.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect();
+    let password: Vec<u8> =
+        password.encode_utf16().chain([0]).filter(|_| password != NO_BYTES).flat_map(u16::to_be_bytes).collect();
     let mut input = [vec![what as u8; block], repeated(salt), repeated(&password)].concat();
     let mut derived = Vec::new();
     while derived.len() < bytes {

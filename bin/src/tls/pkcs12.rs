@@ -1,7 +1,8 @@
-//! Takes the keys and certificates out of a PKCS#12 store, as `keytool` and `openssl pkcs12` write it.
+//! Takes the keys and certificates out of a PKCS#12 store, as `keytool`, `openssl pkcs12` and Bouncy Castle write it.
 //!
 //! Source: RFC 7292.
 
+use super::ber::{joined, to_der};
 use super::der::{Der, INTEGER, OCTETS, SEQUENCE, WRAPPED};
 use super::password::{Derived, Locked, decrypt, derive, salt_and_iterations};
 use ring::hmac;
@@ -24,19 +25,22 @@ pub const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 
 /// The entries of a store. Its keys may still be encrypted. Like Java, it checks the integrity only if it has a password.
 pub fn entries(bytes: &[u8], password: Option<&str>) -> Result<Vec<Entry>, Locked> {
-    let mut store = Der(bytes).enter(SEQUENCE).ok_or(Locked::Damaged)?;
+    let rewritten = |bytes: &[u8]| to_der(&mut Der(bytes)).ok_or(Locked::Damaged);
+    let bytes = rewritten(bytes)?;
+    let mut store = Der(&bytes).enter(SEQUENCE).ok_or(Locked::Damaged)?;
     let content = store.take(INTEGER).and_then(|_| data(store.typed()?.1)).ok_or(Locked::Damaged)?;
     if let Some((seal, password)) = store.enter(SEQUENCE).zip(password) {
         check(seal, content, password)?;
     }
-    let (mut safes, mut entries) = (Der(content).enter(SEQUENCE).ok_or(Locked::Damaged)?, Vec::new());
+    let content = rewritten(content)?;
+    let (mut safes, mut entries) = (Der(&content).enter(SEQUENCE).ok_or(Locked::Damaged)?, Vec::new());
     while !safes.is_empty() {
         let (kind, safe) = safes.typed().ok_or(Locked::Damaged)?;
         let bags = match kind.as_str() {
-            DATA => data(safe).ok_or(Locked::Damaged)?.to_vec(),
+            DATA => rewritten(data(safe).ok_or(Locked::Damaged)?)?,
             ENCRYPTED_DATA => {
                 let (algorithm, sealed) = encrypted_data(safe).ok_or(Locked::Damaged)?;
-                decrypt(algorithm, sealed, password.unwrap_or_default())?
+                decrypt(algorithm, &sealed, password.unwrap_or_default())?
             }
             _ => return Err(Locked::Algorithm(kind)),
         };
@@ -49,11 +53,11 @@ fn data(mut content: Der<'_>) -> Option<&[u8]> {
     content.enter(WRAPPED)?.take(OCTETS)
 }
 
-fn encrypted_data(mut content: Der<'_>) -> Option<((String, Der<'_>), &[u8])> {
+fn encrypted_data(mut content: Der<'_>) -> Option<((String, Der<'_>), Vec<u8>)> {
     let mut fields = content.enter(WRAPPED)?.enter(SEQUENCE)?;
     fields.take(INTEGER)?;
     let (_, mut fields) = fields.typed()?;
-    fields.typed().zip(fields.take(SEALED))
+    fields.typed().zip(fields.take(SEALED).map(<[u8]>::to_vec).or_else(|| joined(fields.enter(WRAPPED)?)))
 }
 
 fn unpack(bags: &[u8], entries: &mut Vec<Entry>) -> Option<()> {

@@ -88,6 +88,8 @@ impl Credentials {
         info!(log, "listener {listener} {what}"; "valid_until" => day(&context), "name" => &context.name);
         if has_expired(&context) {
             warn!(log, "the certificate of listener {listener} has expired, and clients will refuse it; replace its key store");
+        } else if let Some(doubt) = &context.doubt {
+            warn!(log, "listener {listener}: {doubt}");
         }
     }
 }
@@ -124,6 +126,11 @@ impl ListenerCredentials {
     /// Each listener with TLS, and the last second in which its certificate is valid.
     pub fn expiries(&self) -> Vec<(String, u64)> {
         self.all().map(|credentials| (credentials.0.listener.clone(), credentials.present().expiry)).collect()
+    }
+
+    /// A sentence for each listener whose certificate other brokers would refuse.
+    pub fn doubts(&self) -> Vec<String> {
+        self.all().filter_map(|one| Some(format!("Listener {}: {}.", one.0.listener, one.present().doubt.as_ref()?))).collect()
     }
 
     /// Logs the certificates, and starts the thread that watches their files.

@@ -1,18 +1,19 @@
 //! [`Trust`]: decides whether the certificate of a client or of a broker is trusted.
 //!
-//! `rustls` verifies certificate chains. This file adds two of Java's rules, on which existing trust stores rely. A certificate
+//! `rustls` verifies certificate chains. This file adds three of Java's rules, on which existing trust stores rely. A certificate
 //! that is itself in the trust store is trusted. If a certificate has no DNS name, hostname verification uses its common name
-//! (CN).
+//! (CN). A client or broker may have a certificate of X.509 version 1.
 
 use super::certificate::Certificate;
+use super::version_1::{OfOriginal, as_version_3};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorithm, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// A trust store, ready for use.
@@ -23,6 +24,8 @@ pub struct Trust {
     authorities: Arc<RootCertStore>,
     /// `None` if there is no authority.
     chains: Option<Arc<dyn ClientCertVerifier>>,
+    /// The same for certificates of version 1.
+    chains_of_version_1: Option<Arc<dyn ClientCertVerifier>>,
     /// Tells a client which of its certificates to present.
     hints: Vec<DistinguishedName>,
     provider: Arc<CryptoProvider>,
@@ -41,7 +44,10 @@ impl Trust {
         let is_authority = |der: &&CertificateDer<'_>| Certificate::parse(der).is_some_and(|parsed| parsed.is_authority);
         authorities.add_parsable_certificates(known.iter().filter(is_authority).cloned());
         let authorities = Arc::new(authorities);
-        let chains = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider.clone()).build().ok();
+        let verifier = |provider| WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider).build().ok();
+        let mut for_copies = CryptoProvider::clone(provider);
+        for_copies.signature_verification_algorithms.all = algorithms_of_version_1(provider);
+        let (chains, chains_of_version_1) = (verifier(provider.clone()), verifier(Arc::new(for_copies)));
         let signers =
             known.iter().filter_map(|der| Certificate::parse(der)).map(|it| if it.is_authority { it.subject } else { it.issuer });
         let hints: Vec<_> = signers.map(DistinguishedName::in_sequence).collect();
@@ -52,6 +58,7 @@ impl Trust {
             known,
             authorities,
             chains,
+            chains_of_version_1,
             hints,
             provider: provider.clone(),
             checks_host: true,
@@ -74,9 +81,24 @@ impl Trust {
     }
 }
 
+/// `rustls` wants a list that lives for ever. One list is enough, because no setting changes a provider's signature algorithms.
+fn algorithms_of_version_1(provider: &CryptoProvider) -> &'static [&'static dyn SignatureVerificationAlgorithm] {
+    static LIST: OnceLock<Vec<&dyn SignatureVerificationAlgorithm>> = OnceLock::new();
+    let all = provider.signature_verification_algorithms.all.iter();
+    LIST.get_or_init(|| all.map(|algorithm| &*Box::leak(Box::new(OfOriginal(*algorithm))) as _).collect())
+}
+
+/// As in an alternative name, `*` stands for the first label of a host, and at least two labels must follow.
+fn names_host(name: &str, host: &str) -> bool {
+    match name.strip_prefix("*.").filter(|domain| domain.contains('.')) {
+        Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
+        None => name.eq_ignore_ascii_case(host),
+    }
+}
+
 fn has_as_common_name(der: &CertificateDer<'_>, host: &ServerName<'_>) -> bool {
     let name = Certificate::parse(der).filter(|parsed| !parsed.has_dns_name).and_then(|parsed| parsed.common_name());
-    matches!(host, ServerName::DnsName(host) if name.is_some_and(|name| name.eq_ignore_ascii_case(host.as_ref())))
+    matches!(host, ServerName::DnsName(host) if name.is_some_and(|name| names_host(&name, host.as_ref())))
 }
 
 /// Both traits check the signature of a handshake in the same way.
@@ -88,6 +110,8 @@ macro_rules! signatures {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
+            let copy = as_version_3(certificate);
+            let certificate = copy.as_ref().unwrap_or(certificate);
             verify_tls12_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
         }
 
@@ -97,6 +121,8 @@ macro_rules! signatures {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
+            let copy = as_version_3(certificate);
+            let certificate = copy.as_ref().unwrap_or(certificate);
             verify_tls13_signature(message, certificate, signature, &self.provider.signature_verification_algorithms)
         }
 
@@ -115,9 +141,11 @@ impl ServerCertVerifier for Trust {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let parsed = ParsedCertificate::try_from(own)?;
+        let copy = as_version_3(own);
+        let parsed = ParsedCertificate::try_from(copy.as_ref().unwrap_or(own))?;
         if !self.knows(own, now)? {
-            let algorithms = self.provider.signature_verification_algorithms.all;
+            let usual = self.provider.signature_verification_algorithms.all;
+            let algorithms = if copy.is_some() { algorithms_of_version_1(&self.provider) } else { usual };
             verify_server_cert_signed_by_trust_anchor(&parsed, &self.authorities, signers, now, algorithms)?;
         }
         if self.checks_host && !(self.accepts_common_name && has_as_common_name(own, host)) {
@@ -147,7 +175,9 @@ impl ClientCertVerifier for Trust {
         if self.knows(own, now)? {
             return Ok(ClientCertVerified::assertion());
         }
-        self.chains.as_ref().ok_or(CertificateError::UnknownIssuer)?.verify_client_cert(own, signers, now)
+        let copy = as_version_3(own);
+        let (chains, own) = copy.as_ref().map_or((&self.chains, own), |copy| (&self.chains_of_version_1, copy));
+        chains.as_ref().ok_or(CertificateError::UnknownIssuer)?.verify_client_cert(own, signers, now)
     }
 
     signatures!();
