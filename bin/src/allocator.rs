@@ -69,8 +69,7 @@ pub fn start_returning_memory() -> io::Result<()> {
     let run = || {
         thread::sleep(PERIOD);
         // Huge pages speed up the start. Later the kernel would use them to fill the gaps that this thread frees.
-        #[cfg(target_os = "linux")]
-        let _ = rustix::thread::disable_transparent_huge_pages(true);
+        crate::platform::disable_huge_pages();
         // mimalloc ignores the calls of a thread that has never allocated.
         drop(std::hint::black_box(Box::new(0)));
         loop {

@@ -6,13 +6,12 @@
 //! The broker starts its low-priority background thread only when the first task for that thread arrives.
 
 use futures_channel::oneshot;
-use rustix::process::{getpriority_process, setpriority_process};
 use std::future::Future;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 
-/// The thread's nice value.
+/// How much the thread's nice value is above that of the broker.
 const NICE: i32 = 10;
 
 type Work = Box<dyn FnOnce() + Send>;
@@ -35,10 +34,7 @@ impl Background {
 fn start() -> Sender<Work> {
     let (sender, works) = channel::<Work>();
     let run = move || {
-        // On Linux, a thread has its own nice value. Elsewhere this would slow down the whole process.
-        if cfg!(target_os = "linux") && getpriority_process(None).is_ok_and(|nice| nice < NICE) {
-            let _ = setpriority_process(None, NICE);
-        }
+        crate::platform::lower_thread_priority(NICE);
         works.into_iter().for_each(|work| work());
     };
     thread::Builder::new().name("background".to_owned()).spawn(run).expect("the system has room for a thread");
@@ -49,6 +45,7 @@ fn start() -> Sender<Work> {
 mod tests {
     use super::*;
     use futures_util::future::join_all;
+    use rustix::process::getpriority_process;
 
     #[test]
     fn work_is_done_in_order_on_one_thread_with_low_priority() {

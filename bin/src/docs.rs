@@ -124,9 +124,8 @@ fn find(wanted: &str) -> Result<&'static str, Failed> {
 
 /// Starts a browser if there is one. The command has printed the address, so a failure needs no message.
 fn open(address: &str) {
-    let variable = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
-    let of_desktop = variable("DISPLAY").or_else(|| variable("WAYLAND_DISPLAY")).map(|_| "xdg-open".into());
-    if let Some(browser) = variable("BROWSER").or(of_desktop) {
+    let chosen = std::env::var_os("BROWSER").filter(|value| !value.is_empty());
+    if let Some(browser) = chosen.or_else(|| crate::platform::page_opener().map(Into::into)) {
         // In a process group of its own, the browser does not receive the terminal's Ctrl-C.
         let mut command = Command::new(browser);
         command.arg(address).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);

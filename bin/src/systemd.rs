@@ -27,9 +27,8 @@ pub fn notify_ready(log: &Logger) {
 /// `place` is a path, or `@` and an abstract name.
 fn send(place: &OsStr, message: &str) -> io::Result<()> {
     let address = match place.as_bytes().strip_prefix(b"@") {
-        #[cfg(target_os = "linux")]
-        Some(name) => <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name)?,
-        _ => SocketAddr::from_pathname(place)?,
+        Some(name) => crate::platform::abstract_address(name)?,
+        None => SocketAddr::from_pathname(place)?,
     };
     let socket = UnixDatagram::unbound()?;
     socket.set_write_timeout(Some(SEND_MAX))?;

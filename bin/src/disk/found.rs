@@ -13,16 +13,16 @@
 use super::parallel::in_parts;
 use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
 use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
+use crate::platform::open_past_cache;
 use bytes::Bytes;
 use ottla_core::RecoveryStep;
 use ottla_core::disk::{FileName, Inventory};
 use ottla_core::error::Fatal;
-use rustix::fs::{Advice, OFlags, fadvise};
 use rustix::io::Errno;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// Bytes to which `O_DIRECT` aligns positions, lengths and buffers. No disk has larger blocks.
@@ -143,19 +143,6 @@ fn explained(path: &Path, error: &io::Error) -> io::Error {
     PathError::with_text(path, error.kind(), format!("can't be read: {error}{advice}"))
 }
 
-/// Opens a file for reads past the page cache. Where the file system does not support them, asks the kernel to drop the file's pages.
-fn open_past_cache(path: &Path) -> io::Result<File> {
-    let direct = i32::try_from(OFlags::DIRECT.bits()).map_err(io::Error::other)?;
-    match OpenOptions::new().read(true).custom_flags(direct).open(path) {
-        Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-            let file = File::open(path)?;
-            fadvise(&file, 0, None, Advice::DontNeed)?;
-            Ok(file)
-        }
-        opened => opened,
-    }
-}
-
 /// Reads whole blocks around the range into an aligned buffer.
 fn read_aligned(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
     let length = usize::try_from(length).map_err(io::Error::other)?;
@@ -204,8 +191,6 @@ mod tests {
             let place = usize::try_from(from).expect("small")..usize::try_from(to).expect("small");
             assert!(read == data[place], "{from}..{to}");
         }
-        let without = open_past_cache(Path::new("/proc/version")).expect("a file system that does not support them");
-        assert_eq!(&read_aligned(&without, 0, 5).expect("readable")[..], b"Linux");
         assert_eq!(read_aligned(&file, 20_000, 2).expect_err("it ends").kind(), io::ErrorKind::UnexpectedEof);
     }
 }

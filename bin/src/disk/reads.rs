@@ -12,13 +12,14 @@
 //! cache never returns stale bytes after a file is truncated, deleted or renamed. A Fetch response holds on to buffers of at
 //! most four times its own size.
 
+use crate::platform::read_cached;
+pub use crate::platform::{open_cached, read_ahead};
 use bytes::{Bytes, BytesMut};
 use ottla_core::disk::{FileName, ReadBytes};
 use ottla_core::log::CheckedBlock;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::ops::Range;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// Bytes that one pass of the main loop reads itself, plus one read.
@@ -137,41 +138,6 @@ impl Reads {
         }
     }
 }
-
-/// Opens a file if the kernel finds it without the disk.
-#[cfg(target_os = "linux")]
-pub fn open_cached(path: &Path) -> Option<File> {
-    use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
-    openat2(CWD, path, OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty(), ResolveFlags::CACHED).ok().map(File::from)
-}
-
-#[cfg(not(target_os = "linux"))]
-pub fn open_cached(_: &Path) -> Option<File> {
-    None
-}
-
-/// Reads the bytes that are in the page cache, from `position` up to the first one that is not. Returns their number.
-#[cfg(target_os = "linux")]
-fn read_cached(file: &File, position: u64, buffer: &mut [u8]) -> usize {
-    use rustix::io::{ReadWriteFlags, preadv2};
-    // The pool repeats a failed read, and reports its error.
-    preadv2(file, &mut [std::io::IoSliceMut::new(buffer)], position, ReadWriteFlags::NOWAIT).unwrap_or(0)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn read_cached(_: &File, _: u64, _: &mut [u8]) -> usize {
-    0
-}
-
-/// Has the kernel read a range into the cache, for a consumer that will ask for it next.
-#[cfg(target_os = "linux")]
-pub fn read_ahead(file: &File, position: u64, length: u32) {
-    let Some(length) = std::num::NonZeroU64::new(length.into()) else { return };
-    rustix::fs::fadvise(file, position, Some(length), rustix::fs::Advice::WillNeed).ok();
-}
-
-#[cfg(not(target_os = "linux"))]
-pub fn read_ahead(_: &File, _: u64, _: u32) {}
 
 #[cfg(all(test, target_os = "linux"))]
 mod tests {

@@ -1,8 +1,8 @@
 //! [`FIGURES`]: the metrics that a broker samples every second for the console's charts. The table says how to compute each one
 //! from two successive readings.
 
-use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};
 use crate::disk::{Flushes, volume_of};
+use crate::platform::{self, TICKS_PER_SECOND};
 use ottla_core::protocol::ApiKey;
 use ottla_net::{Glance, Timing};
 use std::path::PathBuf;
@@ -105,17 +105,14 @@ impl Figure {
 impl Reading {
     /// Adds the process and the fullest of the data folders to the node's sums.
     pub fn new(node: Glance, flushes: &Flushes, folders: &[PathBuf]) -> Reading {
-        let text = |name: &str| std::fs::read_to_string(format!("/proc/self/{name}")).unwrap_or_default();
-        let status = text("status");
-        let resident =
-            status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next()?.parse::<u64>().ok());
+        let usage = platform::usage();
         let flushes = flushes.lock().unwrap_or_else(PoisonError::into_inner).clone();
         Reading {
             at: Instant::now(),
             node,
             flushes,
-            cpu_ticks: ticks_of(&text("stat")),
-            resident_bytes: resident.map(|kib| kib * 1024),
+            cpu_ticks: usage.cpu_ticks,
+            resident_bytes: usage.resident_bytes,
             free_bytes: folders.iter().filter_map(|folder| Some(volume_of(folder)?.usable_bytes)).min(),
         }
     }

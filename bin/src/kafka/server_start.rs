@@ -54,7 +54,7 @@ impl ServerStart {
         let log = File::options().create(true).append(true).open(&path).map_err(failed)?;
         let start = log.metadata().map_err(failed)?.len();
         let program =
-            std::env::current_exe().map_err(|error| Failed(format!("The program does not find its own file: {error}.")))?;
+            crate::platform::program().map_err(|error| Failed(format!("The program does not find its own file: {error}.")))?;
         let mut command = Command::new(program);
         command.arg("serve").arg("--config").arg(&self.config);
         for (name, value) in &self.overrides {

@@ -1,18 +1,13 @@
 //! `kafka-server-stop`: stops the brokers on this machine.
 //!
 //! The tool stops a process only if it belongs to this user, runs the same executable, and was started as `ottla serve` or
-//! `kafka-server-start`. The tool holds a handle of the process (pidfd) while it checks that. So the signal can't reach another
-//! process that has got the same id.
+//! `kafka-server-start`.
 
 use super::{Call, KafkaTool};
 use crate::cli::{Failed, print};
+use crate::platform::processes_of_program;
 use clap::Parser;
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
-use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 const EXAMPLES: &str = "\
@@ -28,41 +23,16 @@ pub struct ServerStop {}
 
 impl KafkaTool for ServerStop {
     fn run(self) -> Result<ExitCode, Failed> {
-        let unreadable = |error: std::io::Error| Failed(format!("/proc can't be read: {error}."));
-        let own = fs::read_link("/proc/self/exe").map_err(unreadable)?;
-        let user = fs::metadata("/proc/self").map_err(unreadable)?.uid();
+        let processes = processes_of_program().map_err(|error| Failed(format!("The processes can't be listed: {error}.")))?;
         let mut count = 0;
-        for entry in fs::read_dir("/proc").map_err(unreadable)?.flatten() {
-            let pid = entry.file_name().to_str().and_then(|name| name.parse().ok()).and_then(Pid::from_raw);
-            let Some((pid, handle)) = pid.and_then(|pid| Some((pid, pidfd_open(pid, PidfdFlags::empty()).ok()?))) else {
-                continue;
-            };
-            let is_mine = entry.metadata().is_ok_and(|process| process.uid() == user);
-            let Some(line) = command_line(&entry.path()).filter(|line| is_mine && runs(&entry.path(), &own) && is_broker(line))
-            else {
-                continue;
-            };
-            let shown: Vec<_> = line.iter().map(|word| word.to_string_lossy()).collect();
-            pidfd_send_signal(&handle, Signal::TERM)
-                .map_err(|error| Failed(format!("Process {} can't be stopped: {error}.", pid.as_raw_nonzero())))?;
-            print(&format!("Stopping process {}: {}\n", pid.as_raw_nonzero(), shown.join(" ")))?;
+        for broker in processes.iter().filter(|process| is_broker(&process.command_line)) {
+            let shown: Vec<_> = broker.command_line.iter().map(|word| word.to_string_lossy()).collect();
+            broker.terminate().map_err(|error| Failed(format!("Process {} can't be stopped: {error}.", broker.id())))?;
+            print(&format!("Stopping process {}: {}\n", broker.id(), shown.join(" ")))?;
             count += 1;
         }
         if count == 0 { Err(Failed("No kafka server to stop".to_owned())) } else { Ok(ExitCode::SUCCESS) }
     }
-}
-
-/// Whether the process runs this file. Linux marks the file of a running program that was replaced by an update.
-fn runs(process: &Path, program: &Path) -> bool {
-    let file = fs::read_link(process.join("exe")).unwrap_or_default();
-    file.as_os_str().as_bytes().strip_suffix(b" (deleted)").map_or(file.as_path(), |path| Path::new(OsStr::from_bytes(path)))
-        == program
-}
-
-fn command_line(process: &Path) -> Option<Vec<OsString>> {
-    let bytes = fs::read(process.join("cmdline")).ok()?;
-    let words = bytes.strip_suffix(b"\0")?.split(|byte| *byte == 0);
-    Some(words.map(|word| OsStr::from_bytes(word).to_owned()).collect())
 }
 
 fn is_broker(line: &[OsString]) -> bool {

@@ -1,9 +1,8 @@
 //! [`ProcessMetrics`]: CPU time, memory and files of this process, with the names of Prometheus' client libraries.
 
 use super::exposition::{Exposition, Kind};
-use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};
+use crate::platform::{self, TICKS_PER_SECOND};
 use std::collections::BTreeMap;
-use std::fs;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// This process at one moment; what the kernel does not say is left out.
@@ -22,23 +21,9 @@ impl ProcessMetrics {
     /// Looks.
     #[must_use]
     pub fn look() -> ProcessMetrics {
-        let text = |name: &str| fs::read_to_string(format!("/proc/self/{name}")).unwrap_or_default();
-        let status = text("status");
-        let of_status = |name: &str| -> Option<u64> {
-            let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-            line.split_whitespace().next()?.parse().ok()
-        };
-        ProcessMetrics {
-            cpu_ticks: ticks_of(&text("stat")),
-            thread_ticks: thread_ticks(),
-            resident_bytes: of_status("VmRSS").map(|kib| kib * 1024),
-            virtual_bytes: of_status("VmSize").map(|kib| kib * 1024),
-            threads: of_status("Threads"),
-            files_open: fs::read_dir("/proc/self/fd").ok().map(Iterator::count),
-            files_max: text("limits")
-                .lines()
-                .find_map(|line| line.strip_prefix("Max open files")?.split_whitespace().next()?.parse().ok()),
-        }
+        let platform::Usage { cpu_ticks, resident_bytes, virtual_bytes, threads } = platform::usage();
+        let (files_open, files_max) = (platform::open_files(), platform::open_files_max());
+        ProcessMetrics { cpu_ticks, thread_ticks: thread_ticks(), resident_bytes, virtual_bytes, threads, files_open, files_max }
     }
 
     /// Adds it to a page.
@@ -73,17 +58,12 @@ fn seconds(ticks: u64) -> String {
 
 /// The ticks of the main thread, which decides, and of the network threads. Other threads come and go, so their sums would fall.
 fn thread_ticks() -> BTreeMap<String, u64> {
-    let of_thread = |task: fs::DirEntry| {
-        let stat = fs::read_to_string(task.path().join("stat")).ok()?;
-        let name = stat.split_once('(')?.1.rsplit_once(')')?.0;
-        let is_main = task.file_name().to_str() == Some(&std::process::id().to_string());
-        let name = if is_main { Some("core") } else { name.starts_with("network-").then_some(name) };
-        Some((name?.to_string(), ticks_of(&stat)?))
-    };
-    fs::read_dir("/proc/self/task").into_iter().flatten().flatten().filter_map(of_thread).collect()
+    let lasting =
+        platform::thread_ticks().into_iter().filter(|(name, _)| name.as_ref().is_none_or(|name| name.starts_with("network-")));
+    lasting.map(|(name, ticks)| (name.unwrap_or_else(|| "core".to_owned()), ticks)).collect()
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Reads from the kernel how much CPU time the brokers on this machine have used, so that `ottla bench` can report it (`--pid`).
 
 use super::super::Failed;
-use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};
+use crate::platform::{self, TICKS_PER_SECOND};
 
 /// CPU seconds that these processes have used so far, all threads, user and system.
 ///
@@ -10,9 +10,7 @@ use crate::cpu_ticks::{TICKS_PER_SECOND, ticks_of};
 pub fn seconds(pids: &[u32]) -> Result<f64, Failed> {
     let mut ticks = 0;
     for pid in pids {
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"));
-        let stat = stat.map_err(|error| Failed(format!("process {pid} can't be watched: {error}")))?;
-        ticks += ticks_of(&stat).ok_or_else(|| Failed(format!("process {pid}: the kernel says something new: {stat}")))?;
+        ticks += platform::cpu_ticks_of(*pid).map_err(|error| Failed(format!("process {pid} can't be watched: {error}")))?;
     }
     #[expect(clippy::cast_precision_loss, reason = "hundredths of seconds of CPU time are far below 2^52")]
     let seconds = ticks as f64 / f64::from(TICKS_PER_SECOND);

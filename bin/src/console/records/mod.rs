@@ -55,7 +55,7 @@ pub fn search(call: &mut Call) -> Result<Reply, Refusal> {
     let file_name = table.map(|table| format!("{}.{}", query.topic, table.extension()));
     let search = Search::start(call, query)?;
     let write = move |call: &mut Call, sink: &mut Sink| {
-        lower_priority();
+        crate::platform::lower_thread_priority(limits::NICENESS);
         let mut output: Box<dyn Output> = match table {
             Some(table) => Box::new(Export::new(sink, table)),
             None => Box::new(Events { sink }),
@@ -124,12 +124,5 @@ impl Output for Only {
 
     fn is_gone(&self) -> bool {
         false
-    }
-}
-
-/// Gives the broker's own threads the processor first. Only Linux has a priority for each thread. A failure costs only latency.
-fn lower_priority() {
-    if cfg!(target_os = "linux") {
-        let _ = rustix::process::nice(limits::NICENESS);
     }
 }

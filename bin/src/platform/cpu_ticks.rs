@@ -1,8 +1,5 @@
 //! The CPU time of a process, from `/proc/<pid>/stat`.
 
-/// Units of `utime` and `stime` in a second: `USER_HZ`, 100 on every Linux we know.
-pub const TICKS_PER_SECOND: u32 = 100;
-
 /// `utime` + `stime`, fields 14 and 15. The second field is the program's name in parentheses and may contain anything. `None` if the text
 /// has another form.
 #[must_use]
