@@ -8,7 +8,7 @@
 
 use super::command::{Command, NewPartition, RequestId};
 use super::mentions::Mentions;
-use super::placement::{candidates, check_reachable, check_replicas, place};
+use super::placement::{check_reachable, check_replicas, place_partitions};
 use super::request::{CreatedTopic, NewTopic, Refusal, TopicCreation, check_room};
 use super::state::{ClusterState, TopicState};
 use super::topic_name::{CLUSTER_METADATA, check_topic_name};
@@ -207,10 +207,7 @@ fn command_for(
     let logs = (state.next_log().0..).map(LogId);
     let partitions: Vec<NewPartition> = match checked.replicas {
         Replicas::Assigned(lists) => logs.zip(lists).map(|(log_id, replicas)| NewPartition { log_id, replicas }).collect(),
-        Replicas::ToPlace { partitions, factor } => {
-            let (live, fenced) = candidates(state);
-            logs.take(partitions).map(|log_id| NewPartition { log_id, replicas: place(log_id, factor, &live, &fenced) }).collect()
-        }
+        Replicas::ToPlace { partitions, factor } => place_partitions(state, partitions, factor),
     };
     assert!(partitions.iter().all(|p| !p.replicas.is_empty()), "the numbers of brokers were checked");
     let configs = checked.configs.into_iter().collect();

@@ -10,7 +10,7 @@
 use super::command::{Command, NewPartition, RequestId};
 use super::internal_topics::is_internal_topic;
 use super::mentions::Mentions;
-use super::placement::{candidates, check_reachable, check_replicas, place};
+use super::placement::{check_reachable, check_replicas, place_partitions};
 use super::request::{Growth, Refusal, TopicGrowth, check_room};
 use super::state::{Change, ClusterState, TopicState};
 use crate::ids::LogId;
@@ -110,11 +110,7 @@ fn command_for(state: &ClusterState, growth: &Growth, added: usize, origin: Requ
     let logs = (state.next_log().0..).map(LogId);
     let partitions: Vec<NewPartition> = match &growth.assignments {
         Some(lists) => logs.zip(lists.clone()).map(|(log_id, replicas)| NewPartition { log_id, replicas }).collect(),
-        None => {
-            let (live, fenced) = candidates(state);
-            let factor = factor_of(state, topic);
-            logs.take(added).map(|log_id| NewPartition { log_id, replicas: place(log_id, factor, &live, &fenced) }).collect()
-        }
+        None => place_partitions(state, added, factor_of(state, topic)),
     };
     Command::AddPartitions { id: topic.id, partitions, origin }
 }
