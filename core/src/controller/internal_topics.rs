@@ -89,7 +89,11 @@ pub fn auto_created_topic(name: &str, settings: &BrokerSettings, brokers: usize)
             ];
             (1, factor, configs)
         }
-        _ => (-1, -1, Vec::new()),
+        _ => {
+            // With -1, the controller takes the value of its own configuration.
+            let own = |setting: &str| if settings.given.contains_key(setting) { number(setting) } else { -1 };
+            (own("num.partitions"), own("default.replication.factor"), Vec::new())
+        }
     };
     NewTopic {
         name: name.to_string(),
@@ -123,6 +127,9 @@ mod tests {
         let set = BrokerSettings::parse(&set).expect("legal settings");
         let of_set = auto_created_topic("__consumer_offsets", &set, 1).replication_factor;
         assert_eq!((of_one, of_set), (1, 2));
-        assert_eq!(created("__mine"), (-1, -1, String::new()), "the controller fills in the defaults");
+        assert_eq!(created("__mine"), (3, -1, String::new()), "the controller fills in what the broker does not set");
+        let set = BrokerSettings::parse(&[("default.replication.factor".into(), "2".into())]).expect("legal settings");
+        let topic = auto_created_topic("orders", &set, 5);
+        assert_eq!((topic.partitions, topic.replication_factor), (-1, 2));
     }
 }
