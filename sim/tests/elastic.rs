@@ -130,7 +130,7 @@ fn one_of_three_replicas_goes_on_only_if_the_settings_allow_it() {
 #[test]
 fn a_partition_waits_for_its_last_in_sync_replica() {
     let mut cluster = Cluster::without_its_last_replica(&[]);
-    assert_eq!((cluster.write_after(40_000), cluster.in_sync()), (None, vec![1]));
+    assert_eq!((cluster.write_after(40_000), cluster.in_sync()), (None, vec![]));
     cluster.0.restart(1);
     assert_eq!(cluster.write_after(3_000), Some(2));
 }
@@ -186,7 +186,7 @@ fn a_replica_moves_off_a_broker_that_never_comes_back() {
     let mut cluster = Cluster::new(&[1, 2, 3], &[("min.insync.replicas", "2")]);
     cluster.0.kill(3);
     assert_eq!(cluster.reassign(Some(&[1, 2, 0])), 0);
-    assert_eq!((cluster.write_after(3_000), cluster.moving(), cluster.in_sync()), (Some(1), None, vec![0, 1, 2]));
+    assert_eq!((cluster.write_after(3_000), cluster.moving(), cluster.in_sync()), (Some(1), None, vec![1, 2, 0]));
 }
 
 #[test]

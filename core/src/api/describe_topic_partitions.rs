@@ -2,15 +2,15 @@
 //! and a cursor with which the client requests the next page.
 //!
 //! The response lists topics in the order of their names. So the cursor (the next topic and partition) stays valid when clients
-//! create or delete topics between two pages. The lists of eligible leader replicas (ELR) are always empty. Ottla needs none:
-//! it replicates partitions with Raft, which elects only replicas that have all committed records.
+//! create or delete topics between two pages. Only a partition without a leader has eligible leader replicas (ELR): the offline
+//! replicas that were in sync last. They tell an operator which brokers to start. Raft's elections do not use them.
 //!
 //! Source: KIP-966, Kafka `DescribeTopicPartitionsRequestHandler` and `KRaftMetadataCache.describeTopicResponse`. Tests compare
 //! with the recorded answers of a real Kafka: the cases `describe-topic-partitions*` in `tests/golden`, and further answers of
 //! Kafka 4.3.1.
 
 use super::View;
-use super::metadata::{OPERATIONS_NOT_ASKED, describe_partition};
+use super::metadata::{OPERATIONS_NOT_ASKED, describe_partition, last_in_sync};
 use crate::controller::{TopicState, check_topic_name, is_internal_topic};
 use crate::protocol::messages::describe_topic_partitions::response::{NextCursor, Partitions, Topics};
 use crate::protocol::messages::describe_topic_partitions::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
@@ -81,15 +81,19 @@ fn partitions_from(view: &View<'_>, topic: &TopicState, first: i32, room: usize)
     let numbered = (0..).zip(&topic.partitions).skip(skipped).take(room);
     let described = numbered.map(|(number, partition)| {
         let seen = describe_partition(view, number, partition, true);
+        let mut eligible = if seen.leader_id < 0 { last_in_sync(view, partition, None) } else { Vec::new() };
+        eligible.retain(|id| seen.offline_replicas.contains(id));
+        let last_leader = view.leaders.get(partition.log_id).and_then(|known| known.leader).map(|id| id.0);
         Partitions {
-            error_code: seen.error_code,
+            // Unlike Metadata, this API has no error for a partition without a leader.
+            error_code: 0,
             partition_index: number,
             leader_id: seen.leader_id,
             leader_epoch: seen.leader_epoch,
             replica_nodes: seen.replica_nodes,
             isr_nodes: seen.isr_nodes,
-            eligible_leader_replicas: Some(Vec::new()),
-            last_known_elr: Some(Vec::new()),
+            last_known_elr: Some(last_leader.into_iter().filter(|id| eligible.contains(id)).collect()),
+            eligible_leader_replicas: Some(eligible),
             offline_replicas: seen.offline_replicas,
         }
     });

@@ -196,9 +196,33 @@ fn found(view: &View<'_>, topic: &TopicState, version: i16, operations: i32) -> 
         partitions: (0..)
             .zip(&topic.partitions)
             .map(|(number, partition)| describe_partition(view, number, partition, version >= LISTENER_NOT_FOUND_SINCE))
+            .map(|described| if version == 0 { without_unreachable(view, described) } else { described })
             .collect(),
         topic_authorized_operations: operations,
     }
+}
+
+/// Version 0 names only replicas that are in the list of brokers, and has an error if there are others.
+fn without_unreachable(view: &View<'_>, mut partition: Partitions) -> Partitions {
+    let is_listed = |id: &i32| view.cluster.is_live(BrokerId(*id)) && view.endpoint(BrokerId(*id)).is_some();
+    if partition.error_code == 0 && !partition.replica_nodes.iter().all(is_listed) {
+        partition.error_code = ErrorCode::ReplicaNotAvailable.code();
+    }
+    partition.replica_nodes.retain(is_listed);
+    partition.isr_nodes.retain(is_listed);
+    partition
+}
+
+/// The replicas that the last leader had in sync and that still vote, in the order of the assignment. Some may be offline.
+pub(super) fn last_in_sync(view: &View<'_>, partition: &PartitionState, leader: Option<BrokerId>) -> Vec<i32> {
+    let told = view.leaders.get(partition.log_id).map_or(&[][..], |known| &known.in_sync);
+    // A new leader begins with all replicas in sync.
+    let told = if told.is_empty() && leader.is_some() { &partition.replicas[..] } else { told };
+    let assignment = view.cluster.changed_assignment(partition.log_id);
+    let votes = |id: BrokerId| assignment.is_none_or(|known| known.members.is_settled_voter(id));
+    // A leader is always in sync, also before its first list or its assignment has arrived.
+    let listed = partition.replicas.iter().copied().filter(|id| Some(*id) == leader || told.contains(id) && votes(*id));
+    listed.chain(leader.filter(|id| !partition.replicas.contains(id))).map(|id| id.0).collect()
 }
 
 /// `tells_listeners`: whether the client's version has the error LISTENER_NOT_FOUND. A leader may lack the listener by which the
@@ -216,19 +240,9 @@ pub(super) fn describe_partition(view: &View<'_>, number: i32, partition: &Parti
         (Some(_), None) if tells_listeners => ErrorCode::ListenerNotFound,
         (_, None) => ErrorCode::LeaderNotAvailable,
     };
-    // A new leader begins with all replicas in sync.
-    let told = leadership.map_or(&[][..], |l| &l.in_sync);
-    let told = if told.is_empty() && leader.is_some() { &partition.replicas[..] } else { told };
-    // A fenced broker is out of sync at once, as in Kafka; the leader removes it only after replica.lag.time.max.ms. Without a
-    // leader the last list stands: it names the replicas that may lead again.
-    let mut in_sync: Vec<i32> = told.iter().filter(|id| leader.is_none() || !is_offline(**id)).map(|id| id.0).collect();
-    if let Some(assignment) = view.cluster.changed_assignment(partition.log_id) {
-        in_sync.retain(|id| assignment.members.is_settled_voter(BrokerId(*id)));
-    }
-    if let Some(leader) = leader.filter(|id| !in_sync.contains(&id.0)) {
-        // A leader is always in sync. Its first list has not arrived yet.
-        in_sync.push(leader.0);
-    }
+    // A fenced broker is out of sync at once, as in Kafka; the leader removes it only after replica.lag.time.max.ms.
+    let mut in_sync = last_in_sync(view, partition, leader);
+    in_sync.retain(|id| !is_offline(BrokerId(*id)));
     let undecided = leadership.filter(|_| view.mutant.is(Mutant::CandidateEpochShown));
     let epoch = undecided.map_or_else(|| view.leaders.epoch(partition.log_id), Leadership::epoch);
     Partitions {

@@ -89,7 +89,7 @@ fn metadata_known() {
         .collect();
     assert_eq!(
         shown,
-        ["0 1 0 [1, 2, 3] [1, 2] [3]", "5 -1 3 [1, 2, 3] [3] [3]", "5 -1 2 [1, 2, 3] [] [3]"],
+        ["0 1 0 [1, 2, 3] [1, 2] [3]", "5 -1 3 [1, 2, 3] [] [3]", "5 -1 2 [1, 2, 3] [] [3]"],
         "leader, epoch, replicas, in sync, offline"
     );
     assert_eq!(response.topics[0].topic_authorized_operations, i32::MIN);
@@ -213,4 +213,29 @@ fn no_answer_names_a_leader_whose_data_folder_has_failed() {
     assert_eq!((healthy.leader(LogId(1)), healthy.hint(LogId(1)).is_some()), (Some(BrokerId(1)), true));
     let failed = View { offline: &offline, ..healthy };
     assert_eq!((failed.leader(LogId(1)), failed.hint(LogId(1))), (None, None));
+}
+
+#[test]
+fn version_0_leaves_out_replicas_that_are_down_and_says_so() {
+    let partitions = world().ask(&request(&[]), 0).response.topics.remove(0).partitions;
+    let shown: Vec<_> = partitions.iter().map(|p| format!("{} {:?} {:?}", p.error_code, p.replica_nodes, p.isr_nodes)).collect();
+    assert_eq!(shown, ["9 [1, 2] [1, 2]", "5 [1, 2] []", "5 [1, 2] []"]);
+}
+
+#[test]
+fn the_isr_has_the_order_of_the_assignment() {
+    let (world, rig) = (world(), Rig::new());
+    let view = View { cluster: &world.cluster, leaders: &world.leaders, ..rig.view() };
+    let partition = PartitionState { log_id: LogId(1), replicas: [2, 3, 1].map(BrokerId).into() };
+    assert_eq!(describe_partition(&view, 0, &partition, true).isr_nodes, [2, 1]);
+}
+
+#[test]
+fn the_last_replica_in_sync_is_eligible_while_it_is_down() {
+    let (world, rig) = (world(), Rig::new());
+    let view = View { cluster: &world.cluster, leaders: &world.leaders, ..rig.view() };
+    let mut all = crate::api::describe_topic_partitions::respond(&view, &Default::default()).topics.remove(0).partitions;
+    let one = all.remove(1);
+    assert_eq!((one.error_code, one.eligible_leader_replicas, one.last_known_elr), (0, Some(vec![3]), Some(vec![3])));
+    assert_eq!(all[0].eligible_leader_replicas, Some(vec![]));
 }
