@@ -39,9 +39,12 @@ pub const FEATURES: [Feature; 3] = [
 const LEVEL_0_FROM: i16 = 4;
 
 /// Answers a request of any version.
-pub(crate) fn answer(request: &ApiVersionsRequest, level: u16, reply: ReplyTo, out: &mut Outputs) {
+pub(crate) fn answer(request: &ApiVersionsRequest, level: u16, is_controller: bool, reply: ReplyTo, out: &mut Outputs) {
     let version = if is_served(reply.version) { reply.version } else { 0 };
     let mut response = respond(request, reply.version);
+    if is_controller {
+        response.api_keys.retain(|entry| is_for_controllers(entry.api_key));
+    }
     if response.error_code == 0 {
         // Ottla's own feature is the only one that changes.
         let own = |max: u16| Feature { name: LEVEL_FEATURE, min: 0, max: max.cast_signed() };
@@ -68,6 +71,21 @@ fn respond(request: &ApiVersionsRequest, version: i16) -> ApiVersionsResponse {
         finalized_features: FEATURES.iter().map(finalized).collect(),
         ..ApiVersionsResponse::default()
     }
+}
+
+/// Whether a controller's listener advertises an API. A client that finds no Metadata there knows that it has the wrong address.
+fn is_for_controllers(code: i16) -> bool {
+    use ApiKey as K;
+    let keys: [&[ApiKey]; 7] = [
+        &[K::ApiVersions, K::SaslHandshake, K::SaslAuthenticate, K::DescribeCluster, K::UpdateFeatures],
+        &[K::CreateTopics, K::DeleteTopics, K::CreatePartitions, K::ElectLeaders],
+        &[K::AlterPartitionReassignments, K::ListPartitionReassignments],
+        &[K::DescribeConfigs, K::AlterConfigs, K::IncrementalAlterConfigs, K::AlterClientQuotas],
+        &[K::DescribeAcls, K::CreateAcls, K::DeleteAcls, K::DescribeUserScramCredentials, K::AlterUserScramCredentials],
+        &[K::CreateDelegationToken, K::RenewDelegationToken, K::ExpireDelegationToken, K::DescribeDelegationToken],
+        &[K::DescribeQuorum, K::AddRaftVoter, K::RemoveRaftVoter, K::UnregisterBroker],
+    ];
+    keys.into_iter().flatten().any(|key| key.code() == code)
 }
 
 fn is_served(version: i16) -> bool {

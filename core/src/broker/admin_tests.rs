@@ -2,6 +2,8 @@
 
 use super::rig::Rig;
 use crate::api::produce::tests::{batch, to};
+use crate::ids::ListenerId;
+use crate::protocol::messages::api_versions::ApiVersionsRequest;
 use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, request as growth};
 use crate::protocol::messages::describe_configs::{DescribeConfigsRequest, request as describe};
 use crate::protocol::messages::incremental_alter_configs::{IncrementalAlterConfigsRequest, request as alter};
@@ -91,4 +93,19 @@ fn added_partitions_are_seen_and_take_records() {
     let mut rig = rig.restart();
     rig.advance(2000);
     assert_eq!(put(&mut rig, "t", 1), 0);
+}
+
+/// The rig has one listener for clients.
+const CONTROLLER: ListenerId = ListenerId(1);
+
+#[test]
+fn a_controllers_listener_advertises_only_what_kafkas_does() {
+    let mut rig = Rig::new();
+    let asked = rig.send_with(&ApiVersionsRequest::default(), 0, |request| request.listener = CONTROLLER);
+    let answer = rig.answer::<ApiVersionsRequest>(asked, 0).expect("it waits for nothing");
+    let keys: Vec<i16> = answer.api_keys.iter().map(|entry| entry.api_key).collect();
+    assert_eq!(
+        keys,
+        [17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 41, 43, 44, 45, 46, 49, 50, 51, 55, 57, 60, 64, 80, 81]
+    );
 }

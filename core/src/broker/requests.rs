@@ -43,7 +43,8 @@ impl Broker {
         let (version, correlation_id) = (header.api_version, header.correlation_id);
         let reply = ReplyTo { connection, number, api: header.api_key, throttle_ms, version, correlation_id, listener };
         let is_for_controllers = matches!(ask, Ask::ApiVersions(_) | Ask::AtOnce(_) | Ask::Controller(_) | Ask::ElectLeaders(_));
-        if usize::from(listener.0) == self.config.listeners.len() && !is_for_controllers {
+        let is_controller = usize::from(listener.0) == self.config.listeners.len();
+        if is_controller && !is_for_controllers {
             let reason = "this is a controller's listener; producers and consumers use the addresses in advertised.listeners";
             return out.push(crate::output::Output::Close { connection, number, reason });
         }
@@ -60,7 +61,7 @@ impl Broker {
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
             Ask::ListOffsets(request) => self.list_offsets(now, reply, request, out),
             Ask::Metadata(request) => self.metadata(now, reply, request, out),
-            Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), reply, out),
+            Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), is_controller, reply, out),
             Ask::FindCoordinator(request) => self.find_coordinator(now, reply, &request, out),
             Ask::DeleteRecords(request) => self.delete_records(now, reply, request, out),
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
