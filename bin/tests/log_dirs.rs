@@ -86,7 +86,7 @@ fn a_cordon_holds_at_once_and_only_for_the_folders_that_it_names() {
             ottla().args(words).arg("--add-config").arg(format!("cordoned.log.dirs=[{list}]")).output().expect("it was built");
         assert!(done.status.success(), "{done:?}");
     };
-    cordon(format!("{second},/gone"));
+    cordon(second.clone());
     broker.print(&["topic", "create", "orders", "--partitions", "4"]);
     wait_for(&broker, [(0, "orders"), (0, "")]);
     assert_eq!(move_to(&broker, "orders", Path::new(&second)), 39, "INVALID_REPLICA_ASSIGNMENT");

@@ -2,8 +2,9 @@
 //! IncrementalAlterConfigs.
 //!
 //! This file does the checks that need no cluster state: no resource or setting may appear twice, no value may be null, and the
-//! resource types must be known. As in Kafka, a client must send a broker's settings to that same broker. The active controller
-//! checks everything else (`controller::plan_alter`). A client can't change log levels, because this broker has no loggers.
+//! resource types must be known. As in Kafka, a client must send a broker's settings to that same broker, or to a controller's
+//! listener. Only the broker knows its folders, so it also checks `cordoned.log.dirs`. The active controller checks everything
+//! else (`controller::plan_alter`). A client can't change log levels, because this broker has no loggers.
 //!
 //! Source: Kafka `ConfigAdminManager`, KIP-133, KIP-339. Tests compare with the recorded answers of a real Kafka: the cases
 //! `alter-*` and `legacy-alter-*` in `tests/golden`.
@@ -11,10 +12,11 @@
 use super::Notes;
 use super::describe_configs::allow;
 use super::describe_configs::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
-use super::{Plan, View};
-use crate::config::Change;
+use super::{CONTROLLER_LISTENER, Plan, View};
+use crate::config::{Change, cordon};
 use crate::controller::{ConfigChange, ConfigResource, ConfigTarget, ControllerRequest, ControllerResponse, Refusal};
 use crate::ids::BrokerId;
+use crate::limits::CONFIG_VALUE_BYTES_MAX;
 use crate::protocol::messages::alter_configs::response::Responses;
 use crate::protocol::messages::alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
 use crate::protocol::{ErrorCode, Text};
@@ -60,7 +62,7 @@ pub(super) type Settled = (i8, Text, Option<Refusal>);
 pub(super) struct AlterJob {
     resources: Vec<Settled>,
     pub(super) changes: Vec<ConfigChange>,
-    /// The resources for which the client lacks an ACL.
+    /// The resources for which the client lacks an ACL, or that the cluster's present state rules out.
     notes: Notes,
     validate_only: bool,
 }
@@ -75,6 +77,7 @@ pub(super) struct Asked<'a> {
 /// Operations on the wire.
 pub(super) const SET: i8 = 0;
 pub(super) const DELETE: i8 = 1;
+pub(super) const APPEND: i8 = 2;
 
 impl AlterJob {
     /// `change` makes a change of what is asked for a resource, or returns the number of an operation that does not exist.
@@ -88,7 +91,11 @@ impl AlterJob {
         for (kind, name, _) in asked {
             *counts.entry((*kind, name.as_str())).or_insert(0) += 1;
         }
-        let denials = || Notes::sort_out(asked.iter().map(|(kind, name, _)| allow(view, Operation::AlterConfigs, *kind, name))).1;
+        let verdicts = asked.iter().map(|(kind, name, configs)| {
+            allow(view, Operation::AlterConfigs, *kind, name)?;
+            if *kind == BROKER { check_node(view, name, configs) } else { Ok(()) }
+        });
+        let denials = || Notes::sort_out(verdicts).1;
         let notes = view.notes.cloned().unwrap_or_else(denials);
         let mut job = AlterJob { resources: Vec::new(), changes: Vec::new(), notes, validate_only };
         for (place, (kind, name, configs)) in asked.iter().enumerate() {
@@ -97,7 +104,7 @@ impl AlterJob {
             } else if counts[&(*kind, name.as_str())] > 1 {
                 Err(request_fault("Each resource must appear at most once."))
             } else {
-                check(view.broker, *kind, name, configs, &change)
+                check(view, *kind, name, configs, &change)
             };
             let refusal = match one {
                 Ok(change) => {
@@ -145,7 +152,7 @@ fn request_fault(message: impl Into<String>) -> Refusal {
 }
 
 fn check(
-    broker: BrokerId,
+    view: &View<'_>,
     kind: i8,
     name: &Text,
     configs: &[Asked<'_>],
@@ -163,12 +170,9 @@ fn check(
     let target = match kind {
         TOPIC => ConfigTarget::Topic(name.to_string()),
         BROKER if name.is_empty() => ConfigTarget::Other(ConfigResource::AllBrokers),
-        BROKER => {
-            check_broker(broker, name, "broker id, expected {}, but")?;
-            ConfigTarget::Other(ConfigResource::Broker(broker))
-        }
+        BROKER => ConfigTarget::Other(ConfigResource::Broker(node_named(view, name)?)),
         BROKER_LOGGER => {
-            check_broker(broker, name, "node id. Expected {}, but")?;
+            check_broker(view.broker, name, "node id. Expected {}, but")?;
             let logger = configs.first().map_or("", |asked| asked.name);
             return Err(Refusal::new(ErrorCode::InvalidConfig, format!("Logger {logger} does not exist!")));
         }
@@ -182,6 +186,47 @@ fn check(
         // Kafka's controller fails inside.
         Err(_) => Err(Refusal::new(ErrorCode::UnknownServerError, "")),
     }
+}
+
+/// The node with this name, if a client of this listener may change its settings.
+fn node_named(view: &View<'_>, name: &str) -> Result<BrokerId, Refusal> {
+    if view.listener != CONTROLLER_LISTENER {
+        return check_broker(view.broker, name, "broker id, expected {}, but").map(|()| view.broker);
+    }
+    match name.parse() {
+        Ok(id @ 0..) => Ok(BrokerId(id)),
+        Ok(_) => Err(request_fault("Invalid negative broker ID.")),
+        Err(_) => Err(request_fault("Unable to parse broker name as a base 10 number.")),
+    }
+}
+
+/// Checks that the node exists, and that it has the folders that the client cordons. An empty name stands for all brokers.
+fn check_node(view: &View<'_>, name: &str, configs: &[Asked<'_>]) -> Result<(), Refusal> {
+    let asked = configs.iter().find(|asked| asked.name == cordon::SETTING && matches!(asked.operation, SET | APPEND));
+    if name.is_empty() {
+        let sentence = "Cannot update these configs at default cluster level, broker id must be specified";
+        return asked.map_or(Ok(()), |asked| Err(request_fault(format!("{sentence}: [{}]", asked.name))));
+    }
+    // `check` refuses a wrong name.
+    let Ok(node) = node_named(view, name) else { return Ok(()) };
+    if view.cluster.broker(node).is_none() {
+        return Err(Refusal::new(ErrorCode::BrokerIdNotRegistered, format!("No node with id {node} found.")));
+    }
+    let Some(Asked { operation, value: Some(value), .. }) = asked else { return Ok(()) };
+    if value.len() > CONFIG_VALUE_BYTES_MAX {
+        let message = format!("A name or value of a setting has at most {CONFIG_VALUE_BYTES_MAX} bytes.");
+        return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+    }
+    let present = view.cluster.folder_rules(node).cordoned;
+    if view.listener == CONTROLLER_LISTENER {
+        let message = "When updating cordoned.log.dirs via controllers,  the new value must be a subset of the current \
+                       configuration value.";
+        let is_subset = cordon::paths(value).all(|path| present.contains(path));
+        return if is_subset { Ok(()) } else { Err(Refusal::new(ErrorCode::InvalidConfig, message)) };
+    }
+    let all: Vec<&str> = present.iter().map(String::as_str).filter(|_| *operation == APPEND).chain([*value]).collect();
+    cordon::check(&all.join(","), &view.settings.text("log.dirs").unwrap_or_default())
+        .map_err(|message| request_fault(format!("requirement failed: {message}")))
 }
 
 fn check_broker(broker: BrokerId, name: &str, expected: &str) -> Result<(), Refusal> {

@@ -18,7 +18,7 @@ pub(crate) fn decide(
     view: &View<'_>,
     request: &AlterReplicaLogDirsRequest,
 ) -> (SortedMap<LogId, usize>, AlterReplicaLogDirsResponse) {
-    let (folders, rules) = (view.log_dirs(), view.cluster.folder_rules(view.broker));
+    let (folders, rules) = (view.log_dirs(), view.cluster.folder_rules_with(view.broker, &view.settings.given));
     let mut moves = SortedMap::new();
     let mut look = |path: &str, topic: &str, number: i32| -> Result<(), ErrorCode> {
         let place = folders.iter().position(|folder| folder.path == path).ok_or(ErrorCode::LogDirNotFound)?;

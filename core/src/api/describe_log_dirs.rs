@@ -24,7 +24,7 @@ pub fn respond(view: &View<'_>, request: &DescribeLogDirsRequest) -> DescribeLog
     for topic in request.topics.iter().flatten() {
         wanted.entry(topic.topic.as_str()).or_default().extend(&topic.partitions);
     }
-    let rules = view.cluster.folder_rules(view.broker);
+    let rules = view.cluster.folder_rules_with(view.broker, &view.settings.given);
     let result = |folder: &Folder| {
         let mut topics: Vec<Topics> = match request.topics {
             None => view.cluster.topics().map(|topic| describe(view, folder, topic, |_| true)).collect(),

@@ -4,14 +4,13 @@
 //! Source: Kafka `ConfigAdminManager`, KIP-339. Tests compare with the recorded answers of a real Kafka: the cases `alter-*` in
 //! `tests/golden`.
 
-use super::alter_configs::{AlterJob, Asked, DELETE, SET, Settled, tell};
+use super::alter_configs::{APPEND, AlterJob, Asked, DELETE, SET, Settled, tell};
 use super::{Plan, View};
 use crate::config::{Change, Edit};
 use crate::controller::ControllerResponse;
 use crate::protocol::messages::incremental_alter_configs::response::Responses;
 use crate::protocol::messages::incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
-const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
 /// Translates the request for the controller.
@@ -113,6 +112,23 @@ mod tests {
         check_one(4, "", &set, 0, "-");
         check_one(8, "9", &set, 42, "Unexpected node id. Expected 1, but received 9");
         check_one(8, "1", &[("root", 0, Some("INFO"))], 40, "Logger root does not exist!");
+    }
+
+    #[test]
+    fn a_controllers_listener_takes_the_settings_of_every_node() {
+        use crate::controller::testing::{registration, state_of};
+        use crate::controller::{Command, ConfigResource, ConfigTarget};
+        let (rig, cluster) = (crate::broker::rig::Rig::new(), state_of(&[Command::RegisterBroker(registration(2))]));
+        let view = View { listener: crate::api::CONTROLLER_LISTENER, cluster: &cluster, ..rig.view() };
+        let job = |node: &str, name: &str, value: &str| {
+            let resources = vec![of(4, node, &[(name, 0, Some(value))])];
+            edit(&view, &IncrementalAlterConfigsRequest { resources, validate_only: false })
+        };
+        let code = |job: AlterJob| answer(job.settle(ControllerResponse::AlterConfigs(vec![None]))).responses[0].error_code;
+        let rate = "leader.replication.throttled.rate";
+        assert_eq!(job("2", rate, "9").changes[0].target, ConfigTarget::Other(ConfigResource::Broker(crate::ids::BrokerId(2))));
+        assert_eq!(["2", "77", "x", "-1"].map(|node| code(job(node, rate, "9"))), [0, 102, 42, 42]);
+        assert_eq!(["", "*", "/a"].map(|value| code(job("2", "cordoned.log.dirs", value))), [0, 40, 40]);
     }
 
     #[test]

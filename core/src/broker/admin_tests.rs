@@ -109,3 +109,32 @@ fn a_controllers_listener_advertises_only_what_kafkas_does() {
         [17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 41, 43, 44, 45, 46, 49, 50, 51, 55, 57, 60, 64, 80, 81]
     );
 }
+
+fn takes_replicas(rig: &mut Rig) -> bool {
+    rig.step(crate::input::Input::Tick);
+    rig.broker.cluster().takes_replicas(rig.broker.config.broker)
+}
+
+#[test]
+fn a_cordon_names_folders_of_one_broker_and_counts_at_once() {
+    let mut rig = Rig::with_settings(&[("log.dirs", "/a,/b")]);
+    for (broker, value) in [("1", "/c"), ("1", "/a,/c"), ("1", "/a/"), ("1", "*,/a"), ("", "*")] {
+        assert_eq!(set(&mut rig, 4, broker, "cordoned.log.dirs", Some(value)), 42, "{value}");
+    }
+    for (value, is_open) in [("/a", true), ("/b, /a", false), ("", true), ("*", false)] {
+        assert_eq!(set(&mut rig, 4, "1", "cordoned.log.dirs", Some(value)), 0);
+        assert_eq!(takes_replicas(&mut rig), is_open, "{value}");
+    }
+}
+
+#[test]
+fn a_cordon_in_the_file_holds_until_a_client_replaces_it() {
+    for value in ["*", "/a,/b"] {
+        let mut rig = Rig::with_settings(&[("log.dirs", "/a,/b"), ("cordoned.log.dirs", value)]);
+        assert!(!takes_replicas(&mut rig));
+        assert_eq!(set(&mut rig, 4, "1", "cordoned.log.dirs", Some("")), 0);
+        assert!(takes_replicas(&mut rig));
+    }
+    let unknown = [("log.dirs", "/a"), ("cordoned.log.dirs", "/c")].map(|(name, value)| (name.into(), value.into()));
+    assert!(crate::config::BrokerSettings::parse(&unknown).is_err_and(|message| message.ends_with("Missing entries : /c")));
+}

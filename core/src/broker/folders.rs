@@ -6,6 +6,7 @@
 
 use super::Broker;
 use crate::api::{ReplyTo, View, alter_replica_log_dirs};
+use crate::config::cordon;
 use crate::controller::VoterRequest;
 use crate::disk::{Folder, FolderNews, FolderOrder};
 use crate::ids::LogId;
@@ -82,10 +83,12 @@ impl Broker {
 
     /// Tells the host if the settings of folders have changed.
     pub(super) fn tell_folder_rules(&mut self, out: &mut Outputs) {
-        let rules = self.cluster().folder_rules(self.config.broker);
+        let rules = self.cluster().folder_rules_with(self.config.broker, &self.settings.given);
         if rules != self.folder_rules {
             let paths = self.settings.text("log.dirs").unwrap_or_default();
-            self.local.controller.set_cordoned(paths.split(',').all(|path| rules.cordoned.contains(path)));
+            // The controller sees a `*` by itself, unless it is in this broker's file.
+            let is_all_by_file = rules.is_cordoned("*") && self.settings.given.contains_key(cordon::SETTING);
+            self.local.controller.set_cordoned(is_all_by_file || paths.split(',').all(|path| rules.cordoned.contains(path)));
             for unknown in rules.cordoned.iter().filter(|path| *path != "*" && !paths.split(',').any(|own| own == *path)) {
                 self.notices.warn(format!("cordoned.log.dirs has no effect for {unknown}, because log.dirs is {paths}"));
             }

@@ -29,7 +29,13 @@ impl Broker {
     /// Tells an asker the outcome. One that is gone needs none.
     pub(super) fn told(&mut self, now: Now, asker: Asker, what: Told, out: &mut Outputs) {
         match asker {
-            Asker::Request { number, part } => self.request_told(now, number, part, what, out),
+            Asker::Request { number, part } => {
+                if matches!(what, Told::Controller(ControllerResponse::AlterConfigs(_))) {
+                    // The client may create a topic right after it has cordoned a folder.
+                    self.tell_folder_rules(out);
+                }
+                self.request_told(now, number, part, what, out);
+            }
             Asker::Coordinator { log_id, number } => self.coordinator_told(now, log_id, number, what, out),
             Asker::GroupLag { from, log_id, offset } => match what {
                 Told::Read(data) => self.group_lag_read(now, (from, log_id, offset), &data, out),

@@ -4,7 +4,7 @@
 //! Source: Kafka `AbstractKafkaConfig`, `ServerConfigs`, `ReplicationConfigs`.
 
 use super::effective::broker_text;
-use super::{BrokerLayers, broker_setting, nearest_broker_setting};
+use super::{BrokerLayers, broker_setting, cordon, nearest_broker_setting};
 use crate::sorted::SortedMap;
 
 /// Longest time between two heartbeats in milliseconds, so that the controller soon notices a broker that is back.
@@ -67,6 +67,9 @@ impl BrokerSettings {
             let sentence = "replica.fetch.wait.max.ms should always be less than or equal to replica.lag.time.max.ms to prevent \
                             frequent changes in ISR";
             return Err(sentence.to_string());
+        }
+        if let Some(log_dirs) = checked.get("log.dirs") {
+            cordon::check(text(cordon::SETTING), log_dirs)?;
         }
         let is_balanced = text("auto.leader.rebalance.enable") == "true";
         let balance_ms = unsigned("leader.imbalance.check.interval.seconds").max(1).saturating_mul(1000);

@@ -299,7 +299,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     rw("log.index.interval.bytes", Int, "4096").at_least(0).idle("The broker keeps the index in memory and chooses its interval itself."),
     rw("log.cleaner.backoff.ms", Long, "15000").used("Milliseconds between two looks at which partitions to compact."),
     ro("share.coordinator.load.buffer.size", Int, "5242880"),
-    rw("cordoned.log.dirs", List, "").used("Data folders of a running broker that get no new replicas, or * for all. It has no effect in a configuration file."),
+    rw("cordoned.log.dirs", List, "").used("Folders of log.dirs that get no new replicas, or * for all."),
     ro("offset.metadata.max.bytes", Int, "4096").used("A commit with longer metadata gets OFFSET_METADATA_TOO_LARGE."),
     rw("ssl.truststore.location", Text, NULL).used("File with the trusted certificates: PEM or PKCS#12. The broker reloads it when it changes."),
     rw("ssl.keystore.password", Password, NULL).used("Password of a PKCS#12 key store."),

@@ -11,6 +11,7 @@ mod broker_settings;
 mod broker_table;
 mod by_name;
 mod change;
+pub(crate) mod cordon;
 mod effective;
 mod other_tables;
 mod setting;

@@ -269,9 +269,11 @@ impl Controller {
         self.profile.is_full = is_full;
     }
 
-    /// The next heartbeat says whether all data folders are cordoned.
+    /// Tells the active controller whether all data folders are cordoned. After a change, the next heartbeat is due at once.
     pub fn set_cordoned(&mut self, is_cordoned: bool) {
-        self.profile.is_cordoned = is_cordoned;
+        if std::mem::replace(&mut self.profile.is_cordoned, is_cordoned) != is_cordoned {
+            self.next_heartbeat = Instant(0);
+        }
     }
 
     /// Who leads log 0, as far as this broker knows. `serving`: this broker leads and has committed an entry of its own term.

@@ -101,6 +101,12 @@ fn open_brokers(state: &ClusterState) -> impl Iterator<Item = &BrokerState> {
 pub(super) fn check_reachable(state: &ClusterState, factor: usize) -> Result<(), Refusal> {
     let bad_factor = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
     let (registered, live) = (open_brokers(state).count(), open_brokers(state).filter(|broker| !broker.is_fenced).count());
+    if live == 0 {
+        return bad_factor(format!(
+            "Unable to replicate the partition {factor} time(s): All brokers are currently fenced, or have all their log \
+             directories cordoned."
+        ));
+    }
     if registered < factor {
         return bad_factor(format!(
             "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot be reached \

@@ -2,8 +2,8 @@
 //! settings change, or into an error.
 //!
 //! The metadata record holds the new value of each changed setting, so a repeated AlterConfigs request does no harm.
-//! `config::changed` validates the values. A client may change one broker's settings only through that broker, which checks this
-//! before it forwards the request.
+//! `config::changed` validates the values. A client may change one broker's settings only through that broker or a controller's
+//! listener. The node checks this before it forwards the request.
 //!
 //! Source: Kafka `ConfigurationControlManager`. Tests compare with the recorded answers of a real Kafka: the cases `alter-*` and
 //! `legacy-alter-*` in `tests/golden`.

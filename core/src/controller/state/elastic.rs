@@ -9,6 +9,7 @@ use super::super::assignment::Assignment;
 use super::super::bytes_io::{ByteReader, ByteWriter};
 use super::super::profile::Profile;
 use super::{Change, ClusterState, ConfigResource, PartitionState, TopicState, bytes};
+use crate::config::{Values, cordon};
 use crate::disk::FolderRules;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::BROKERS_MAX;
@@ -93,8 +94,13 @@ impl ClusterState {
     /// The settings of a broker that concern its data folders.
     #[must_use]
     pub fn folder_rules(&self, broker: BrokerId) -> FolderRules {
-        let listed = self.configs(&ConfigResource::Broker(broker)).get("cordoned.log.dirs");
-        let paths = listed.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|path| !path.is_empty());
+        self.folder_rules_with(broker, &Values::new())
+    }
+
+    /// The same for a broker with this configuration file. A value that a client has set replaces the file's.
+    pub(crate) fn folder_rules_with(&self, broker: BrokerId, file: &Values) -> FolderRules {
+        let listed = self.configs(&ConfigResource::Broker(broker)).get(cordon::SETTING).or_else(|| file.get(cordon::SETTING));
+        let paths = listed.into_iter().flat_map(|list| cordon::paths(list));
         FolderRules {
             cordoned: paths.map(str::to_owned).collect(),
             move_bytes_per_second: self.rate(broker, "replica.alter.log.dirs.io.max.bytes.per.second"),
