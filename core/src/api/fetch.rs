@@ -323,7 +323,7 @@ impl FetchJob {
         if is_near(view.broker) {
             return None;
         }
-        raft.in_sync(view.now, view.replica_lag_ms_max).into_iter().find(|broker| is_near(*broker))
+        view.in_sync(raft).into_iter().find(|broker| is_near(*broker))
     }
 
     /// The log of each partition in the answer, and the bytes of its records.

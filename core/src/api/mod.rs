@@ -77,6 +77,7 @@ pub(crate) mod get_telemetry_subscriptions;
 #[cfg(test)]
 mod groups_tests;
 pub(crate) mod heartbeat;
+pub(crate) mod in_sync;
 pub(crate) mod incremental_alter_configs;
 pub(crate) mod init_producer_id;
 mod intake;

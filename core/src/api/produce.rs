@@ -235,8 +235,10 @@ fn judge(
     if is_internal_topic(&topic.name) && client_id != Some(ADMIN_CLIENT_ID) {
         return Err(Outcome::failed(ErrorCode::InvalidTopicException));
     }
-    let (partition, raft) = view.leader_replica(log_id, -1).map_err(Outcome::failed)?;
-    if acks == Acks::All && raft.in_sync(view.now, view.replica_lag_ms_max).len() < partition.replicas_min() {
+    let (partition, raft) = view.leader_replica(log_id, -1).map_err(|error| {
+        Outcome::failed(if acks == Acks::All && view.lacks_replicas(log_id) { ErrorCode::NotEnoughReplicas } else { error })
+    })?;
+    if acks == Acks::All && view.in_sync(raft).len() < partition.replicas_min() {
         return Err(Outcome::failed(ErrorCode::NotEnoughReplicas));
     }
     if view.is_full(log_id) {

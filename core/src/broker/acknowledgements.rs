@@ -3,6 +3,7 @@
 
 use super::Broker;
 use super::told::Told;
+use crate::api::in_sync::in_sync;
 use crate::ids::{Index, LogId, Term};
 use crate::output::Outputs;
 use crate::partition::{AppendEnd, Appended};
@@ -50,7 +51,8 @@ impl Broker {
                 first = partition.acks.next_uncommitted(next);
             }
             let is_waiting = first.is_some_and(|next| next <= committed);
-            let is_hopeless = is_waiting && raft.in_sync(now, self.settings.replica_lag_time_max_ms).len() < replicas_min;
+            let is_hopeless = is_waiting
+                && in_sync(self.local.controller.state(), raft, now, self.settings.replica_lag_time_max_ms).len() < replicas_min;
             is_gated = is_waiting && !is_hopeless;
             partition.acks.release_committed(index, &mut released);
             partition.acks.release_written(committed, &mut released);

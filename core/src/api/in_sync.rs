@@ -1,0 +1,35 @@
+//! Tells handlers which replicas of a partition count for `min.insync.replicas`: those of the ISR that Metadata shows.
+
+use super::View;
+use crate::controller::ClusterState;
+use crate::ids::{BrokerId, LogId};
+use crate::log::majority;
+use crate::raft::RaftGroup;
+use crate::time::Now;
+
+fn is_fenced(cluster: &ClusterState, broker: BrokerId) -> bool {
+    cluster.broker(broker).is_some_and(|known| known.is_fenced)
+}
+
+/// The leader, and its followers that keep up and are not fenced.
+pub(crate) fn in_sync(cluster: &ClusterState, raft: &RaftGroup, now: Now, lag_ms_max: u64) -> Vec<BrokerId> {
+    let mut in_sync = raft.in_sync(now, lag_ms_max);
+    in_sync.retain(|broker| !is_fenced(cluster, *broker) || raft.leader() == Some(*broker));
+    in_sync
+}
+
+impl View<'_> {
+    /// The ISR of a partition that this broker leads.
+    pub(crate) fn in_sync(&self, raft: &RaftGroup) -> Vec<BrokerId> {
+        in_sync(self.cluster, raft, self.now, self.replica_lag_ms_max)
+    }
+
+    /// Whether too few replicas run both for an election and for acks=all. Kafka still has a leader then, which says so.
+    pub(super) fn lacks_replicas(&self, log_id: LogId) -> bool {
+        self.replica(log_id).filter(|(_, raft)| raft.leader().is_none()).is_some_and(|(partition, raft)| {
+            let voters = || raft.members().voters();
+            let running = voters().filter(|voter| !is_fenced(self.cluster, *voter)).count();
+            running > 0 && running < partition.replicas_min().min(majority(voters().count()))
+        })
+    }
+}
