@@ -31,6 +31,7 @@ pub(crate) mod coordinator_work;
 mod coordinators;
 pub(crate) mod elections;
 mod events;
+mod farewell;
 pub(crate) mod first_leaders;
 mod folders;
 mod group_lag;
@@ -156,6 +157,7 @@ pub struct Broker {
     /// Brokers to which this one has connections.
     peers_up: SortedSet<BrokerId>,
     stopping: Stopping,
+    farewells: farewell::Farewells,
     /// Elections that this broker won, over all logs.
     elections_won: u64,
     /// New leaders of the logs that this broker has a replica of.
@@ -245,7 +247,7 @@ impl Broker {
         due(self.leader_rebalance_due(), "the balance of leaderships");
         due(Some(self.compactions.next_deadline()), "a look at compaction");
         due(Some(self.retention_at), "a look at retention");
-        due(self.stopping.deadline(), "leaderships to be taken over before the stop");
+        due(self.stopping.deadline(), "the next step of a graceful stop");
         first
     }
 

@@ -228,6 +228,8 @@ catalogue! {
     ConditionBeforeRound = 146,
     /// The leader compares the condition of a batch with the high watermark, and not with the end of its log.
     ConditionAtHighWatermark = 147,
+    /// A broker that stops asks to be fenced, and does not wait until the others know that.
+    StopsBeforeFenced = 148,
     /// An append that waited for the disk leaves with the entries of another leadership.
     StaleEntriesSent = 150,
     /// The leader adds entries to an empty append that they do not continue.

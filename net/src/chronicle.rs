@@ -258,7 +258,8 @@ impl Chronicle {
         if status.is_registered && !last.is_registered {
             rows.tell(Event::Ready {});
         }
-        if status.is_registered && (status.is_fenced != last.is_fenced || !last.is_registered) {
+        // A broker that stops has asked to be fenced.
+        if self.stopping.is_none() && status.is_registered && (status.is_fenced != last.is_fenced || !last.is_registered) {
             if status.is_fenced {
                 rows.tell(Event::Fenced {});
             } else if last.is_registered {

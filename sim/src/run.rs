@@ -6,9 +6,11 @@
 //! 3. Within [`RECOVERY_US`] of simulated time, every partition must accept a record with acks=all, and consumers must read every
 //!    partition to its end. All replicas must be byte-equal, and every acknowledged record must be there (`run/verdict.rs`).
 //! 4. A waiting consumer must get one more record in time ([`Hearing`]).
-//! 5. If the plan asks for it, sleeping partitions must replace a dead leader (`run/failover.rs`).
+//! 5. If the plan asks for it, sleeping partitions must replace a dead leader (`run/failover.rs`), and a broker that stops must
+//!    be fenced (`run/departure.rs`).
 
 mod archives;
+mod departure;
 mod failover;
 mod faults;
 mod leaders;
@@ -254,6 +256,7 @@ impl Run {
                     if self.hear() {
                         self.finish();
                         self.fail_over();
+                        self.depart();
                         return;
                     }
                 }

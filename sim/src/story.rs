@@ -273,6 +273,17 @@ impl World {
         self.cluster.stop(broker, 1_000);
     }
 
+    /// Sends SIGTERM to these brokers, and waits until they have ended. Returns how many milliseconds that took.
+    pub fn stop(&mut self, brokers: &[usize]) -> u64 {
+        const FOR_EVER_US: u64 = u64::MAX / 4;
+        let since = self.cluster.now;
+        brokers.iter().for_each(|broker| self.cluster.stop(*broker, FOR_EVER_US));
+        while brokers.iter().any(|broker| self.is_up(*broker)) {
+            self.advance(1);
+        }
+        (self.cluster.now - since) / 1_000
+    }
+
     /// Makes the next fsync of a broker fail. The broker then stops and restarts by itself.
     pub fn fail_fsync(&mut self, broker: usize) {
         self.cluster.fail_next_sync(broker);

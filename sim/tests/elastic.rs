@@ -6,6 +6,7 @@
 //! controller stays available.
 
 mod folders;
+mod stops;
 
 use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::protocol::messages::{

@@ -93,7 +93,7 @@ impl Broker {
         let Some(preferred) = self.preferred_of(log_id).filter(|preferred| *preferred != self.config.broker) else { return };
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         let may_take_over =
-            self.peers_up.contains(&preferred) && raft.in_sync(now, self.settings.replica_lag_time_max_ms).contains(&preferred);
+            self.stays(now, preferred) && raft.in_sync(now, self.settings.replica_lag_time_max_ms).contains(&preferred);
         if raft.is_serving() && may_take_over && !self.is_stopping() {
             self.local.replicas.transfer_leadership(log_id, preferred);
         }

@@ -11,8 +11,10 @@
 //!   has the id (i32), the length of the address (u16), and the address.
 //! - 2 refuses, because the asking broker was unregistered. It repeats the id of that broker's data folder (u64).
 //! - 3 refuses, because the feature `ottla.version` is at level 0, where no broker can join.
+//! - 4 and 5 are about a broker that stops: see `farewell.rs`.
 
 use super::Broker;
+use super::farewell::{STOP_SEEN, STOPPING};
 use crate::error::Fatal;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::BROKERS_MAX;
@@ -63,6 +65,7 @@ impl Broker {
                 let answer = self.answer_joining(from, body.try_get_u64_le().ok()?)?;
                 self.local.replicas.send(from, MessageKind::Joining, answer.freeze());
             }
+            kind @ (STOPPING | STOP_SEEN) => self.farewell_message(now, from, kind, body)?,
             ANSWER => self.join(now, body, out)?,
             UNREGISTERED if body.try_get_u64_le() == Ok(self.local.replicas.folder()) => {
                 out.push(Output::Halt(Fatal::Unregistered))

@@ -14,6 +14,7 @@ impl Broker {
     /// A broker connected. It may have missed earlier messages, so it gets the whole table.
     pub(super) fn peer_up(&mut self, now: Now, peer: BrokerId) {
         self.local.replicas.peer_up(now, peer);
+        self.farewells.forget(peer);
         self.ask_to_compact(peer);
         if let Some(all) = self.local.leaders.full(self.config.broker) {
             self.local.replicas.send(peer, MessageKind::Leaders, all);

@@ -183,6 +183,7 @@ impl Recovery {
             notices: Default::default(),
             peers_up: crate::sorted::SortedSet::new(),
             stopping: Stopping::default(),
+            farewells: Default::default(),
             elections_won: 0,
             leader_changes: 0,
             broker_changes: 0,

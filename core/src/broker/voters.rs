@@ -63,7 +63,12 @@ impl Broker {
         });
         let goal =
             Goal { origin: &assignment.origin, target: &assignment.target, in_sync_min, lag_ms_max, connected: &self.peers_up };
-        replicas.next_change(now, raft, &goal).or_else(|| {
+        // After the stop of a voter, too few may be left to take the vote of a replica that is dead already.
+        let is_urgent = raft.members().voters().any(|voter| self.farewells.is_stopping(now, voter))
+            && 2 * self.staying_voters(now, raft) < raft.members().voters().count()
+            && self.controller_stays(now);
+        let next = if is_urgent { replicas.urgent_change(now, raft, &goal) } else { replicas.next_change(now, raft, &goal) };
+        next.or_else(|| {
             let is_due =
                 partition?.settings().unclean_leader_election && replicas.timeouts_without_leader(raft)? >= UNCLEAN_TIMEOUTS;
             (is_due && self.cluster().unclean_leader(raft.id()) == Some(self.config.broker))

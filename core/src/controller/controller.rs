@@ -92,6 +92,8 @@ pub struct Controller {
     asked: Questions<Purpose, ControllerRequest, ControllerResponse>,
     ids: ProducerIds,
     next_heartbeat: Instant,
+    /// The broker stops, and sends no more heartbeats.
+    is_leaving: bool,
     out: Vec<ControllerOutput>,
 }
 
@@ -138,6 +140,7 @@ impl Controller {
             asked: Questions::new(incarnation),
             ids: ProducerIds::default(),
             next_heartbeat: now.monotonic,
+            is_leaving: false,
             out: Vec::new(),
         }
     }
@@ -256,12 +259,29 @@ impl Controller {
 
     /// Sends a heartbeat to a leader.
     pub fn introduce(&mut self, now: Now, leader: BrokerId) {
+        if self.is_leaving {
+            return;
+        }
         if self.state.level() == 0 {
             self.tell(now, leader, &Message::Heartbeat(self.registration.clone()));
         }
         if self.profile.level_max > 0 {
             self.tell(now, leader, &Message::FullHeartbeat(self.registration.clone(), self.profile.clone()));
         }
+    }
+
+    /// The number of this life of the broker.
+    pub(crate) fn incarnation(&self) -> u64 {
+        self.registration.incarnation
+    }
+
+    /// A broker that stops wants to be fenced. The active controller does that. If it is this broker, its heartbeats end.
+    pub(crate) fn fence_stopping(&mut self, now: Now, broker: BrokerId, incarnation: u64) {
+        self.is_leaving |= broker == self.registration.id;
+        if let Some(lead) = &mut self.lead {
+            lead.fence_stopping(broker, incarnation);
+        }
+        self.drain_lead(now);
     }
 
     /// The next heartbeat says whether the disk has room for records.

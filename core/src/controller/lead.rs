@@ -85,6 +85,8 @@ pub(super) struct Lead {
     heard: SortedMap<BrokerId, Instant>,
     /// The highest level that each process knows, with the incarnation that said so.
     levels: SortedMap<BrokerId, (u64, u16)>,
+    /// The last incarnation of each broker that has asked to be fenced. A late heartbeat must not bring it back.
+    left: SortedMap<BrokerId, u64>,
     founding: Founding,
     out: Vec<LeadOutput>,
 }
@@ -126,6 +128,7 @@ impl Lead {
             waiting: Vec::new(),
             heard: state.brokers().map(|broker| (broker.registration.id, now)).collect(),
             levels: SortedMap::new(),
+            left: SortedMap::new(),
             founding,
             out: Vec::new(),
         };
@@ -267,6 +270,7 @@ impl Lead {
         }
         let (id, level) = (registration.id, self.shadow.level());
         let is_welcome = match profile {
+            _ if self.left.get(&id) == Some(&registration.incarnation) => false,
             _ if level == 0 => self.founding.voters.contains(&id),
             Some(profile) if profile.level_max >= level && !self.shadow.is_unregistered(id, registration.directory) => {
                 self.shadow.profile(id) == Some(profile) || self.propose_if_legal(Command::SetProfile(id, profile.clone()))
@@ -284,6 +288,13 @@ impl Lead {
         if let Some(mut next) = self.shadow.next_assignment(LogId::CONTROLLER).filter(|next| next.members.get(id).is_none()) {
             next.add_learner(id, self.shadow.folder_of(id));
             self.propose_if_legal(Command::Assign(vec![(LogId::CONTROLLER, next)]));
+        }
+    }
+
+    /// Fences a broker that stops.
+    pub(super) fn fence_stopping(&mut self, id: BrokerId, incarnation: u64) {
+        if self.propose_if_legal(Command::FenceBroker { id, incarnation }) {
+            self.left.insert(id, incarnation);
         }
     }
 

@@ -61,7 +61,7 @@ pub struct ClusterState {
 pub struct BrokerState {
     /// Its last registration.
     pub registration: Registration,
-    /// It has sent no heartbeat for `broker.session.timeout.ms`.
+    /// It has stopped, or has sent no heartbeat for `broker.session.timeout.ms`.
     pub is_fenced: bool,
     /// The first log that is newer than the broker's data folder. The replicas of older logs may have been in a folder that the
     /// broker lost.

@@ -23,7 +23,7 @@ pub enum MessageKind {
     Compaction = 9,
     /// The members of a log.
     Members = 10,
-    /// Questions of a broker that looks for the controller.
+    /// Questions of a broker that looks for the controller, or that stops.
     Joining = 11,
     /// The sizes of partitions, for the balancer.
     Sizes = 12,

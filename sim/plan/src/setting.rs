@@ -184,7 +184,7 @@ settings! {
     ForgetDown "end.forget_for" Time 10_000, 1, 10 * SECOND, CALM,
         "This broker is down for so long.";
     FailsOver "end.failover" Flag 0, 0, 1, FAULT,
-        "After all other checks, the leader of a sleeping partition dies or hangs. Its followers must elect another one.";
+        "After all other checks, the leader of a sleeping partition dies or hangs. Then a broker stops gracefully.";
 }
 
 impl Setting {

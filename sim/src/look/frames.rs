@@ -84,7 +84,7 @@ fn of_module(kind: u8) -> &'static str {
         Some(MessageKind::Verification) => "a message that verifies a transaction",
         Some(MessageKind::Compaction) => "a message about compaction",
         Some(MessageKind::Members) => "a message about the replicas of a log",
-        Some(MessageKind::Joining) => "a message about the search for the controller",
+        Some(MessageKind::Joining) => "a message about the search for the controller, or about a graceful stop",
         Some(MessageKind::Sizes) => "the sizes of partitions",
         Some(MessageKind::UncleanElections) => "a message about an unclean election",
         Some(MessageKind::Sleep) => "a sign of life, or news of a sleeping partition",

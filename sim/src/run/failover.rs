@@ -76,7 +76,7 @@ impl Run {
     }
 
     /// Runs the brokers without their clients until `is_done`, but at most for `us` microseconds.
-    fn wait_until(&mut self, us: u64, is_done: impl Fn(&Run) -> bool) {
+    pub(super) fn wait_until(&mut self, us: u64, is_done: impl Fn(&Run) -> bool) {
         let end = self.cluster.now + us;
         while self.cluster.now < end && !self.is_cut_short() && !is_done(self) {
             let look_at = end.min(self.cluster.now + LOOK_US);
@@ -89,7 +89,7 @@ impl Run {
     }
 
     /// Whether the run ends before this phase is complete.
-    fn is_cut_short(&self) -> bool {
+    pub(super) fn is_cut_short(&self) -> bool {
         self.cluster.is_over() || self.cluster.next_at().is_some_and(|at| at >= self.until_us)
     }
 

@@ -82,7 +82,7 @@ impl Actor {
             "fetch" => self.fetch(command),
             "offset" => self.offset(command),
             "epoch-end" => self.epoch_end(command),
-            "kill" | "power-cut" | "wipe" | "restart" | "isolate" | "fail-fsync" | "bounce" => self.hit(command),
+            "kill" | "power-cut" | "wipe" | "restart" | "isolate" | "fail-fsync" | "bounce" | "stop" => self.hit(command),
             "heal" => self.heal(),
             "wait" => self.wait(command),
             "settle" => self.settle(),

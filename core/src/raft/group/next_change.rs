@@ -107,8 +107,14 @@ impl RaftGroup {
         self.is_open && self.promises == Promises::Known && (self.is_leader() || !self.members.depends_on(self.me))
     }
 
-    /// The next step towards a goal.
-    pub(crate) fn next_change(&self, config: &ReplicasConfig, now: Instant, goal: &Goal<'_>) -> Option<NextChange> {
+    /// The next step towards a goal. `is_urgent`: a dead voter gets no time for a restart.
+    pub(crate) fn next_change(
+        &self,
+        config: &ReplicasConfig,
+        now: Instant,
+        goal: &Goal<'_>,
+        is_urgent: bool,
+    ) -> Option<NextChange> {
         if !self.is_open || self.promises != Promises::Known {
             return None;
         }
@@ -121,7 +127,7 @@ impl RaftGroup {
             return look.settle().or_else(|| look.take_back(pending)).map(NextChange::Ask);
         }
         let grown = look.promote().map(NextChange::Ask);
-        grown.or_else(|| look.move_away()).or_else(|| look.shrink().or_else(|| look.settle()).map(NextChange::Ask))
+        grown.or_else(|| look.move_away()).or_else(|| look.shrink(is_urgent).or_else(|| look.settle()).map(NextChange::Ask))
     }
 }
 
@@ -215,7 +221,7 @@ impl Look<'_> {
         target.iter().copied().find(|broker| group.members.is_voter(*broker) && self.keeps_up(*broker)).map(NextChange::HandOver)
     }
 
-    fn shrink(&self) -> Option<VoterChange> {
+    fn shrink(&self, is_urgent: bool) -> Option<VoterChange> {
         let (group, goal) = (self.group, self.goal);
         if majority(self.voters) <= goal.majority_min(goal.origin.len().max(goal.target.len())) {
             return None;
@@ -225,7 +231,9 @@ impl Look<'_> {
             return dead.min_by_key(|voter| goal.connected.contains(voter)).map(VoterChange::Demote);
         }
         let lags = |voter: BrokerId| group.lag.times(voter).is_some_and(|(_, at)| self.now > at.plus_ms(goal.lag_ms_max));
-        let is_out = |voter: &BrokerId| self.silence(*voter) >= SILENT_TIMEOUTS * self.timeout || lags(*voter);
+        let is_out = |voter: &BrokerId| {
+            self.silence(*voter) >= SILENT_TIMEOUTS * self.timeout || lags(*voter) || is_urgent && self.is_dead(*voter)
+        };
         let out = group.members.voters().filter(is_out).find(|voter| self.is_spare(*voter));
         out.filter(|_| group.is_serving()).map(VoterChange::Demote)
     }

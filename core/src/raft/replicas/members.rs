@@ -43,7 +43,12 @@ impl Replicas {
     /// The next step of a group towards a goal.
     #[must_use]
     pub fn next_change(&self, now: Now, group: &RaftGroup, goal: &Goal<'_>) -> Option<NextChange> {
-        group.next_change(&self.config, now.monotonic, goal)
+        group.next_change(&self.config, now.monotonic, goal, false)
+    }
+
+    /// The same, but a dead replica gets no time for a restart before it loses its vote.
+    pub(crate) fn urgent_change(&self, now: Now, group: &RaftGroup, goal: &Goal<'_>) -> Option<NextChange> {
+        group.next_change(&self.config, now.monotonic, goal, true)
     }
 
     /// For how many election timeouts a group has had no leader. `None` if this replica could not lead.

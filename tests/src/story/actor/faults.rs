@@ -35,6 +35,10 @@ impl Actor {
                 world.bounce(index(broker));
                 format!("broker {broker} shuts down gracefully, and then starts again")
             }
+            "stop" => {
+                world.stop(&[index(broker)]);
+                format!("broker {broker} has shut down gracefully")
+            }
             "wipe" => {
                 world.wipe(index(broker));
                 format!("broker {broker} is down, and its disk is lost")
