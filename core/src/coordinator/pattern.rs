@@ -1,22 +1,31 @@
 //! [`Pattern`]: a regular expression in RE2's syntax, as Kafka's clients send it, for names of topics and transactional ids.
 //!
-//! Ottla matches patterns with the crate `regex`, which needs linear time, like RE2. Its syntax differs from RE2's in two
-//! details, so [`translated`] rewrites each pattern first:
+//! Ottla matches patterns with the crate `regex`, which needs linear time, like RE2. Its syntax differs from RE2's, so
+//! [`translated`] rewrites each pattern first.
 //!
-//! - RE2 treats the text in `\Q…\E` as literal, and Java's `Pattern.quote` produces that form. The crate `regex` lacks it.
-//! - In RE2, `[`, `&&`, `--` and `~~` are not operators inside a character class, as in `[a[&&b]`. The crate `regex` would read
-//!   them as nested classes and set operations.
-//!
-//! Topic names are ASCII. So in a pattern, `\w`, `\d` and `(?i)` apply only to ASCII, and the broker refuses `\p{…}`.
+//! Topic names are ASCII. So in a pattern, `\w`, `\d` and `(?i)` apply only to ASCII, and the broker refuses `\p{…}`. No pattern
+//! can reach the Unicode tables of `regex`, so it does not matter whether a program is built with them. A transactional id can have
+//! any character. [`byte`] maps each to one byte, which keeps `.` and `[^a]` as small as they are for ASCII.
 //!
 //! A pattern matches a whole name. Its size is bounded by [`PATTERN_BYTES_MAX`] and [`COMPILED_PATTERN_BYTES_MAX`].
 
+mod translation;
+
 use crate::limits::{COMPILED_PATTERN_BYTES_MAX, PATTERN_BYTES_MAX};
 use regex::bytes::{Regex, RegexBuilder};
+use std::collections::BTreeSet;
+use translation::translated;
+
+/// The different characters beyond ASCII that a pattern can name: [`byte`] has 128 values for them and their gaps.
+const ALPHABET_MAX: usize = 63;
 
 /// A compiled regular expression.
 #[derive(Clone, Debug)]
-pub struct Pattern(Regex);
+pub struct Pattern {
+    regex: Regex,
+    /// The characters beyond ASCII that the pattern names, sorted.
+    alphabet: Vec<char>,
+}
 
 impl Pattern {
     /// Compiles it.
@@ -33,15 +42,27 @@ impl Pattern {
             builder.unicode(false).size_limit(COMPILED_PATTERN_BYTES_MAX).dfa_size_limit(COMPILED_PATTERN_BYTES_MAX);
             builder.build().map_err(|error| reason(&error))
         };
-        let text = translated(text);
+        let mut named = BTreeSet::new();
+        translated(text, &mut |letter| {
+            named.insert(letter);
+            0
+        })?;
+        let alphabet = Vec::from_iter(named.into_iter().filter(|letter| !letter.is_ascii()));
+        if alphabet.len() > ALPHABET_MAX {
+            return Err(format!("it has more than {ALPHABET_MAX} different characters beyond ASCII"));
+        }
+        let text = translated(text, &mut |letter| byte(&alphabet, letter))?;
         compile(&text)?;
-        compile(&format!("^(?:{text})$")).map(Pattern)
+        compile(&format!("^(?:{text})$")).map(|regex| Pattern { regex, alphabet })
     }
 
     /// Whether it matches the whole name.
     #[must_use]
     pub fn matches(&self, name: &str) -> bool {
-        self.0.is_match(name.as_bytes())
+        if name.is_ascii() {
+            return self.regex.is_match(name.as_bytes());
+        }
+        self.regex.is_match(&Vec::from_iter(name.chars().map(|letter| byte(&self.alphabet, letter))))
     }
 }
 
@@ -51,59 +72,11 @@ fn reason(error: &regex::Error) -> String {
     text.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
 }
 
-/// The pattern in the syntax of `regex`.
-fn translated(text: &str) -> String {
-    let mut result = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(place) = rest.find(['\\', '[']) {
-        result.push_str(&rest[..place]);
-        rest = &rest[place..];
-        if let Some(quoted) = rest.strip_prefix("\\Q") {
-            let (quoted, after) = quoted.split_once("\\E").unwrap_or((quoted, ""));
-            result.push_str(&regex::escape(quoted));
-            rest = after;
-        } else if rest.starts_with('[') {
-            rest = copy_class(rest, &mut result);
-        } else {
-            rest = copy(rest, escape_bytes(rest), &mut result);
-        }
-    }
-    result + rest
-}
-
-/// Copies a class such as `[^a-z]`. Returns the text behind it.
-fn copy_class<'a>(text: &'a str, result: &mut String) -> &'a str {
-    let mut rest = copy(text, if text.starts_with("[^") { 2 } else { 1 }, result);
-    if rest.starts_with(']') {
-        result.push('\\');
-        rest = copy(rest, 1, result);
-    }
-    while let Some(first) = rest.chars().next() {
-        let bytes = match first {
-            ']' => return copy(rest, 1, result),
-            '\\' => escape_bytes(rest),
-            '[' if rest.starts_with("[:") => rest.find(":]").map_or(1, |end| end + 2),
-            _ => first.len_utf8(),
-        };
-        let is_operator = matches!(first, '[' | '&' | '~') || first == '-' && result.ends_with('-') && !result.ends_with("\\-");
-        if is_operator && bytes == 1 {
-            result.push('\\');
-        }
-        rest = copy(rest, bytes, result);
-    }
-    rest
-}
-
-/// Copies the first bytes. Returns the rest.
-fn copy<'a>(text: &'a str, bytes: usize, result: &mut String) -> &'a str {
-    let (first, rest) = text.split_at(bytes);
-    result.push_str(first);
-    rest
-}
-
-/// The length of a backslash with the character behind it.
-fn escape_bytes(text: &str) -> usize {
-    1 + text.chars().nth(1).map_or(0, char::len_utf8)
+/// The byte for a character. Beyond ASCII, each character of `alphabet` has one, and so has each gap between them. The order of
+/// characters stays, so ranges keep their meaning.
+fn byte(alphabet: &[char], letter: char) -> u8 {
+    let beyond = || 0x80 + alphabet.binary_search(&letter).map_or_else(|gap| 2 * gap, |index| 2 * index + 1);
+    u8::try_from(if letter.is_ascii() { letter as usize } else { beyond() }).unwrap_or(u8::MAX)
 }
 
 #[cfg(test)]
@@ -136,6 +109,18 @@ mod tests {
             (r"\x61", "a", true),
             ("(?P<first>a)b", "ab", true),
             ("", "a", false),
+            (r"[\w-.]+", "a-b.c", true),
+            (r"[\d-z]", "a", false),
+            ("[--/]", ".", true),
+            (r"\<a\>", "a", false),
+            ("a{,2}", "a{,2}", true),
+            ("a{1, 2}", "a", false),
+            (r"\141", "a", true),
+            (r"\s", "\x0b", false),
+            ("[a-zü]+", "grün", true),
+            ("[ä-ü]", "ö", true),
+            ("[^ü]", "ö", true),
+            ("gr.n", "grün", true),
         ];
         for (pattern, topic, expected) in cases {
             let compiled = Pattern::new(pattern).unwrap_or_else(|error| panic!("{pattern}: {error}"));
@@ -151,10 +136,17 @@ mod tests {
             ("a(?=b)", "look-around, including look-ahead and look-behind, is not supported"),
             (r"(a)\1", "backreferences are not supported"),
             ("(a{1000}){1000}", "Compiled regex exceeds size limit of 262144 bytes."),
-            (r"\p{Greek}", "Unicode not allowed here"),
+            (r"\p{Greek}", r"Unicode classes such as \p{L} are not supported"),
+            (r"(?u)\w", "unrecognized flag"),
+            ("a*+", "invalid nested repetition operator"),
+            ("a{1001}", "a repeat count is above 1000"),
+            ("[[:letter:]]", "unrecognized name in [:name:]"),
         ] {
             assert_eq!(Pattern::new(pattern).map(|_| ()), Err(reason.to_owned()), "{pattern}");
         }
         assert!(Pattern::new(&"a".repeat(PATTERN_BYTES_MAX + 1)).is_err());
+        let letters = |count| String::from_iter(('ä'..).take(count));
+        assert!(Pattern::new(&letters(ALPHABET_MAX)).is_ok_and(|pattern| pattern.matches(&letters(ALPHABET_MAX))));
+        assert!(Pattern::new(&letters(ALPHABET_MAX + 1)).is_err());
     }
 }
