@@ -93,7 +93,10 @@ impl KafkaTool for GetOffsets {
         for topic in client.persist(|client| client.metadata(None))?.topics {
             let Some(name) = topic.name.filter(|_| !(topic.is_internal && self.exclude_internal_topics)) else { continue };
             for partition in topic.partitions.iter().map(|partition| partition.partition_index) {
-                let is_chosen = rules.iter().any(|rule| rule.partitions.contains(&partition) && rule.topics.matches(&name));
+                let mut is_chosen = false;
+                for rule in rules.iter().filter(|rule| rule.partitions.contains(&partition)) {
+                    is_chosen |= rule.topics.matches(&name)?;
+                }
                 if is_chosen && (self.partitions.is_empty() || self.partitions.contains(&partition)) {
                     asked.insert(TopicPartition::new(&name, partition));
                 }

@@ -12,6 +12,8 @@ use crate::cli::bench::{Acks, Figures, Pipeline, Schedule, frame, judge};
 use crate::cli::{Failed, host_and_port, print};
 use crate::client::{Client, Link, Security, TopicPartition};
 use crate::datetime::now_ms;
+use crate::java_regex::Separator;
+use crate::text_file;
 use bytes::Bytes;
 use clap::{ArgGroup, Parser};
 use ottla_core::protocol::Text;
@@ -59,7 +61,7 @@ pub struct ProducerPerfTest {
     /// Take the records from the lines of this file.
     #[arg(long, value_name = "FILE", group = "payload")]
     payload_file: Option<PathBuf>,
-    /// The text between the records of the file. Default: a line end.
+    /// The regular expression between the records of the file. Default: a line end.
     #[arg(long, value_name = "TEXT", default_value = "\\n")]
     payload_delimiter: String,
     /// Settings of Kafka's producer, such as bootstrap.servers=, acks=, batch.size=, linger.ms= or compression.type=.
@@ -154,11 +156,14 @@ impl ProducerPerfTest {
     /// The values of the records.
     fn payloads(&self) -> Result<Vec<Vec<u8>>, Failed> {
         if let Some(path) = &self.payload_file {
-            let text =
-                std::fs::read_to_string(path).map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
-            let delimiter = self.payload_delimiter.replace("\\n", "\n").replace("\\t", "\t");
-            let lines = text.split(&delimiter).filter(|line| !line.is_empty()).map(|line| line.as_bytes().to_vec());
-            let lines: Vec<Vec<u8>> = lines.collect();
+            let text = text_file::read(path).map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
+            let parts = if matches!(self.payload_delimiter.as_str(), "\\n" | "\n") {
+                text_file::lines(&text).map(str::as_bytes).collect()
+            } else {
+                let parts = Separator::new(&self.payload_delimiter).and_then(|separator| separator.split(text.as_bytes()));
+                parts.map_err(|why| Failed(format!("--payload-delimiter: {why}")))?
+            };
+            let lines: Vec<Vec<u8>> = parts.into_iter().filter(|line| !line.is_empty()).map(<[u8]>::to_vec).collect();
             return if lines.is_empty() { Err(Failed(format!("{} has no records", path.display()))) } else { Ok(lines) };
         }
         // Letters, as Kafka's tool sends them: they compress a little.

@@ -123,12 +123,15 @@ impl Topics {
         let pattern = self.topic.as_deref().filter(|_| self.topic_id.is_none()).map(TopicPattern::parse).transpose()?;
         let topics = client.persist(|client| client.metadata(None))?.topics;
         let chosen = topics.iter().filter(|topic| {
-            let name = topic.name.as_deref().unwrap_or_default();
-            pattern.as_ref().is_none_or(|pattern| pattern.matches(name))
-                && self.topic_id.as_ref().is_none_or(|id| *id == topic.topic_id.to_string())
+            self.topic_id.as_ref().is_none_or(|id| *id == topic.topic_id.to_string())
                 && !(topic.is_internal && self.exclude_internal)
         });
-        let mut names: Vec<String> = chosen.filter_map(|topic| topic.name.as_ref().map(ToString::to_string)).collect();
+        let mut names = Vec::new();
+        for name in chosen.filter_map(|topic| topic.name.as_deref()) {
+            if pattern.as_ref().map_or(Ok(true), |pattern| pattern.matches(name))? {
+                names.push(name.to_owned());
+            }
+        }
         names.sort();
         Ok(names)
     }

@@ -4,10 +4,9 @@
 //! lower case, `U` for upper case). The broker applies the first rule whose pattern matches the certificate's whole
 //! distinguished name.
 //!
-//! Source: Kafka `SslPrincipalMapper` (KIP-371). Difference: patterns have no look-around and no back-references, so matching takes linear
-//! time.
+//! Source: Kafka `SslPrincipalMapper` (KIP-371).
 
-use regex::bytes::{Captures, Regex, RegexBuilder};
+use crate::java_regex::Replacement;
 
 /// The rules in their order.
 #[derive(Debug)]
@@ -16,7 +15,7 @@ pub struct PrincipalRules(Vec<Rule>);
 #[derive(Debug)]
 enum Rule {
     Default,
-    Replace { whole: Regex, pattern: Regex, replacement: String, case: Option<char> },
+    Replace { replacement: Box<Replacement>, case: Option<char> },
 }
 
 impl PrincipalRules {
@@ -37,9 +36,9 @@ impl PrincipalRules {
             rules.push(match (parts, word.trim()) {
                 (None, "DEFAULT") => Rule::Default,
                 (Some((pattern, (replacement, _))), case @ ("" | "L" | "U")) => Rule::Replace {
-                    pattern: compile(pattern)?,
-                    whole: compile(&format!("^(?:{pattern})$"))?,
-                    replacement: replacement.to_string(),
+                    replacement: Replacement::new(pattern, replacement)
+                        .map(Box::new)
+                        .map_err(|reason| format!("the pattern {pattern} is refused: {reason}"))?,
                     case: case.chars().next(),
                 },
                 _ => return Err(wrong()),
@@ -48,22 +47,18 @@ impl PrincipalRules {
         }
     }
 
-    /// The user of a certificate's name; `None` if no rule applies.
+    /// The user of a certificate's name. `None` if no rule applies, or if a pattern gives up: a later rule could name another user.
     pub fn user(&self, name: &str) -> Option<String> {
-        let applies = |rule: &&Rule| match rule {
-            Rule::Default => true,
-            Rule::Replace { whole, .. } => whole.is_match(name.as_bytes()),
-        };
-        let Rule::Replace { pattern, replacement, case, .. } = self.0.iter().find(applies)? else {
-            return Some(name.to_string());
-        };
-        let user = pattern.replace_all(name.as_bytes(), |groups: &Captures<'_>| expand(replacement.as_bytes(), groups));
-        let user = str::from_utf8(&user).ok()?;
-        Some(match case {
-            Some('L') => user.to_lowercase(),
-            Some(_) => user.to_uppercase(),
-            None => user.to_string(),
-        })
+        for rule in &self.0 {
+            let Rule::Replace { replacement, case } = rule else { return Some(name.to_string()) };
+            let Some(user) = replacement.apply(name).ok()? else { continue };
+            return Some(match case {
+                Some('L') => user.to_lowercase(),
+                Some(_) => user.to_uppercase(),
+                None => user,
+            });
+        }
+        None
     }
 }
 
@@ -76,42 +71,6 @@ fn to_slash(text: &str) -> Option<(&str, &str)> {
         !was_escaped && byte == b'/'
     })?;
     Some((&text[..slash], &text[slash + 1..]))
-}
-
-/// As in Java, `\w` and `(?i)` know ASCII only.
-fn compile(pattern: &str) -> Result<Regex, String> {
-    RegexBuilder::new(pattern).unicode(false).build().map_err(|error| {
-        let error = error.to_string();
-        format!("the pattern {pattern} is refused: {}", error.lines().last().unwrap_or_default().trim_start_matches("error: "))
-    })
-}
-
-/// Java's replacements: `$1`, `${name}`, and a backslash before a literal. A reference to no group stays as it is.
-fn expand(mut replacement: &[u8], groups: &Captures<'_>) -> Vec<u8> {
-    let mut expanded = Vec::new();
-    loop {
-        let (part, length): (&[u8], usize) = match replacement {
-            [] => return expanded,
-            [b'\\', _, ..] => (&replacement[1..2], 2),
-            [b'$', rest @ ..] => reference(rest, groups).map_or((b"$", 1), |(group, length)| (group, 1 + length)),
-            _ => (&replacement[..1], 1),
-        };
-        expanded.extend_from_slice(part);
-        replacement = &replacement[length..];
-    }
-}
-
-/// The group that the text after a `$` names, and the length of that name. A number is as long as it still names a group.
-fn reference<'a>(text: &[u8], groups: &Captures<'a>) -> Option<(&'a [u8], usize)> {
-    if let [b'{', rest @ ..] = text {
-        let name = str::from_utf8(&rest[..rest.iter().position(|byte| *byte == b'}')?]).ok()?;
-        return Some((groups.name(name)?.as_bytes(), name.len() + 2));
-    }
-    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    (1..=digits).rev().find_map(|length| {
-        let number = str::from_utf8(&text[..length]).ok()?.parse().ok().filter(|number| *number < groups.len())?;
-        Some((groups.get(number).map_or(&[][..], |group| group.as_bytes()), length))
-    })
 }
 
 #[cfg(test)]
@@ -136,8 +95,18 @@ mod tests {
 
     #[test]
     fn a_wrong_rule_is_refused() {
-        for text in ["default", "DEFAULT/L", "RULE:a/b", "RULE:a/b/X", "RULE:(/b/", "RULE:a)(b/c/", "RULE:(?=a)/b/", "RULE:a\\"] {
+        for text in ["default", "DEFAULT/L", "RULE:a/b", "RULE:a/b/X", "RULE:(/b/", "RULE:a)(b/c/", "RULE:a/$1/", "RULE:a\\"] {
             assert!(PrincipalRules::parse(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn patterns_are_javas() {
+        let rules = r"RULE:^CN=(?!admin)([\w-.]+)$/$1/,RULE:^\QO=a.b,\ECN=([a-zü]\p{L}\p{Alnum})$/$1/U,DEFAULT";
+        let rules = PrincipalRules::parse(rules).expect("well-formed");
+        for (name, user) in [("CN=a-b.c", "a-b.c"), ("CN=admin", "CN=admin"), ("O=a.b,CN=üé1", "ÜÉ1")] {
+            assert_eq!(rules.user(name).as_deref(), Some(user));
+        }
+        assert_eq!(rules.user("CN=a\n"), None, "a pattern without an answer does not lead to DEFAULT");
     }
 }

@@ -19,8 +19,10 @@ pub enum Topics {
     /// These.
     Named(BTreeSet<Text>),
     /// All whose names match, except internal ones.
-    Matching(Box<dyn Fn(&str) -> bool>),
+    Matching(Box<NameTest>),
 }
+
+type NameTest = dyn Fn(&str) -> Result<bool, Failed>;
 
 /// A membership in a group.
 pub struct Subscription {
@@ -97,7 +99,13 @@ impl Subscription {
             Topics::Named(topics) => topics.clone(),
             Topics::Matching(matches) => {
                 let topics = client.persist(|client| client.metadata(None))?.topics.into_iter();
-                topics.filter(|topic| !topic.is_internal).filter_map(|topic| topic.name).filter(|name| matches(name)).collect()
+                let mut names = BTreeSet::new();
+                for name in topics.filter(|topic| !topic.is_internal).filter_map(|topic| topic.name) {
+                    if matches(&name)? {
+                        names.insert(name);
+                    }
+                }
+                names
             }
         };
         Ok(self.member.subscribe(topics))

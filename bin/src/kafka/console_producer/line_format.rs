@@ -5,15 +5,18 @@
 //! ```
 
 use crate::cli::Failed;
+use crate::java_regex::Separator;
 
 /// The settings of the reader, and their defaults.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug)]
 pub struct LineFormat {
     has_key: bool,
     key_separator: String,
     has_headers: bool,
     headers_delimiter: String,
     headers_separator: String,
+    /// Kafka reads only `headers.separator` as a regular expression.
+    between_headers: Separator,
     headers_key_separator: String,
     ignores_errors: bool,
     /// This text stands for null.
@@ -42,6 +45,7 @@ impl Default for LineFormat {
             has_headers: false,
             headers_delimiter: "\t".to_owned(),
             headers_separator: ",".to_owned(),
+            between_headers: Separator::new(",").expect("a comma is valid"),
             headers_key_separator: ":".to_owned(),
             ignores_errors: false,
             null: None,
@@ -68,6 +72,8 @@ impl LineFormat {
             }
         }
         format.check()?;
+        format.between_headers =
+            Separator::new(&format.headers_separator).map_err(|why| Failed(format!("headers.separator: {why}")))?;
         Ok(format)
     }
 
@@ -116,10 +122,13 @@ impl LineFormat {
         })
     }
 
-    fn headers<'a>(&self, mut rest: &'a [u8], number: usize) -> Result<Vec<Header<'a>>, Failed> {
+    fn headers<'a>(&self, text: &'a [u8], number: usize) -> Result<Vec<Header<'a>>, Failed> {
         let mut headers = Vec::new();
-        loop {
-            let (pair, after) = split(rest, &self.headers_separator).map_or((rest, None), |(pair, after)| (pair, Some(after)));
+        let pairs = self
+            .between_headers
+            .split(text)
+            .map_err(|why| Failed(format!("headers.separator on line number {number}: {why}")))?;
+        for pair in pairs {
             let header = match split(pair, &self.headers_key_separator) {
                 Some((name, value)) => (name, Some(value).filter(|value| !self.is_null(value))),
                 None if self.ignores_errors => (pair, None),
@@ -131,11 +140,8 @@ impl LineFormat {
                 }
             };
             headers.push(header);
-            match after {
-                Some(after) => rest = after,
-                None => return Ok(headers),
-            }
         }
+        Ok(headers)
     }
 
     fn is_null(&self, part: &[u8]) -> bool {
@@ -201,5 +207,13 @@ mod tests {
         check(&["headers.separator=:"], "", "headers.separator and headers.key.separator may not be equal");
         check(&["null.marker=\t"], "", "null.marker and headers.delimiter may not be equal");
         check(&["null.marker=;", "key.separator=;"], "", "null.marker and key.separator may not be equal");
+    }
+
+    #[test]
+    fn the_separator_of_headers_is_a_regular_expression() {
+        for separator in [r"headers.separator=\|", "headers.separator=[|;] *", "headers.separator=|"] {
+            check(&[HEADERS, separator], "a:1|b:2|\tv", "a=1 b=2 | null | v");
+        }
+        assert!(Separator::new("||").is_err_and(|why| why.contains("can be empty")));
     }
 }
