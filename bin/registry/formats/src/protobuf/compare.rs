@@ -126,12 +126,13 @@ impl Walk<'_> {
         let oneof_name = |pool: &Pool, field: &Field| field.oneof.map_or(0, |oneof| 1 + pool.name(oneof).len() / 32);
         self.budget.spend(declared(written).map(|field| oneof_name(writer, field)).sum())?;
         let kept_oneofs: BTreeSet<_> = declared(read).filter_map(|field| field.oneof).collect();
-        // For each oneof of the reader: how many members the writer has outside a oneof, and how many inside one.
-        let mut oneofs = BTreeMap::<usize, (usize, usize)>::new();
+        // For each oneof of the reader: how many members the writer has outside a oneof, how many inside one, and in which.
+        let mut oneofs = BTreeMap::<usize, (usize, usize, BTreeSet<usize>)>::new();
         for field in declared(read) {
             let before = twin(written, field);
             if let Some((oneof, before)) = field.oneof.zip(before) {
-                let (moved, kept) = oneofs.entry(oneof).or_default();
+                let (moved, kept, origins) = oneofs.entry(oneof).or_default();
+                origins.extend(before.oneof);
                 *if before.oneof.is_none() { moved } else { kept } += 1;
             }
             if field.label == Some(Label::Required) && before.is_none_or(|before| before.oneof.is_some()) {
@@ -144,7 +145,7 @@ impl Walk<'_> {
                 });
             }
         }
-        for (oneof, (moved, kept)) in oneofs.into_iter().filter(|(_, (moved, kept))| *moved > 0 && moved + kept > 1) {
+        for (oneof, (moved, kept, _)) in oneofs.into_iter().filter(|(_, (moved, _, origins))| moved + origins.len() > 1) {
             let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };
             self.report(kind, written, &[reader.name(oneof)], |reads, writes| {
                 let (name, count) = (clipped(reader.name(oneof)), moved + kept);
@@ -154,11 +155,14 @@ impl Walk<'_> {
                 )
             });
         }
+        // A oneof may go as a whole. While its name or one of its fields stays, all its fields must stay somewhere.
+        let surviving: BTreeSet<_> =
+            declared(written).filter(|field| twin(read, field).is_some()).filter_map(|field| field.oneof).collect();
         for field in declared(written) {
             let (after, name) = (twin(read, field), || clipped(writer.name(field.symbol)));
             let oneof = field.oneof.map(|oneof| writer.name(oneof));
             let same_oneof = oneof.and_then(|name| reader.child(read.symbol, name)).filter(|symbol| kept_oneofs.contains(symbol));
-            if same_oneof.is_some() && after.and_then(|after| after.oneof) != same_oneof {
+            if after.is_none() && (same_oneof.is_some() || field.oneof.is_some_and(|oneof| surviving.contains(&oneof))) {
                 let oneof = oneof.unwrap_or_default();
                 self.report("ONEOF_FIELD_REMOVED", written, &[oneof, &field.number.to_string()], |reads, writes| {
                     let (name, oneof) = (name(), clipped(oneof));
@@ -170,7 +174,7 @@ impl Walk<'_> {
             }
             if let Some(after) = after {
                 if let Some(kind) = self.change(after, field)? {
-                    let oneof = oneof.filter(|_| same_oneof.is_some() && after.oneof == same_oneof);
+                    let oneof = after.oneof.map(|oneof| reader.name(oneof));
                     self.report_change(kind, written, oneof, after, field);
                 }
             } else if field.label == Some(Label::Required) {

@@ -45,7 +45,13 @@ fn each_change_gets_confluents_verdict_in_both_directions() {
             "MULTIPLE_FIELDS_MOVED_TO_ONEOF #/M/x",
             "",
         ),
-        ("} N n = 8;", "N n = 8; }", "FIELD_MOVED_TO_EXISTING_ONEOF #/M/o", "ONEOF_FIELD_REMOVED #/M/o/8"),
+        ("} N n = 8;", "N n = 8; }", "FIELD_MOVED_TO_EXISTING_ONEOF #/M/o", ""),
+        ("string b = 7;", "} oneof second { string b = 7;", "", "FIELD_MOVED_TO_EXISTING_ONEOF #/M/o"),
+        ("string b = 7; }", "} string b = 7;", "", "FIELD_MOVED_TO_EXISTING_ONEOF #/M/o"),
+        ("string b = 7; }", "} optional string b = 7;", "", "FIELD_MOVED_TO_EXISTING_ONEOF #/M/o"),
+        ("oneof o { string a = 6;", "oneof other {", "ONEOF_FIELD_REMOVED #/M/o/6", ""),
+        ("oneof o { string a = 6; string b = 7; }", "string a = 6;", "ONEOF_FIELD_REMOVED #/M/o/7", ""),
+        ("oneof o { string a = 6; string b = 7; }", "", "", ""),
         ("package p", "package q", "PACKAGE_CHANGED #/", same),
     ] {
         assert!(base.contains(from));
