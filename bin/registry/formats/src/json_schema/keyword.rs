@@ -1,6 +1,7 @@
 //! The keywords of each draft: the form that a keyword's value must have, and the values that the keyword restricts.
 //!
-//! An unknown keyword may have any value. Source: the meta-schemas at json-schema.org. Like Confluent, this module allows
+//! An unknown keyword may have any value. So may an annotation such as `title` or `examples`, which changes no verdict.
+//! Source: the meta-schemas at json-schema.org. Like Confluent, this module allows
 //! repeated entries in `required`, `enum` and `type`, and boolean schemas in draft 4.
 
 use crate::json::Json;
@@ -94,14 +95,10 @@ pub fn known(keyword: &str, draft: Draft) -> Option<(Form, Role)> {
     let (six, seven, modern) = (draft >= Draft::Six, draft >= Draft::Seven, draft >= Draft::Of2019);
     let [string, number, array, object] = ["string", "number", "array", "object"].map(Role::Of);
     Some(match keyword {
-        "$schema" | "$anchor" | "title" | "description" => (Form::Text, Role::Note),
+        "$schema" | "$anchor" => (Form::Text, Role::Note),
         "id" if !six => (Form::Text, Role::Note),
         "$id" if six => (Form::Text, Role::Note),
-        "$comment" | "contentEncoding" | "contentMediaType" if seven => (Form::Text, Role::Note),
         "$dynamicAnchor" if draft == Draft::Of2020 => (Form::Text, Role::Note),
-        "examples" if six => (Form::List, Role::Note),
-        "readOnly" | "writeOnly" if seven => (Form::Flag, Role::Note),
-        "deprecated" if modern => (Form::Flag, Role::Note),
         "$recursiveAnchor" if draft == Draft::Of2019 => (Form::Flag, Role::Note),
         "definitions" | "$defs" => (Form::SchemaByName, Role::Note),
         "contentSchema" if modern => (Form::Schema, Role::Note),

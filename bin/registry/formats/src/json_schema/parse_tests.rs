@@ -40,6 +40,8 @@ fn each_draft_accepts_its_own_forms() {
     for text in [
         "true",
         "false",
+        "{'properties':{'size':{'$ref':'#/$defs/size'}},'$defs':{'size':{'type':'string','examples':'XL'}}}",
+        "{@2020,'title':1,'description':null,'$comment':['a'],'readOnly':'true','deprecated':'since 2'}",
         "{'x-note':{'type':'nothing'},'default':{'$ref':'nowhere'},'enum':[{'$ref':'nowhere'}]}",
         "{'properties':{'type':{},'$ref':true},'maxLength':2.0}",
         "{@4,'minimum':1,'exclusiveMinimum':true,'$id':5}",
