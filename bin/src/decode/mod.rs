@@ -56,14 +56,21 @@ pub struct Decoded<'a> {
     pub note: Option<String>,
     /// The reason why the schema of its id did not decode it. The note has this reason too.
     pub fault: Option<String>,
+    /// Whether the bytes may fit their schema only by chance. The note says so too.
+    pub is_doubtful: bool,
     content: Cow<'a, [u8]>,
 }
 
 impl Decoded<'_> {
     /// Decodes bytes that have no layout.
     pub fn of(bytes: &[u8], insisted: Option<Format>) -> Decoded<'_> {
-        let whole =
-            |format, note: Option<&str>| Decoded { format, note: note.map(str::to_owned), fault: None, content: bytes.into() };
+        let whole = |format, note: Option<&str>| Decoded {
+            format,
+            note: note.map(str::to_owned),
+            fault: None,
+            is_doubtful: false,
+            content: bytes.into(),
+        };
         let is_utf8 = || str::from_utf8(bytes).is_ok();
         match insisted {
             Some(Format::Hex) => return whole(Format::Hex, None),
@@ -77,7 +84,7 @@ impl Decoded<'_> {
         match (verdict, id) {
             (Ok(()), _) => {
                 let note = id.map(|id| format!("after Confluent's prefix with schema id {id}"));
-                Decoded { format: Format::Json, note, fault: None, content: payload.into() }
+                Decoded { format: Format::Json, note, fault: None, is_doubtful: false, content: payload.into() }
             }
             (Err(json::Fault::TooDeep), _) => whole(plain(), Some(&format!("JSON with more than {} levels", json::DEPTH_MAX))),
             (Err(json::Fault::Malformed), Some(id)) => {
@@ -103,7 +110,7 @@ impl Decoded<'_> {
         };
         // Valid JSON has these bytes only as white space.
         content.iter_mut().filter(|byte| **byte < b' ').for_each(|byte| *byte = b' ');
-        Ok(Decoded { format, note: Some(note), fault: None, content: content.into() })
+        Ok(Decoded { format, note: Some(note), fault: None, is_doubtful: false, content: content.into() })
     }
 
     /// The bytes that [`Decoded::text`] shows.
@@ -144,9 +151,13 @@ impl Decoder {
         let note = unpacked.as_ref().map(|unpacked| format!("Kafka's layout {}", unpacked.kind));
         let (key_json, value_json) = unpacked.map_or((None, None), |unpacked| (Some(unpacked.key), unpacked.value));
         [(key, key_json, self.key), (value, value_json, self.value)].map(|(bytes, json, insisted)| match (json, insisted) {
-            (Some(json), None | Some(Format::Json)) => {
-                Some(Decoded { format: Format::Json, note: note.clone(), fault: None, content: json.into_bytes().into() })
-            }
+            (Some(json), None | Some(Format::Json)) => Some(Decoded {
+                format: Format::Json,
+                note: note.clone(),
+                fault: None,
+                is_doubtful: false,
+                content: json.into_bytes().into(),
+            }),
             _ => bytes.map(|bytes| Decoded::of(bytes, insisted)),
         })
     }
@@ -185,6 +196,15 @@ impl Decoder {
                 None => Decoded::with_schema(without_prefix(bytes), id, schema),
                 Some(_) if schema.schema_type() != SchemaType::Protobuf => Decoded::with_schema(bytes, id, schema),
                 Some(header) => Decoded::with_schema(&[header.indexes, bytes].concat(), id, schema),
+            });
+            // Many numbers of Kafka's `LongSerializer` begin like a prefix with a small id.
+            let decoded = decoded.map(|decoded| {
+                if header.is_some() || bytes.len() != size_of::<i64>() || !schemas.is_foreign(&format!("{topic}-{part}"), id, ask)
+                {
+                    return decoded;
+                }
+                let note = format!("decoded with {id} of an unrelated subject, not of {topic}-{part}: it may be a 64-bit number");
+                Decoded { note: Some(note), is_doubtful: true, ..decoded }
             });
             Some(decoded.unwrap_or_else(|reason| {
                 let note = Some(format!("not decoded with {id}: {reason}"));
@@ -255,5 +275,21 @@ mod tests {
     fn text_is_cut_between_characters() {
         let decoded = Decoded::of("a€b".as_bytes(), None);
         assert_eq!([0, 1, 3, 4, 9].map(|bytes| decoded.text(bytes).into_owned()), ["", "a", "a", "a€", "a€b"]);
+    }
+
+    #[test]
+    fn a_long_that_fits_the_schema_of_another_subject_gets_a_note() {
+        let mut ask = |request: &ottla_registry::Request| {
+            Ok(if request.path.len() == 4 {
+                serde_json::json!([":.eu:ids-value"])
+            } else {
+                serde_json::json!({ "schema": "\"int\"" })
+            })
+        };
+        let (decoder, long) = (Decoder { layout: None, key: None, value: None }, 25_264_643_i64.to_be_bytes());
+        let [key, value] =
+            decoder.decode_with(&mut Schemas::new(), "ids", &mut ask, Some(&long), Some(&long)).map(|part| part.expect("given"));
+        assert!(key.is_doubtful && key.note.is_some_and(|note| note.contains("unrelated subject")));
+        assert_eq!((value.is_doubtful, value.note.as_deref()), (false, Some("Avro, schema id 1")));
     }
 }

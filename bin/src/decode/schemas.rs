@@ -68,6 +68,8 @@ struct Known {
     parsed: Parsed,
     bytes: usize,
     last_use: u64,
+    /// The result of [`Schemas::is_foreign`], once it was needed.
+    is_foreign: Option<bool>,
 }
 
 impl Schemas {
@@ -91,6 +93,20 @@ impl Schemas {
         self.uses += 1;
         known.last_use = self.uses;
         Ok(&self.known.entry(key).or_insert(known).parsed)
+    }
+
+    /// Whether the registry says that only other subjects have this schema, which must be in the cache.
+    pub(super) fn is_foreign(&mut self, subject: &str, id: SchemaId, ask: Ask<'_>) -> bool {
+        let Some(known) = self.known.get_mut(&(subject.to_owned(), id)) else { return false };
+        *known.is_foreign.get_or_insert_with(|| {
+            let query = vec![("subject".to_owned(), subject.to_owned()), ("deleted".to_owned(), "true".to_owned())];
+            let (kind, name) = id.path();
+            let answer =
+                ask(&Request { query, ..Request::new("GET", &["schemas", kind, &name, "subjects"]) }).unwrap_or_default();
+            answer
+                .as_array()
+                .is_some_and(|names| names.iter().filter_map(Value::as_str).all(|name| Subject::parse(name).name != subject))
+        })
     }
 
     /// Fetches a schema that has not failed before, and makes room for it.
@@ -136,7 +152,7 @@ fn fetch(subject: &str, id: SchemaId, ask: Ask<'_>) -> Result<Known, String> {
         Ok(Cow::Owned(source))
     };
     let parsed = parse_with_references(&schema, &context, &mut lookup, &mut Budget::of(STEPS_MAX));
-    Ok(Known { parsed: parsed.map_err(|error| error.message)?, bytes, last_use: 0 })
+    Ok(Known { parsed: parsed.map_err(|error| error.message)?, bytes, last_use: 0, is_foreign: None })
 }
 
 /// A reason as one short line.

@@ -70,7 +70,8 @@ impl Decoding {
         let parts =
             self.decoder.decode_with_headers(&mut self.schemas, &self.topic, &mut ask, [key, found.record.value], headers);
         for (name, part) in ["key", "value"].into_iter().zip(&parts) {
-            if let Some(Decoded { fault: Some(reason), note: Some(note), .. }) = part
+            if let Some(Decoded { fault, is_doubtful, note: Some(note), .. }) = part
+                && let Some(reason) = fault.as_ref().or(is_doubtful.then_some(note))
                 && self.noted.len() < NOTES_MAX
                 && self.noted.insert(reason.clone())
             {

@@ -96,7 +96,13 @@ impl<'a> Export<'a> {
     fn row(&mut self, hit: &Hit, decoding: &mut Decoding) -> io::Result<()> {
         let (file, record) = (&mut self.file, hit.record());
         write!(file, "{},{},{},", hit.partition, hit.offset, hit.timestamp)?;
-        let parts = decoding.shown(record.key, record.value);
+        let mut parts = decoding.shown(record.key, record.value);
+        // A row has no place for a note.
+        for (part, bytes) in parts.iter_mut().zip([record.key, record.value]) {
+            if part.as_ref().is_some_and(|part| part.is_doubtful) {
+                *part = bytes.map(|bytes| Decoded::of(bytes, Some(Format::Hex)));
+            }
+        }
         for part in &parts {
             if let Some(part) = part {
                 cell(file, &part.text(usize::MAX))?;
@@ -173,7 +179,7 @@ fn pair(file: &mut impl Write, key: Option<&[u8]>, value: Option<&[u8]>) -> io::
 fn by_schema(file: &mut impl Write, parts: [Option<Decoded<'_>>; 2]) -> io::Result<()> {
     let mut is_first = true;
     for (name, part) in ["key", "value"].into_iter().zip(parts) {
-        let Some(part) = part.filter(|part| part.fault.is_none()) else { continue };
+        let Some(part) = part.filter(|part| part.fault.is_none() && !part.is_doubtful) else { continue };
         write!(file, r#"{}"{name}":"#, if is_first { r#","decoded":{"# } else { "," })?;
         is_first = false;
         if part.format == Format::Json {
