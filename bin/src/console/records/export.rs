@@ -109,23 +109,15 @@ impl<'a> Export<'a> {
             }
             file.write_all(b",")?;
         }
-        file.write_all(b"\"")?;
-        for (number, (key, value)) in record.headers.enumerate() {
-            let key = String::from_utf8_lossy(key);
-            // An empty name puts the equals sign in front.
-            file.write_all(if number > 0 {
-                b"\n"
-            } else if key.is_empty() {
-                b"'"
-            } else {
-                guard(&key)
-            })?;
-            quoted(file, &key)?;
-            file.write_all(b"=")?;
-            value.map_or(Ok(()), |value| quoted(file, &Decoded::of(value, None).text(usize::MAX)))?;
+        let mut headers = String::new();
+        for (key, value) in record.headers {
+            headers += if headers.is_empty() { "" } else { "\n" };
+            headers +=
+                &format!("{}={}", String::from_utf8_lossy(key), Decoded::of(value.unwrap_or_default(), None).text(usize::MAX));
         }
+        cell(file, &headers)?;
         let [key, value] = parts.map(|part| part.map_or("null", |part| part.format.name()));
-        write!(file, "\",{key},{value}\r\n")
+        write!(file, ",{key},{value}\r\n")
     }
 }
 
@@ -153,7 +145,9 @@ impl Output for Export<'_> {
         let written = match self.table {
             Table::JsonLines | Table::Csv if sentences.is_empty() => Ok(()),
             Table::JsonLines => writeln!(file, "{}", json!({"error": "INCOMPLETE", "message": message})),
-            Table::Csv => write!(file, "INCOMPLETE,,,,\"{}\",,,\r\n", message.replace('"', "\"\"")),
+            Table::Csv => {
+                write!(file, "INCOMPLETE,,,,").and_then(|()| cell(file, &message)).and_then(|()| write!(file, ",,,\r\n"))
+            }
         };
         let _ = written.and_then(|()| file.flush());
     }
@@ -191,18 +185,18 @@ fn by_schema(file: &mut impl Write, parts: [Option<Decoded<'_>>; 2]) -> io::Resu
     file.write_all(if is_first { b"" } else { b"}" })
 }
 
+/// Quotes a text, and puts an apostrophe wherever a spreadsheet could see the start of a formula. One that splits at semicolons or
+/// tabs ignores our quotes, so its cells also start after those, and after line breaks. Source: OWASP, "CSV Injection".
 fn cell(file: &mut impl Write, text: &str) -> io::Result<()> {
-    file.write_all(b"\"")?;
-    file.write_all(guard(text))?;
-    quoted(file, text)?;
+    file.write_all(if text.starts_with(['\t', '\r', '\n']) { b"\"'" } else { b"\"" })?;
+    for piece in text.split_inclusive([';', '\t', '\r', '\n']) {
+        let start = piece.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '"');
+        if start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) {
+            file.write_all(b"'")?;
+        }
+        quoted(file, piece)?;
+    }
     file.write_all(b"\"")
-}
-
-/// An apostrophe, if a spreadsheet would run this text as a formula. Source: OWASP, "CSV Injection".
-fn guard(text: &str) -> &'static [u8] {
-    let is_formula =
-        text.starts_with(['\t', '\r', '\n']) || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-    if is_formula { b"'" } else { b"" }
 }
 
 fn quoted(file: &mut impl Write, text: &str) -> io::Result<()> {
@@ -221,7 +215,7 @@ mod tests {
     #[test]
     fn every_beginning_of_a_formula_is_guarded() {
         for text in ["=1", "+1", "-1", "@A", " =1", "\t1", "\r1", "＝1"] {
-            assert_eq!(guard(text), b"'", "{text:?}");
+            assert_eq!(written(text), format!("\"'{text}\""));
         }
     }
 
@@ -230,5 +224,17 @@ mod tests {
         let (mut sink, Body::Pieces(mut pieces)) = Sink::new() else { panic!("a sink sends pieces") };
         Export::new(&mut sink, Table::JsonLines).end(End::Cancelled, &Progress::default(), None);
         assert!(pieces.try_recv().is_ok_and(|line| line.starts_with(br#"{"error":"INCOMPLETE""#)));
+    }
+
+    #[test]
+    fn a_formula_after_another_separator_is_guarded() {
+        assert_eq!(written("a;=1+1;b\n=2+2;\t @A;\"-1"), "\"a;'=1+1;b\n'=2+2;\t' @A;'\"\"-1\"");
+        assert_eq!(written("a=1;b,-2"), "\"a=1;b,-2\"");
+    }
+
+    fn written(text: &str) -> String {
+        let mut file = Vec::new();
+        cell(&mut file, text).expect("in memory");
+        String::from_utf8(file).expect("UTF-8")
     }
 }
