@@ -7,7 +7,7 @@ use super::names::GroupName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
-use crate::client::{Assignment, Client, Committer, Failure, Group, Scope, TopicPartition, lag};
+use crate::client::{Assignment, Client, Committer, Failure, Group, Scope, TopicPartition, lag, printable};
 use crate::datetime::{datetime, duration, now_ms};
 use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
 use ottla_core::protocol::ErrorCode;
@@ -231,7 +231,7 @@ fn explain(group: &str, failure: &Failure) -> Failed {
     } else {
         failure.to_string()
     };
-    Failed(sentence)
+    Failed(printable(&sentence))
 }
 
 /// A cell for a text that brokers leave empty if they do not know it.
@@ -317,7 +317,7 @@ impl Reset {
         let (group, mut client) = (self.group.as_str(), self.reach.client());
         match client.group(group) {
             Ok(found) if !found.members.is_empty() && !self.execute => {
-                eprintln!("warning: group {group} has members: stop its consumers before you add --execute");
+                eprintln!("warning: group {} has members: stop its consumers before you add --execute", printable(group));
             }
             Ok(found) if !found.members.is_empty() => {
                 let count = found.members.len();
@@ -328,7 +328,7 @@ impl Reset {
             Err(failure) if !failure.is(ErrorCode::GroupIdNotFound) => return Err(failure.into()),
             Err(failure) if self.all_topics => return Err(explain(group, &failure)),
             // A reset may prepare a group for its first consumer, but the name may also be misspelt.
-            Err(_) => eprintln!("warning: group {group} does not exist; committing offsets creates it"),
+            Err(_) => eprintln!("warning: group {} does not exist; committing offsets creates it", printable(group)),
             Ok(_) => {}
         }
         let plan = self.target.plan(&mut client, group, &self.topic).map_err(|why| Failed(why.to_string()))?;
@@ -346,7 +346,7 @@ impl Reset {
         eprintln!(
             "{}",
             if self.execute && !plan.is_empty() {
-                format!("Committed these offsets for group {group}.")
+                format!("Committed these offsets for group {}.", printable(group))
             } else if plan.is_empty() {
                 "Nothing has changed.".to_owned()
             } else {

@@ -29,7 +29,7 @@ mod user;
 pub use reach::{Reach, host_and_port};
 pub use topic::setting as key_and_value;
 
-use crate::client::{Client, Failure};
+use crate::client::{Client, Failure, printable, printable_lines};
 use clap::{Args, Subcommand};
 use std::io::Write;
 use std::process::ExitCode;
@@ -119,7 +119,7 @@ impl Command {
         match outcome {
             Ok(code) => code,
             Err(Failed(sentence)) => {
-                eprintln!("error: {sentence}");
+                eprintln!("error: {}", printable_lines(&sentence));
                 ExitCode::FAILURE
             }
         }
@@ -147,7 +147,7 @@ impl Print {
     /// Reports a change: one sentence on standard error for people, the data on standard output for programs.
     fn acknowledge(&self, sentence: &str, done: output::Section) -> Result<(), Failed> {
         if self.output == output::Format::Table {
-            eprintln!("{sentence}");
+            eprintln!("{}", printable(sentence));
             return Ok(());
         }
         let mut report = output::Report::default();

@@ -3,6 +3,7 @@
 //! The tools write their JSON output without a library, because it is simple. Each value is a number, a string, a boolean, a
 //! list of numbers or a list of pairs.
 
+use crate::client::printable;
 use std::fmt::Write as _;
 
 /// The output format.
@@ -135,7 +136,7 @@ impl Report {
             }
             let header = section.columns.iter().map(|column| column.to_uppercase()).collect();
             let mut lines: Vec<Vec<String>> = vec![header];
-            lines.extend(section.rows.iter().map(|row| row.iter().map(plain).collect()));
+            lines.extend(section.rows.iter().map(|row| row.iter().map(|cell| printable(&plain(cell))).collect()));
             let width = |column: usize| lines.iter().map(|line: &Vec<String>| line[column].chars().count()).max().unwrap_or(0);
             let widths: Vec<usize> = (0..section.columns.len()).map(width).collect();
             for line in &lines {
@@ -243,7 +244,7 @@ mod tests {
 
     #[test]
     fn tables_are_aligned() {
-        let expected = "TOPIC            IN SYNC   LEADER\na \"quoted\"\tname  1,2       -\nb                -         3\nc                k=v\\,k=-  yes\n";
+        let expected = "TOPIC             IN SYNC   LEADER\na \"quoted\"\\tname  1,2       -\nb                 -         3\nc                 k=v\\,k=-  yes\n";
         assert_eq!(report().render(Format::Table), expected);
     }
 

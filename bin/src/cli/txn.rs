@@ -3,7 +3,7 @@
 use super::names::TransactionalId;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
-use crate::client::{Client, Failure};
+use crate::client::{Client, Failure, printable};
 use crate::datetime::now_ms;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::list_transactions::ListTransactionsRequest;
@@ -60,7 +60,7 @@ impl TxnCommand {
             TxnCommand::Abort { id, reach, print } => {
                 let id = id.as_str();
                 if !reach.client().abort_open(id).map_err(|failure| explain(id, &failure))? {
-                    eprintln!("Transactional id {id} has no open transaction.");
+                    eprintln!("Transactional id {} has no open transaction.", printable(id));
                     return Ok(ExitCode::SUCCESS);
                 }
                 let mut aborted = Section::new("aborted", &["transactional id"]);

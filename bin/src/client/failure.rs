@@ -1,6 +1,7 @@
 //! [`Failure`]: the reason why a request to the cluster failed, as one sentence.
 
 use super::Mistake;
+use super::printable;
 use ottla_core::protocol::{ApiKey, DecodeError, ErrorCode, Text};
 use std::fmt;
 
@@ -112,6 +113,12 @@ impl From<Mistake> for Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&printable(&fmt::from_fn(|f| self.describe(f)).to_string()))
+    }
+}
+
+impl Failure {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Failure::Unreachable { address, why } => write!(f, "no answer from {address}: {why}"),
             Failure::Told { code: ErrorCode::UnknownTopicOrPartition, about, .. } => {
@@ -131,7 +138,7 @@ impl fmt::Display for Failure {
             Failure::Unspoken { key, address } => {
                 write!(f, "the broker at {address} and this program have no common version of {key}")
             }
-            Failure::Mistaken(mistake) => mistake.fmt(f),
+            Failure::Mistaken(mistake) => write!(f, "{mistake}"),
             Failure::Nonsense(what) => f.write_str(what),
             Failure::Stopped => f.write_str("stopped"),
         }

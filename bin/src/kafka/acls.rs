@@ -7,8 +7,8 @@ use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use crate::cli::acl::resources::{Application, Resources};
 use crate::cli::{Failed, print};
-use crate::client::Client;
 use crate::client::access::operation;
+use crate::client::{Client, printable};
 use clap::{ArgGroup, Parser, ValueEnum};
 use ottla_core::security::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::collections::{BTreeMap, BTreeSet};
@@ -278,9 +278,11 @@ fn lines<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> String {
 }
 
 fn show_resource((kind, name, pattern): Resource<'_>) -> String {
+    let name = printable(name);
     format!("ResourcePattern(resourceType={}, name={name}, patternType={})", kind.name(), pattern.name())
 }
 
 fn show_entry((principal, host, operation, permission): Entry<'_>) -> String {
+    let (principal, host) = (printable(principal), printable(host));
     format!("(principal={principal}, host={host}, operation={}, permissionType={})", operation.name(), permission.name())
 }

@@ -4,7 +4,7 @@ use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use crate::cli::{Failed, print};
-use crate::client::{Client, Failure, Target};
+use crate::client::{Client, Failure, Target, printable};
 use clap::{Parser, Subcommand};
 use ottla_core::protocol::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 use std::fmt::Write as _;
@@ -94,7 +94,7 @@ fn describe(client: &mut Client, include_fenced_brokers: bool) -> Result<Describ
 
 /// A table with the columns of Kafka's tool: that of the hosts is as wide as the longest one.
 fn endpoints(cluster: &DescribeClusterResponse) -> String {
-    let rack = |rack: &Option<ottla_core::protocol::Text>| rack.as_deref().unwrap_or("null").to_owned();
+    let rack = |rack: &Option<ottla_core::protocol::Text>| printable(rack.as_deref().unwrap_or("null"));
     let hosts = cluster.brokers.iter().map(|broker| broker.host.len()).max().unwrap_or(0);
     let racks = cluster.brokers.iter().map(|broker| rack(&broker.rack).len()).max().unwrap_or(0).max(10);
     let mut table = String::new();

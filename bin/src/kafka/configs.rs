@@ -10,7 +10,7 @@ use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use crate::cli::{Failed, print};
-use crate::client::{Client, Failure, Resource, Target};
+use crate::client::{Client, Failure, Resource, Target, printable};
 use crate::configuration::parse_pairs;
 use clap::{ArgGroup, Parser};
 use entity::{Chosen, Entity, Kind, Names};
@@ -141,7 +141,7 @@ impl Configs {
                 (name, true) => format!("All configs for {word} {name}"),
                 (name, false) => format!("Dynamic configs for {word} {name}"),
             };
-            print(&format!("{head} are:\n{}", self.lines(kind, &name, configs)))?;
+            print(&format!("{} are:\n{}", printable(&head), self.lines(kind, &name, configs)))?;
         }
         Ok(())
     }
@@ -149,7 +149,7 @@ impl Configs {
     /// One line for each setting, sorted by name.
     fn lines(&self, kind: Kind, name: &str, mut configs: Vec<Described>) -> String {
         let place = if name.is_empty() { 3 } else { kind.facts().2 };
-        let value = |value: &Option<ottla_core::protocol::Text>| value.as_deref().unwrap_or("null").to_owned();
+        let value = |value: &Option<ottla_core::protocol::Text>| printable(value.as_deref().unwrap_or("null"));
         configs.retain(|config| self.all || config.config_source == place);
         configs.sort_by(|one, other| one.name.cmp(&other.name));
         let line = |config: &Described| {

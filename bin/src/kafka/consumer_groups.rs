@@ -12,7 +12,7 @@ use super::exception::Exception;
 use crate::cli::group::ResetTarget;
 use crate::cli::{Failed, host_and_port, print};
 use crate::client::reset::{self, Adjusted, Move, NoPlan};
-use crate::client::{Client, Committer, Failure, Group, Scope, TopicPartition};
+use crate::client::{Client, Committer, Failure, Group, Scope, TopicPartition, printable};
 use clap::{ArgGroup, Parser};
 use ottla_core::coordinator::Pattern;
 use ottla_core::protocol::{ErrorCode, Text};
@@ -197,7 +197,8 @@ impl ConsumerGroups {
     fn list(&self, client: &mut Client) -> Result<(), Trouble> {
         let states = filter("states", "state", self.state.as_deref(), &STATES)?;
         let types = filter("types", "types", self.kind.as_deref(), &TYPES)?;
-        let groups = consumers(client, &states, &types)?;
+        let mut groups = consumers(client, &states, &types)?;
+        groups.iter_mut().for_each(|(name, ..)| *name = printable(name));
         if self.state.is_none() && self.kind.is_none() {
             let names: String = groups.iter().map(|(name, ..)| format!("{name}\n")).collect();
             return Ok(print(&names)?);
@@ -250,7 +251,7 @@ impl ConsumerGroups {
             Ok(answers) => {
                 let is_done = answers.values().all(Result::is_ok);
                 let words = if is_done {
-                    format!("Request succeeded for deleting offsets from group {group}.")
+                    format!("Request succeeded for deleting offsets from group {}.", printable(group))
                 } else {
                     "\nError: Encountered some partition-level error, see the follow-up details.".to_owned()
                 };
@@ -296,6 +297,7 @@ impl ConsumerGroups {
                 Err(failure) => return Err(failure.into()),
             };
             if !["Empty", "Dead"].contains(&state.as_str()) {
+                let group = printable(group);
                 print(&format!(
                     "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}.\n"
                 ))?;
@@ -357,10 +359,10 @@ fn delete(client: &mut Client, groups: &[String]) -> Result<(), Trouble> {
     let mut failed = String::new();
     for group in groups {
         match client.delete_group(group) {
-            Ok(()) => deleted.push(group.as_str()),
+            Ok(()) => deleted.push(printable(group)),
             Err(failure) => {
                 let exception = Exception::from(failure);
-                failed.push_str(&format!("* Group '{group}' could not be deleted due to: {exception}\n"));
+                failed.push_str(&format!("* Group '{}' could not be deleted due to: {exception}\n", printable(group)));
             }
         }
     }

@@ -6,7 +6,7 @@ use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use crate::cli::{Failed, print};
-use crate::client::{Client, Token};
+use crate::client::{Client, Token, printable};
 use crate::datetime;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -94,7 +94,7 @@ impl DelegationTokens {
 /// Each line comes after a line break, as in Kafka's tool.
 fn table(tokens: &[Token]) -> String {
     let line = |cells: [String; 8]| {
-        let cells = cells.iter().zip([15, 30, 15, 15, 25, 15, 15, 15]).map(|(cell, width)| format!("{cell:width$}"));
+        let cells = cells.iter().zip([15, 30, 15, 15, 25, 15, 15, 15]).map(|(cell, width)| format!("{:width$}", printable(cell)));
         format!("\n{}\n", cells.collect::<Vec<_>>().join(" "))
     };
     let head = ["TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"].map(str::to_owned);

@@ -2,7 +2,7 @@
 //! tools for both.
 
 use crate::cli::Failed;
-use crate::client::Failure;
+use crate::client::{Failure, printable};
 use ottla_core::protocol::ErrorCode;
 use std::fmt;
 
@@ -49,7 +49,7 @@ impl Exception {
         let known = SENTENCES.iter().find(|(known, _)| *known == code).map(|(_, sentence)| *sentence);
         Exception {
             class: format!("org.apache.kafka.common.errors.{}", class.expect("the codes are made from the same table")),
-            sentence: message.or(known).unwrap_or(code.name()).to_owned(),
+            sentence: printable(message.or(known).unwrap_or(code.name())),
         }
     }
 

@@ -36,6 +36,7 @@ mod transactions;
 pub use install_links::{EXAMPLES as LINK_EXAMPLES, InstallLinks};
 
 use crate::cli::{Failed, print};
+use crate::client::printable_lines;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgMatches, Parser};
 use std::ffi::{OsStr, OsString};
@@ -158,7 +159,7 @@ impl Call {
             Err(error) => return explain(&error),
         };
         (tool.run)(&matches).unwrap_or_else(|Failed(sentence)| {
-            eprintln!("{sentence}");
+            eprintln!("{}", printable_lines(&sentence));
             ExitCode::from(FAILURE)
         })
     }

@@ -5,7 +5,7 @@ mod hanging;
 use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use crate::cli::{Failed, print};
-use crate::client::{Client, Failure, TopicPartition};
+use crate::client::{Client, Failure, TopicPartition, printable};
 use crate::datetime::now_ms;
 use clap::{Args, Parser, Subcommand};
 use ottla_core::protocol::Text;
@@ -138,7 +138,7 @@ impl KafkaTool for Transactions {
                 let what = format!("Failed to abort the transaction of transactional-id `{id}`");
                 let is_aborted = client.abort_open(&id).map_err(|failure| failed(&what, &failure))?;
                 let done = if is_aborted { "Aborted the transaction of" } else { "No transaction is open for" };
-                eprintln!("{done} {id}.");
+                eprintln!("{done} {}.", printable(&id));
             }
             Action::FindHanging(find) => find.run(&mut client)?,
         }
@@ -253,6 +253,7 @@ fn known(value: Option<i64>) -> String {
 /// Prints a table as Kafka's tool does: each cell is as wide as the widest of its column, and has a tab behind it.
 fn table<const N: usize>(columns: [&str; N], rows: Vec<[String; N]>) -> Result<(), Failed> {
     let mut text = String::new();
+    let rows = rows.into_iter().map(|row| row.map(|cell| printable(&cell)));
     let lines: Vec<[String; N]> = std::iter::once(columns.map(str::to_owned)).chain(rows).collect();
     let widths: [usize; N] =
         std::array::from_fn(|column| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0));

@@ -4,6 +4,7 @@ use super::table;
 use crate::cli::output::{Format, Report, Section};
 use crate::cli::{Failed, Print, Reach, print};
 use crate::client::access::{check_operation, operation, principal, word};
+use crate::client::printable;
 use ottla_core::security::{AclFilter, CLUSTER_NAME, Operation, ResourceType};
 use std::net::IpAddr;
 use std::process::ExitCode;
@@ -49,7 +50,7 @@ impl Why {
         let mut client = self.reach.client();
         let verdict = client.why(&self.user, &self.oauth_group, &question).map_err(super::explain)?;
         if self.print.output == Format::Table {
-            print(&format!("{}\n", verdict.sentence))?;
+            print(&format!("{}\n", printable(&verdict.sentence)))?;
         } else {
             let mut decision = Section::new("decision", &["allowed", "reason"]);
             decision.row(vec![verdict.is_allowed.into(), verdict.sentence.into()]);

@@ -17,7 +17,7 @@ mod show;
 
 use super::Failed;
 use super::output::Cell;
-use crate::client::RegistryFailure;
+use crate::client::{RegistryFailure, printable};
 pub use reach::RegistryUrls;
 pub use search::RegistrySearch;
 use serde_json::Value;
@@ -92,13 +92,6 @@ impl From<RegistryFailure> for Failed {
     fn from(failure: RegistryFailure) -> Failed {
         Failed(printable(&failure.message))
     }
-}
-
-/// One line, with escapes such as `\u{1b}` instead of control characters.
-fn printable(text: &str) -> String {
-    text.chars()
-        .map(|letter| if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() })
-        .collect()
 }
 
 /// A number or a text of a registry's answer.

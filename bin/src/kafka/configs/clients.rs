@@ -4,7 +4,7 @@
 
 use super::entity::Part;
 use crate::cli::print;
-use crate::client::{Client, Password};
+use crate::client::{Client, Password, printable};
 use crate::kafka::exception::Exception;
 use ottla_core::security::{QuotaEntity, QuotaKind, QuotaName, ScramMechanism};
 
@@ -25,7 +25,7 @@ pub fn describe(client: &mut Client, parts: &[Part]) -> Result<(), Exception> {
             match name {
                 QuotaName::Absent => None,
                 QuotaName::Default => Some(format!("the default {kind}")),
-                QuotaName::Named(name) => Some(format!("{kind} '{name}'")),
+                QuotaName::Named(name) => Some(format!("{kind} '{}'", printable(name))),
             }
         });
         let values = ORDER.iter().filter_map(|kind| Some(format!("{}={}", kind.name(), java_number(values.get(kind)?.get()))));
@@ -36,7 +36,7 @@ pub fn describe(client: &mut Client, parts: &[Part]) -> Result<(), Exception> {
             client.users()?.iter().filter(|(user, _)| is_asked(("user", &QuotaName::Named((*user).clone()))))
         {
             let values = mechanisms.iter().rev().map(|(mechanism, count)| format!("{}=iterations={count}", mechanism.name()));
-            print(&format!("SCRAM credential configs for user-principal '{user}' are {}\n", join(values)))?;
+            print(&format!("SCRAM credential configs for user-principal '{}' are {}\n", printable(user), join(values)))?;
         }
     }
     Ok(())

@@ -4,7 +4,7 @@ use super::Trouble;
 use super::table::Table;
 use crate::cli::group::partitions;
 use crate::cli::{Failed, print};
-use crate::client::{Assignment, Client, Group, GroupMember, TopicPartition, lag};
+use crate::client::{Assignment, Client, Group, GroupMember, TopicPartition, lag, printable};
 use std::cmp::Reverse;
 use std::fmt::Write;
 
@@ -18,9 +18,9 @@ fn known(value: Option<impl ToString>) -> String {
 /// Says if the group has no members or is rebalancing.
 fn remark(group: &Group) {
     match group.state.as_str() {
-        "Empty" => eprintln!("\nConsumer group '{}' has no active members.", group.id),
+        "Empty" => eprintln!("\nConsumer group '{}' has no active members.", printable(&group.id)),
         "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
-            eprintln!("\nWarning: Consumer group '{}' is rebalancing.", group.id);
+            eprintln!("\nWarning: Consumer group '{}' is rebalancing.", printable(&group.id));
         }
         _ => {}
     }

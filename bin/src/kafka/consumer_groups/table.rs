@@ -1,5 +1,7 @@
 //! [`Table`]: prints rows in aligned columns. Each column is at least as wide as in Kafka's tools.
 
+use crate::client::printable;
+
 /// A table whose columns are at least so wide.
 #[derive(Debug)]
 pub struct Table {
@@ -16,6 +18,7 @@ impl Table {
 
     /// Adds a row. The columns `fits` grow with their values.
     pub fn row(&mut self, cells: Vec<String>, fits: &[&str]) {
+        let cells: Vec<String> = cells.iter().map(|cell| printable(cell)).collect();
         for (at, cell) in cells.iter().enumerate() {
             if fits.contains(&self.rows[0][at].as_str()) {
                 self.widths[at] = self.widths[at].max(cell.chars().count());

@@ -1,7 +1,7 @@
 //! `kafka-topics --describe`: one line for each topic and one for each partition.
 
 use crate::cli::print;
-use crate::client::{Client, Failure, Target};
+use crate::client::{Client, Failure, Target, printable};
 use crate::kafka::exception::Exception;
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::describe_topic_partitions::response::{Partitions, Topics};
@@ -65,8 +65,9 @@ impl Selection {
                 configs.iter().find(|described| described.resource_name == name).map_or(&[][..], |found| &found.configs);
             let reassigned = |partition: &Partitions| reassignments.get(&(name.to_owned(), partition.partition_index));
             let changed = configs.iter().filter(|config| config.config_source != SOURCE_DEFAULT);
-            let changed: Vec<String> =
-                changed.map(|config| format!("{}={}", config.name, config.value.as_deref().unwrap_or("null"))).collect();
+            let changed: Vec<String> = changed
+                .map(|config| format!("{}={}", config.name, printable(config.value.as_deref().unwrap_or("null"))))
+                .collect();
             if self.has_all_partitions() && !(self.topics_with_overrides && changed.is_empty()) {
                 let factor = topic.partitions.first().map_or(0, |first| replication_factor(first, reassigned(first)));
                 let (id, count) = (topic.topic_id, topic.partitions.len());
