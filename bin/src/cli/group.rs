@@ -3,15 +3,19 @@
 //! `ottla group` works with classic groups and with groups of the consumer protocol (KIP-848), whichever client library their
 //! members use. The flags of Kafka's `kafka-consumer-groups` have the same names here.
 
+mod offsets_file;
+
 use super::names::GroupName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
 use crate::client::{Assignment, Client, Committer, Failure, Group, Scope, TopicPartition, lag, printable};
 use crate::datetime::{datetime, duration, now_ms};
+use crate::text_file;
+use offsets_file::Row;
 use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
 use ottla_core::protocol::ErrorCode;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -144,10 +148,45 @@ pub struct ResetTarget {
 }
 
 impl ResetTarget {
-    /// The changes in these topics, or in all partitions for which the group has a committed offset. A file has its own partitions.
-    pub fn plan(&self, client: &mut Client, group: &str, topics: &[Scope]) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
-        let goals = match (self.goal(), &self.from_file) {
-            (Some(goal), _) => {
+    /// The rows of `--from-file` for these groups; none without that option. Fails unless all of them can apply.
+    pub fn rows(&self, client: &mut Client, groups: &[String]) -> Result<Vec<Row>, NoPlan> {
+        let Some(path) = &self.from_file else { return Ok(Vec::new()) };
+        let wrong = |why: String| NoPlan::File(printable(&format!("{}: {why}", path.display())));
+        let rows = text_file::read(path).and_then(|text| offsets_file::parse(&text)).map_err(wrong)?;
+        let (own, others): (Vec<Row>, Vec<Row>) = rows.into_iter().partition(|row| groups.iter().any(|group| row.is_for(group)));
+        let mut skipped = BTreeSet::new();
+        for row in others.iter().filter(|row| skipped.insert(row.group.clone())) {
+            let other = row.group.as_deref().unwrap_or_default();
+            let sentence = format!("line {} is for the group {other:?}, which this command does not reset", row.line);
+            if own.is_empty() || groups.iter().any(|group| group.eq_ignore_ascii_case(other.trim())) {
+                return Err(wrong(sentence));
+            }
+            eprintln!("warning: {}; it skips all rows of that group", wrong(sentence));
+        }
+        let mut existing = BTreeSet::new();
+        for row in &own {
+            if !existing.contains(&row.at) {
+                let found = Scope::partitions(client, &[Scope::whole(&row.at.topic)]);
+                existing.extend(found.map_err(|failure| wrong(format!("line {}: {failure}", row.line)))?);
+            }
+            if !existing.contains(&row.at) {
+                return Err(wrong(format!("line {}: {} does not exist", row.line, row.at)));
+            }
+        }
+        Ok(own)
+    }
+
+    /// The changes in these topics, or in all partitions for which the group has a committed offset. A file has its own partitions,
+    /// in the result of [`ResetTarget::rows`].
+    pub fn plan(
+        &self,
+        client: &mut Client,
+        group: &str,
+        topics: &[Scope],
+        rows: &[Row],
+    ) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
+        let goals = match self.goal() {
+            Some(goal) => {
                 let partitions = if topics.is_empty() {
                     client.committed(group, None)?.into_keys().collect()
                 } else {
@@ -155,12 +194,7 @@ impl ResetTarget {
                 };
                 partitions.into_iter().map(|at| (at, goal)).collect()
             }
-            (None, Some(path)) => {
-                let unreadable = |why: String| NoPlan::File(format!("{}: {why}", path.display()));
-                let text = std::fs::read_to_string(path).map_err(|error| unreadable(error.to_string()))?;
-                reset::from_file(&text, group).map_err(unreadable)?
-            }
-            (None, None) => BTreeMap::new(),
+            None => rows.iter().filter(|row| row.is_for(group)).map(|row| (row.at.clone(), Goal::Offset(row.offset))).collect(),
         };
         reset::plan(client, group, &goals)
     }
@@ -331,7 +365,10 @@ impl Reset {
             Err(_) => eprintln!("warning: group {} does not exist; committing offsets creates it", printable(group)),
             Ok(_) => {}
         }
-        let plan = self.target.plan(&mut client, group, &self.topic).map_err(|why| Failed(why.to_string()))?;
+        let rows = self.target.rows(&mut client, &[group.to_owned()]);
+        let plan = rows
+            .and_then(|rows| self.target.plan(&mut client, group, &self.topic, &rows))
+            .map_err(|why| Failed(why.to_string()))?;
         for (at, change) in &plan {
             if let Some(Adjusted::TooHigh(wish) | Adjusted::TooLow(wish)) = change.adjusted {
                 eprintln!("warning: {at} has no offset {wish}; the nearest is {}", change.then);

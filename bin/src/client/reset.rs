@@ -154,35 +154,6 @@ pub fn offsets(plan: &BTreeMap<TopicPartition, Move>) -> BTreeMap<TopicPartition
     plan.iter().map(|(at, change)| (at.clone(), Committed { offset: change.then, leader_epoch: -1 })).collect()
 }
 
-/// The offsets of a file with a line `topic,partition,offset` for each partition, or `group,topic,partition,offset`, as `--export` of
-/// `kafka-consumer-groups` writes it. Takes those of this group.
-pub fn from_file(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Goal>, String> {
-    let mut goals = BTreeMap::new();
-    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
-        let fields: Vec<&str> = line.split(',').map(|field| field.trim().trim_matches('"')).collect();
-        let fields = match fields[..] {
-            [of, ref rest @ ..] if rest.len() == 3 => {
-                if of != group {
-                    continue;
-                }
-                rest.to_vec()
-            }
-            _ => fields,
-        };
-        let goal = match fields[..] {
-            [topic, partition, offset] => partition
-                .parse()
-                .ok()
-                .zip(offset.parse().ok())
-                .map(|(partition, offset)| (TopicPartition { topic: topic.into(), partition }, Goal::Offset(offset))),
-            _ => None,
-        };
-        let (at, goal) = goal.ok_or_else(|| format!("line {number} is not of the form topic,partition,offset: {line}"))?;
-        goals.insert(at, goal);
-    }
-    Ok(goals)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -222,18 +193,5 @@ mod tests {
         check(Goal::Earliest, Some(4), Some((10, Some(0), None)));
         check(Goal::Latest, Some(4), Some((20, Some(10), None)));
         check(Goal::Current, Some(4), Some((4, Some(0), None)));
-    }
-
-    #[test]
-    fn files_have_a_line_for_each_partition() {
-        let goals = |text| {
-            from_file(text, "g").map(|goals| goals.into_iter().map(|(at, goal)| (at.to_string(), goal)).collect::<Vec<_>>())
-        };
-        let expected =
-            vec![("partition 0 of topic t".to_owned(), Goal::Offset(7)), ("partition 1 of topic t".to_owned(), Goal::Offset(8))];
-        assert_eq!(goals("t,0,7\n\"t\",1,8\n"), Ok(expected.clone()));
-        assert_eq!(goals("g,t,0,7\nh,t,0,9\n\ng,t,1,8"), Ok(expected));
-        assert!(goals("t,0\n").is_err_and(|error| error.starts_with("line 1 is not")));
-        assert!(goals("t,0,1\nt,x,1\n").is_err_and(|error| error.starts_with("line 2 is not")));
     }
 }

@@ -12,11 +12,12 @@ use super::exception::Exception;
 use crate::cli::group::ResetTarget;
 use crate::cli::{Failed, host_and_port, print};
 use crate::client::reset::{self, Adjusted, Move, NoPlan};
-use crate::client::{Client, Committer, Failure, Group, Scope, TopicPartition, printable};
+use crate::client::{Client, Committer, Failure, Group, Scope, TopicPartition, printable, printable_lines};
 use clap::{ArgGroup, Parser};
 use ottla_core::coordinator::Pattern;
 use ottla_core::protocol::{ErrorCode, Text};
 use std::collections::BTreeSet;
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -135,6 +136,15 @@ impl From<Failure> for Trouble {
     fn from(failure: Failure) -> Trouble {
         let exception = Exception::from(failure);
         Trouble::Cluster(exception.sentence.clone(), exception)
+    }
+}
+
+impl From<NoPlan> for Trouble {
+    fn from(why: NoPlan) -> Trouble {
+        match why {
+            NoPlan::Failure(failure) => failure.into(),
+            NoPlan::NoOffset(_) | NoPlan::File(_) => Trouble::Usage(Failed(why.to_string())),
+        }
     }
 }
 
@@ -289,7 +299,14 @@ impl ConsumerGroups {
         if self.topic.is_empty() && !self.all_topics && target.from_file.is_none() {
             return usage("One of the reset scopes should be defined: --all-topics, --topic.");
         }
-        let mut rows = Vec::new();
+        let file = target.rows(client, groups)?;
+        if let Some(path) = &target.from_file
+            && let Some(group) = self.group.iter().find(|group| !file.iter().any(|row| row.is_for(group)))
+        {
+            return usage(&format!("{} has no row for the group {group:?}", path.display()));
+        }
+        // All plans come before the first commit, so that a mistake changes no group.
+        let mut plans = Vec::new();
         for group in groups {
             let state = match client.group(group) {
                 Ok(found) => found.state,
@@ -303,10 +320,10 @@ impl ConsumerGroups {
                 ))?;
                 continue;
             }
-            let plan = target.plan(client, group, &self.topic).map_err(|why| match why {
-                NoPlan::Failure(failure) => failure.into(),
-                NoPlan::NoOffset(_) | NoPlan::File(_) => Trouble::Usage(Failed(why.to_string())),
-            })?;
+            plans.push((group, target.plan(client, group, &self.topic, &file)?));
+        }
+        let mut rows = Vec::new();
+        for (group, plan) in plans {
             plan.iter().try_for_each(|(at, change)| warn(at, change))?;
             if self.execute && !plan.is_empty() {
                 client.commit(group, Committer::OUTSIDE, &reset::offsets(&plan))?;
@@ -314,11 +331,9 @@ impl ConsumerGroups {
             rows.extend(plan.into_iter().map(|(at, change)| (group.clone(), at, change.then)));
         }
         if self.export {
-            let prefix = |group: &str| if groups.len() == 1 { String::new() } else { format!("{group},") };
-            let line = |(group, at, then): &(String, TopicPartition, i64)| {
-                format!("{}{},{},{then}\n", prefix(group), at.topic, at.partition)
-            };
-            return Ok(print(&format!("{}\n", rows.iter().map(line).collect::<String>()))?);
+            let text = export(&rows, groups.len() > 1).map_err(|error| Failed(format!("the export failed: {error}")))?;
+            // A file must keep the names as they are, for --from-file.
+            return Ok(print(&if std::io::stdout().is_terminal() { printable_lines(&text) } else { text })?);
         }
         let mut table = Table::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)]);
         for (group, at, then) in rows {
@@ -326,6 +341,17 @@ impl ConsumerGroups {
         }
         Ok(print(&format!("\n{}\n", table.lines().join("\n")))?)
     }
+}
+
+/// The CSV for `--from-file`, with an empty line after it.
+fn export(rows: &[(String, TopicPartition, i64)], has_groups: bool) -> csv::Result<String> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    for (group, at, offset) in rows {
+        let cells = [group.clone(), at.topic.to_string(), at.partition.to_string(), offset.to_string()];
+        writer.write_record(&cells[usize::from(!has_groups)..])?;
+    }
+    writer.flush()?;
+    Ok(format!("{}\n", String::from_utf8_lossy(writer.get_ref())))
 }
 
 fn usage(sentence: &str) -> Result<(), Trouble> {
