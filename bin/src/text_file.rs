@@ -54,6 +54,11 @@ pub fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.split_terminator('\n').flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
 }
 
+/// The text with LF for each line end, for parsers that know no other.
+pub fn with_line_feeds(text: &str) -> String {
+    text.replace("\r\n", "\n").replace('\r', "\n")
+}
+
 /// The number of the line that has the byte at `place`, from 1.
 pub fn line_at(text: &str, place: usize) -> usize {
     let before = &text[..text.floor_char_boundary(place)];

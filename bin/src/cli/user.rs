@@ -10,6 +10,7 @@ use crate::client::{Client, Remains};
 use crate::configuration::property;
 use crate::entropy::random_secret;
 use crate::private_file;
+use crate::text_file;
 use ottla_core::security::{ScramMechanism, WILDCARD};
 use std::fs;
 use std::io;
@@ -204,9 +205,13 @@ fn missing(name: &str) -> Failed {
 }
 
 fn read_password(path: &Path) -> Result<String, Failed> {
-    let text =
-        if path == Path::new("-") { io::stdin().lines().next().unwrap_or(Ok(String::new())) } else { fs::read_to_string(path) };
+    let text = if path == Path::new("-") {
+        let line = io::stdin().lines().next().unwrap_or(Ok(String::new()));
+        line.map_err(|error| error.to_string()).and_then(|line| text_file::decode(line.as_bytes()))
+    } else {
+        text_file::read(path)
+    };
     let text = text.map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
-    let password = text.lines().next().filter(|line| !line.is_empty());
+    let password = text_file::lines(&text).next().filter(|line| !line.is_empty());
     password.map(str::to_owned).ok_or_else(|| Failed("the password is empty".to_owned()))
 }

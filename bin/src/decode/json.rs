@@ -30,6 +30,14 @@ pub fn opens(bytes: &[u8]) -> bool {
     matches!(bytes.get(space(bytes, 0)), Some(b'{' | b'['))
 }
 
+/// The first name that comes twice in one object, at any level. Most parsers drop one of the two values without a word.
+/// The members named in `skipped` are left out. All names have their quotes.
+pub fn repeated_name<'a>(bytes: &'a [u8], skipped: &[&[u8]]) -> Option<&'a [u8]> {
+    let mut names = std::collections::BTreeSet::new();
+    let mut parts = opens(bytes).then(|| Parts::of(bytes))?.flatten().filter(|(name, _)| !skipped.contains(name));
+    parts.find_map(|(name, value)| if name.is_empty() || names.insert(name) { repeated_name(value, &[]) } else { Some(name) })
+}
+
 /// The members of an object, or the items of an array. It reads only as far as the caller does.
 #[derive(Clone, Debug)]
 pub struct Parts<'a> {

@@ -9,11 +9,11 @@ use super::effects::{self, Effect};
 use super::{Running, describe, say};
 use crate::client::{Client, Security};
 use crate::signals::Signal;
+use crate::text_file;
 use crate::trouble::Trouble;
 use ottla_core::protocol::messages::create_topics::request;
 use ottla_plan::{Fault, Plan, Statement};
 use rustix::process::Signal as Kill;
-use std::io::Read;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
@@ -47,11 +47,10 @@ const OWN_SETTINGS: [&str; 13] = [
 
 /// Reads a plan. The error is a sentence.
 pub fn read(file: &Path) -> Result<Plan, String> {
-    let (name, mut text) = (file.display(), String::new());
-    let read = fs::File::open(file).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
-    if read.map_err(|error| format!("The plan {name} can't be read: {error}."))? as u64 > FILE_BYTES_MAX {
-        return Err(format!("The plan {name} has more than {} MiB.", FILE_BYTES_MAX >> 20));
-    }
+    let name = file.display();
+    let read =
+        fs::File::open(file).map_err(|error| error.to_string()).and_then(|file| text_file::read_from(file, FILE_BYTES_MAX));
+    let text = text_file::with_line_feeds(&read.map_err(|error| format!("The plan {name} can't be read: {error}."))?);
     let plan = Plan::parse(&text).map_err(|error| format!("{name}: {error}"))?;
     match plan.configs.keys().find(|setting| OWN_SETTINGS.iter().any(|part| setting.contains(part))) {
         Some(setting) => Err(format!("{name}: a plan can't set {setting}. ottla dev decides folders, ports and security.")),

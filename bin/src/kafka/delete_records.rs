@@ -27,11 +27,8 @@ pub struct DeleteRecords {
 
 impl KafkaTool for DeleteRecords {
     fn run(self) -> Result<ExitCode, Failed> {
-        let mut wanted = Vec::new();
-        for (at, entry) in partition_file::read(&self.offset_json_file)? {
-            let offset = entry.get("offset").and_then(Value::as_i64);
-            wanted.push((at, offset.ok_or_else(|| Failed(format!("{entry} needs a number \"offset\"")))?));
-        }
+        let offset = |entry: &Value| entry["offset"].as_i64().ok_or("a number \"offset\"");
+        let wanted = partition_file::read(&self.offset_json_file, offset)?;
         let mut client = self.bootstrap.client()?;
         print("Executing records delete operation\n")?;
         let mut lines = "Records delete operation completed:\n".to_owned();

@@ -53,7 +53,7 @@ impl LeaderElection {
     /// The chosen partitions; `None` stands for all.
     fn wanted(&self) -> Result<Option<Vec<TopicPartition>>, Failed> {
         if let Some(path) = &self.path_to_json_file {
-            return Ok(Some(partition_file::read(path)?.into_iter().map(|(at, _)| at).collect()));
+            return Ok(Some(partition_file::read(path, |_| Ok(()))?.into_iter().map(|(at, _)| at).collect()));
         }
         let one = self.topic.as_ref().zip(self.partition);
         Ok(one.map(|(topic, partition)| vec![TopicPartition::new(&Text::from(topic), partition)]))

@@ -1,10 +1,10 @@
 //! [`SchemaOptions`]: reads a schema from a file, with the options for its type and its references. The registry parses the schema.
 
 use crate::cli::Failed;
+use crate::text_file;
 use ottla_formats::SchemaType;
 use ottla_registry::{Reference, Schema};
 use serde_json::Value;
-use std::io::Read;
 use std::path::Path;
 
 /// Bytes of a file. Registries take about 1 MB.
@@ -30,17 +30,13 @@ impl SchemaOptions {
         let schema_type = self.schema_type.as_ref().map_or(of_extension, |given| SchemaType::named(&given.to_ascii_uppercase()));
         let schema_type = schema_type
             .ok_or_else(|| Failed(format!("the type of the schema in {name} is unknown: add --type avro, protobuf or json")))?;
-        let mut text = String::new();
         let read = if is_input(file) {
-            std::io::stdin().take(BYTES_MAX + 1).read_to_string(&mut text)
+            text_file::read_from(std::io::stdin(), BYTES_MAX)
         } else {
-            std::fs::File::open(file).and_then(|file| file.take(BYTES_MAX + 1).read_to_string(&mut text))
+            std::fs::File::open(file).map_err(|error| error.to_string()).and_then(|file| text_file::read_from(file, BYTES_MAX))
         };
-        if read.map_err(|error| Failed(format!("{name} can't be read: {error}")))? as u64 > BYTES_MAX {
-            return Err(Failed(format!("{name} has more than {BYTES_MAX} bytes: split the schema with references")));
-        }
-        // Some editors begin a file with a byte order mark.
-        let text = text.trim_start_matches('\u{feff}').to_owned();
+        // A comment would not end at a lone CR.
+        let text = text_file::with_line_feeds(&read.map_err(|error| Failed(format!("{name} can't be read: {error}")))?);
         if self.schema_type.is_none() && schema_type == SchemaType::Json && is_avro(&text) {
             return Err(Failed(format!("{name} has an Avro schema, but the extension .json means JSON Schema: add --type avro")));
         }
@@ -55,7 +51,7 @@ pub(super) fn is_input(file: &Path) -> bool {
 
 /// The type that the file's extension stands for.
 pub(super) fn type_of_extension(file: &Path) -> Option<SchemaType> {
-    match file.extension()?.to_str()? {
+    match file.extension()?.to_str()?.to_ascii_lowercase().as_str() {
         "avsc" => Some(SchemaType::Avro),
         "proto" => Some(SchemaType::Protobuf),
         "json" => Some(SchemaType::Json),

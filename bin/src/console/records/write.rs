@@ -8,7 +8,9 @@ use super::limits::ANSWER_MAX;
 use super::plan::no_partition;
 use crate::client::producer::{Acks, Producer, Settings, partition_of};
 use crate::datetime::now_ms;
+use crate::decode::json::repeated_name;
 use crate::http::{Call, Refusal, Reply};
+use crate::text_file;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_core::record::{Codec, Draft};
@@ -29,11 +31,8 @@ struct Given {
 
 /// `POST /api/topics/{topic}/records`.
 pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
-    let mut records = Vec::new();
-    for (number, json) in (1..).zip(serde_json::Deserializer::from_slice(call.body()).into_iter::<Value>()) {
-        let record = json.map_err(|error| format!("this is not JSON: {error}")).and_then(|json| given(&json));
-        records.push(record.map_err(|why| Refusal::invalid(format!("Record {number}: {why}.")))?);
-    }
+    let text = text_file::decode(call.body()).map_err(|why| Refusal::invalid(format!("The body can't be read: {why}.")))?;
+    let records = records(&text_file::with_line_feeds(&text)).map_err(Refusal::invalid)?;
     if records.is_empty() {
         return Err(Refusal::invalid("The body has no record."));
     }
@@ -70,6 +69,22 @@ pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
     Ok(Reply::Json(json!({"records": written, "partitions": partitions.collect::<Value>()})))
 }
 
+fn records(text: &str) -> Result<Vec<Given>, String> {
+    let (mut records, mut values) = (Vec::new(), serde_json::Deserializer::from_str(text).into_iter::<Value>());
+    loop {
+        let start = text.len() - text[values.byte_offset()..].trim_ascii_start().len();
+        let Some(json) = values.next() else { return Ok(records) };
+        let wrong = |why: String| format!("Record {} in line {}: {why}.", records.len() + 1, text_file::line_at(text, start));
+        let json = json.map_err(|error| wrong(format!("this is not JSON: {error}")))?;
+        // In an export, `decoded` has the JSON as its producer wrote it.
+        if let Some(name) = repeated_name(&text.as_bytes()[start..values.byte_offset()], &[br#""decoded""#]) {
+            return Err(wrong(format!("{} comes twice", String::from_utf8_lossy(name))));
+        }
+        let record = given(&json).map_err(wrong)?;
+        records.push(record);
+    }
+}
+
 fn given(json: &Value) -> Result<Given, String> {
     let fields = json.as_object().ok_or(r#"a record is an object such as {"key": "a", "value": "b"}"#)?;
     if let Some(unknown) = fields.keys().find(|name| !FIELDS.contains(&name.as_str())) {
@@ -82,7 +97,13 @@ fn given(json: &Value) -> Result<Given, String> {
             Some(number.as_u64().and_then(|number| i32::try_from(number).ok()).ok_or("the partition must be a number from 0")?)
         }
     };
-    let header = |header: &Value| Ok((bytes(&header["key"])?.ok_or("a header needs a key")?, bytes(&header["value"])?));
+    let header = |header: &Value| {
+        if let Some(unknown) = header.as_object().and_then(|fields| fields.keys().find(|name| *name != "key" && *name != "value"))
+        {
+            return Err(format!("a header has no field {unknown}; it has key and value"));
+        }
+        Ok((bytes(&header["key"])?.ok_or("a header needs a key")?, bytes(&header["value"])?))
+    };
     let headers: Result<_, String> = match &json["headers"] {
         Value::Null => Ok(Vec::new()),
         Value::Array(list) => list.iter().map(header).collect(),

@@ -12,7 +12,7 @@ pub fn without_comments(text: &str) -> Cow<'_, str> {
     let (mut at, mut is_in_string) = (0, false);
     while let Some(rest) = text.as_bytes().get(at..).filter(|rest| !rest.is_empty()) {
         let comment = match rest {
-            [b'/', b'/', ..] if !is_in_string => rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len()),
+            [b'/', b'/', ..] if !is_in_string => rest.iter().position(|byte| b"\n\r".contains(byte)).unwrap_or(rest.len()),
             [b'/', b'*', body @ ..] if !is_in_string => match body.windows(2).position(|pair| pair == b"*/") {
                 Some(length) => length + 4,
                 None => break,
