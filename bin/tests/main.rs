@@ -52,5 +52,6 @@ mod stop;
 mod systemd;
 mod tls;
 mod tls_client;
+mod tool_input;
 mod tools;
 mod transactions;
