@@ -16,6 +16,7 @@ mod disk;
 mod draw;
 mod figures;
 mod full_disk;
+mod kernel;
 mod lab;
 mod nemesis;
 mod network;

@@ -6,10 +6,10 @@
 
 use crate::Result;
 use crate::dice::Dice;
+use crate::kernel::{detach, mount};
 use crate::sandbox::Namespace;
 use crate::tool::{Doing, locked};
 use rustix::io::Errno;
-use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use std::ffi::CString;
 use std::fs::File;
 use std::io::{Read, Write};
@@ -78,7 +78,7 @@ impl Device {
         let fuse = File::options().read(true).write(true).open("/dev/fuse").doing("open /dev/fuse")?;
         File::create(path).doing("create the file of a disk")?;
         let options = CString::new(format!("fd={},rootmode=100600,user_id=0,group_id=0", fuse.as_raw_fd())).expect("no NUL");
-        mount("ottla-jepsen", path, "fuse", MountFlags::empty(), options.as_c_str()).doing("mount a FUSE file")?;
+        mount("ottla-jepsen", path, "fuse", Some(&options)).doing("mount a FUSE file")?;
         let (control, theirs) = UnixStream::pair().doing("create a socket")?;
         // Not by its name: a build may replace this program during a long run.
         let mut command = Command::new("/proc/self/exe");
@@ -106,7 +106,7 @@ impl Device {
 
 impl Drop for Device {
     fn drop(&mut self) {
-        let _ = unmount(&self.path, UnmountFlags::DETACH);
+        let _ = detach(&self.path);
         let _ = self.server.kill();
         let _ = self.server.wait();
         let _ = std::fs::remove_file(&self.path);

@@ -8,12 +8,12 @@ pub mod device;
 pub use device::Health;
 
 use crate::Result;
+use crate::kernel::{detach, syncfs, unmount};
 use crate::sandbox::Namespace;
 use crate::tool::{Doing, admin, locked, output, retry};
 use device::Device;
-use rustix::fs::{FallocateFlags, fallocate, statvfs, syncfs};
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::ioctl::{Opcode, Setter, ioctl, opcode};
-use rustix::mount::{UnmountFlags, unmount};
 use std::fs::File;
 use std::io::Write;
 use std::os::unix::fs::MetadataExt;
@@ -110,7 +110,7 @@ impl Volume {
         drop(root);
         release();
         // A child of another thread has a copy of our open files until it has started its program.
-        retry(Duration::from_secs(30), || unmount(&self.folder, UnmountFlags::empty()).doing("unmount a volume"))?;
+        retry(Duration::from_secs(30), || unmount(&self.folder).doing("unmount a volume"))?;
         self.change(|faults| faults.retain(|health| *health != Health::Failing))?;
         self.mount()
     }
@@ -184,14 +184,14 @@ impl Volume {
     }
 
     fn sync(&self) -> Result<()> {
-        syncfs(File::open(&self.folder).doing("open a volume")?).doing("sync a volume")
+        syncfs(&File::open(&self.folder).doing("open a volume")?).doing("sync a volume")
     }
 }
 
 impl Drop for Volume {
     fn drop(&mut self) {
         let _ = self.change(Vec::clear);
-        let _ = unmount(&self.folder, UnmountFlags::DETACH);
+        let _ = detach(&self.folder);
         let _ = std::fs::remove_dir(&self.folder);
     }
 }
