@@ -11,8 +11,9 @@ import signal
 import socket
 import subprocess
 
-from brokers import binary, say
+from brokers import ROOT, binary, say
 from containers import CONFINE, DEPLOY, bind, call, children, expect, overlay, read, write
+from installed import try_dev
 
 EXPOSURE_MAX = 2.0
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -46,12 +47,16 @@ def run(folder, _image):
     expect(exposure <= EXPOSURE_MAX, f"systemd rates the unit's exposure with {exposure}")
 
     serve(root, system)
+    # An empty folder hides the checkout.
+    os.makedirs(root + ROOT, exist_ok=True)
+    call("mount", "-t", "tmpfs", "tmpfs", root + ROOT)
+    try_dev(["chroot", "--userspec=nobody:nogroup", root, "env", "-i", "-C", "/tmp", f"PATH={PATH}", "ottla"], folder)
 
     system(f"echo num.partitions=2 >> {SETTINGS}; dpkg --no-triggers --install /tmp/ottla.deb; dpkg --no-triggers --remove ottla")
     expect("num.partitions=2" in read(root + SETTINGS) and not os.path.exists(f"{root}/usr/bin/ottla"), "an upgrade or a removal loses settings")
     system("dpkg --no-triggers --purge ottla")
     expect(os.path.exists(f"{root}/var/lib/ottla/identity.properties") and not os.path.exists(root + SETTINGS), "a purge deletes data or keeps settings")
-    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, serves within the limits of its unit (exposure {exposure}), keeps data when purged")
+    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves within the limits of its unit (exposure {exposure}), keeps data when purged")
 
 
 def listening():
