@@ -13,11 +13,12 @@
 //! - On a listener with SASL, only ApiVersions reaches the broker before the login (`connection/login.rs`).
 //!
 //! Source: Kafka protocol guide, "Network". Kafka's `SocketServer` handles one request of a connection at a time, while Ottla
-//! works on several. A client sees no difference, because the responses keep their order.
+//! works on several. A client sees no difference, because effects (`connection/overlap.rs`) and responses keep their order.
 
 mod login;
 #[cfg(test)]
 pub(crate) mod login_tests;
+mod overlap;
 
 use crate::frame::{BadSize, FrameBuffer, SIZE_BYTES, SizeOrder};
 use crate::limits::{ANSWER_BYTES_IN_FLIGHT_MAX, REQUEST_BYTES_IN_FLIGHT_MAX, WRITE_BYTES, WRITE_SLICES};
@@ -29,6 +30,7 @@ use ottla_core::ids::{ListenerId, RequestNumber};
 use ottla_core::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX};
 use ottla_core::protocol::SLICE_BYTES_MIN;
 use ottla_core::security::Identity;
+use overlap::Overlap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -94,9 +96,11 @@ pub struct Connection {
     /// Number of `slots[0]`.
     first: u64,
     slots: VecDeque<Slot>,
+    /// The kind of the slots' requests.
+    overlap: Overlap,
     /// Sum of the slots' bytes.
     slot_bytes: usize,
-    /// The next request and the bytes of its frame, while there is no space for its reply.
+    /// The next request and the bytes of its frame, while it waits for earlier replies or for space for its own.
     next: Option<(usize, Box<ClientRequest>)>,
     /// The replies to write next, in order.
     ready: VecDeque<Bytes>,
@@ -137,6 +141,7 @@ impl Connection {
             is_stranger: false,
             first: 0,
             slots: VecDeque::new(),
+            overlap: Overlap::Never,
             slot_bytes: 0,
             next: None,
             ready: VecDeque::new(),
@@ -229,12 +234,16 @@ impl Connection {
                 }
             },
         };
-        let (owed, expected) = (self.answered_bytes + self.expected_bytes, request.answer_bytes_expected());
-        if expected > 0 && owed > 0 && owed + expected > ANSWER_BYTES_IN_FLIGHT_MAX {
+        let overlap = Overlap::of(request.header.api_key);
+        let expected = if overlap == Overlap::Produce { 0 } else { request.answer_bytes_expected() };
+        let owed = self.answered_bytes + self.expected_bytes;
+        let is_its_turn = overlap.may_join(self.overlap) || self.slots.is_empty();
+        if !is_its_turn || (expected > 0 && owed > 0 && owed + expected > ANSWER_BYTES_IN_FLIGHT_MAX) {
             self.next = Some((bytes, request));
             return Ok(None);
         }
         self.slots.push_back(Slot { bytes, state: SlotState::Waiting(expected) });
+        self.overlap = overlap;
         self.slot_bytes += bytes;
         self.expected_bytes += expected;
         Ok(Some((RequestNumber(number), request)))

@@ -250,6 +250,7 @@ impl Cluster {
         if !link.is_open_at_broker {
             return;
         }
+        let is_holding = !link.connection.wants_bytes();
         let result = catch(|| link.connection.reply(number, frame));
         if let Err(what) = result {
             self.fail(
@@ -258,6 +259,10 @@ impl Cluster {
                 format!("Broker {node} answered a request twice, or one that it never got: {what}."),
             );
             return;
+        }
+        if is_holding {
+            // The next request may have waited for this reply.
+            self.schedule(self.now, Event::ToBroker { connection, bytes: Bytes::new() });
         }
         self.flush(connection);
     }
