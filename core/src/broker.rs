@@ -65,6 +65,7 @@ mod tally;
 mod throttles;
 mod told;
 mod totals;
+mod uncommitted;
 mod upkeep;
 mod verification;
 mod verification_messages;

@@ -226,7 +226,7 @@ fn check_fetchers(broker: &Broker, partition: &Partition) {
     for number in &partition.fetchers {
         let parked = broker.parking.get(*number).expect("a fetcher is parked");
         assert!(
-            matches!(&parked.work, Work::Fetch(job) if !job.is_due()),
+            matches!(&parked.work, Work::Fetch(job) if !job.is_due()) || matches!(parked.work, Work::Commits(_)),
             "{:?}: request {number} does not wait for data",
             partition.log_id
         );

@@ -137,6 +137,9 @@ pub const STOP_MS_MAX: u64 = 5_000;
 pub const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
 /// Producer ids that a broker gets from the controller at a time, as in Kafka.
 pub const PRODUCER_ID_BLOCK: i32 = 1000;
+/// Milliseconds for which ListOffsets and DeleteRecords wait for the commit of records that were written with acks=1 or acks=0. Then
+/// the partition gets an error, and the client asks again.
+pub const COMMIT_WAIT_MS_MAX: u64 = 5_000;
 /// Batches that the leader remembers of each producer: as many as idempotent clients have in flight (KIP-98). A repetition of an
 /// older one gets OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka.
 pub const BATCHES_PER_PRODUCER: usize = 5;

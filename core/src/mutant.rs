@@ -270,6 +270,8 @@ catalogue! {
     CompactionRestsLong = 168,
     /// A new cluster forms without two of its five controllers, which then wait for each other for ever.
     TwoFoundersMissing = 169,
+    /// ListOffsets does not wait for the commit of records that the leader has acknowledged with acks=1.
+    OffsetBeforeOwnWrite = 170,
 }
 
 impl Mutant {

@@ -219,6 +219,8 @@ pub(crate) struct Client {
     /// A topic that it asked to delete, without an answer so far.
     deleting: Option<usize>,
     positions: SortedMap<Key, i64>,
+    /// Its last acknowledged write to each partition.
+    written: SortedMap<Key, offsets::OwnWrite>,
     /// Partitions whose log no longer has its position.
     to_restart: Vec<Key>,
     /// In the final phase: partitions that it still has to write to.
@@ -248,6 +250,7 @@ impl Client {
             creating: None,
             deleting: None,
             positions: SortedMap::new(),
+            written: SortedMap::new(),
             to_restart: Vec::new(),
             to_prove: None,
             to_read: SortedMap::new(),

@@ -12,6 +12,7 @@ use crate::controller::is_internal_topic;
 use crate::ids::{LogId, Offset, Term};
 use crate::protocol::messages::delete_records::{DeleteRecordsRequest, DeleteRecordsResponse, request, response};
 use crate::protocol::{ErrorCode, Text};
+use crate::sorted::SortedSet;
 
 #[cfg(test)]
 #[path = "delete_records_tests.rs"]
@@ -46,14 +47,18 @@ enum State {
 }
 
 impl DeleteRecordsJob {
-    /// Decides; the logs of the returned logs are to start at these offsets.
+    /// Decides; the logs of the returned logs are to start at these offsets. The `late` logs lack the commit of acknowledged records.
     #[must_use]
-    pub fn new(view: &View<'_>, asked: DeleteRecordsRequest) -> (DeleteRecordsJob, Vec<(LogId, Offset)>) {
+    pub fn new(
+        view: &View<'_>,
+        asked: DeleteRecordsRequest,
+        late: &SortedSet<LogId>,
+    ) -> (DeleteRecordsJob, Vec<(LogId, Offset)>) {
         let mut starts = Vec::new();
         let mut topics = Vec::new();
         for topic in asked.topics {
             let parts = topic.partitions.iter().map(|asked| {
-                let state = decide(view, &topic.name, asked).unwrap_or_else(State::Failed);
+                let state = decide(view, &topic.name, asked, late).unwrap_or_else(State::Failed);
                 if let State::Waiting { log_id, offset, .. } = state {
                     starts.push((log_id, offset));
                 }
@@ -116,7 +121,7 @@ impl DeleteRecordsJob {
     }
 }
 
-fn decide(view: &View<'_>, topic: &str, asked: &request::Partitions) -> Result<State, ErrorCode> {
+fn decide(view: &View<'_>, topic: &str, asked: &request::Partitions, late: &SortedSet<LogId>) -> Result<State, ErrorCode> {
     let log_id = view.log_of(TopicKey::Name(topic), asked.partition_index)?;
     if is_internal_topic(topic) {
         return Err(ErrorCode::InvalidTopicException);
@@ -128,6 +133,9 @@ fn decide(view: &View<'_>, topic: &str, asked: &request::Partitions) -> Result<S
     if !raft.is_serving() {
         // How much is committed is not known yet; the client asks again.
         return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    if late.contains(&log_id) {
+        return Err(ErrorCode::RequestTimedOut);
     }
     let end = raft.high_watermark();
     let offset = if asked.offset == HIGH_WATERMARK { end } else { Offset(asked.offset) };

@@ -131,3 +131,17 @@ fn a_client_that_left_or_a_topic_that_is_gone_leaves_nobody_waiting() {
     assert!(rig.answer::<DeleteRecordsRequest>(asked, 2).is_none());
     assert_eq!(fetch(&mut rig, 0).0, 1);
 }
+
+#[test]
+fn a_client_deletes_records_that_were_acknowledged_before_their_commit() {
+    for (offset, stall_ms, expected) in [(1, 0, (0, 1)), (-1, 0, (0, 1)), (-1, 1000, (7, -1))] {
+        let mut rig = Rig::new();
+        rig.topic("dr", 1, &[]);
+        rig.commits_stall = true;
+        rig.ask(&to("dr", 1, &[(0, Some(hello()))]), 9);
+        let number = rig.send(&deleting("dr", 0, offset), 2);
+        rig.advance(stall_ms);
+        rig.release_fsyncs();
+        assert_eq!(rig.answer::<DeleteRecordsRequest>(number, 2).as_ref().map(told), Some(expected));
+    }
+}

@@ -22,7 +22,7 @@ use crate::partition::Partition;
 use crate::protocol::messages::list_offsets::{ListOffsetsRequest, ListOffsetsResponse, request, response};
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::RaftGroup;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -145,9 +145,10 @@ pub enum LookupStep {
 }
 
 impl ListOffsetsJob {
-    /// Answers the partitions that need no look-up. The others need [`ListOffsetsJob::advance`].
+    /// Answers the partitions that need no look-up. The others need [`ListOffsetsJob::advance`]. The `late` logs lack the
+    /// commit of acknowledged records.
     #[must_use]
-    pub fn new(view: &View<'_>, version: i16, asked: ListOffsetsRequest) -> ListOffsetsJob {
+    pub fn new(view: &View<'_>, version: i16, asked: ListOffsetsRequest, late: &SortedSet<LogId>) -> ListOffsetsJob {
         let mut named: SortedMap<(Text, i32), u32> = SortedMap::new();
         for topic in &asked.topics {
             for partition in &topic.partitions {
@@ -170,7 +171,7 @@ impl ListOffsetsJob {
                 let state = match is_twice {
                     // The first mention of a partition has answered the others.
                     Some(0) => continue,
-                    Some(1) => begin(view, version, &topic.name, partition, is_committed),
+                    Some(1) => begin(view, version, &topic.name, partition, is_committed, late),
                     Some(_) | None => Err(ErrorCode::InvalidRequest),
                 };
                 let state = state.unwrap_or_else(|error| State::Found(Found::failed(error)));
@@ -376,6 +377,7 @@ fn begin(
     topic: &str,
     asked: &request::Partitions,
     is_committed: bool,
+    late: &SortedSet<LogId>,
 ) -> Result<State, ErrorCode> {
     let log_id = view.log_of(TopicKey::Name(topic), asked.partition_index)?;
     let version_min = match asked.timestamp {
@@ -395,6 +397,9 @@ fn begin(
         // an earlier one (KIP-207).
         return Err(not_now(version));
     }
+    if late.contains(&log_id) && depends_on_end(asked.timestamp) {
+        return Err(not_now(version));
+    }
     let readable = Readable::new(partition, raft, is_committed);
     let log = raft.log();
     let present = raft.term().leader_epoch();
@@ -409,6 +414,11 @@ fn begin(
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => State::Found(Found::NOTHING),
         time => Wanted::AtOrAfter(time).seek(readable),
     })
+}
+
+/// Whether new records can change the answer for this timestamp.
+pub(crate) fn depends_on_end(timestamp: i64) -> bool {
+    matches!(timestamp, LATEST | MAX_TIMESTAMP | 0..)
 }
 
 /// The error after which a client of this version asks again.

@@ -1,10 +1,10 @@
 //! Tests that the broker answers ListOffsets as a real Kafka does. Each assertion names its case in `tests/golden`, which has
 //! Kafka's recorded answers.
 
-use crate::api::produce::tests::to;
+use crate::api::produce::tests::{hello, to};
 use crate::broker::rig::{Rig, START_MS};
 use crate::ids::{LeaderEpoch, Offset};
-use crate::limits::{DECOMPRESSED_BYTES_MAX, TIME_LOOKUP_BYTES_MAX, TIME_LOOKUP_BYTES_PER_REQUEST_MAX};
+use crate::limits::{COMMIT_WAIT_MS_MAX, DECOMPRESSED_BYTES_MAX, TIME_LOOKUP_BYTES_MAX, TIME_LOOKUP_BYTES_PER_REQUEST_MAX};
 use crate::protocol::messages::delete_records::{self, DeleteRecordsRequest};
 use crate::protocol::messages::delete_topics::{self, DeleteTopicsRequest};
 use crate::protocol::messages::list_offsets::{ListOffsetsRequest, request};
@@ -400,4 +400,52 @@ fn a_client_learns_the_end_of_an_epoch_in_which_the_only_replica_appended_nothin
     let rig = rig.restart();
     let quiet = rig.epoch("lo");
     assert_eq!(end_of(&mut rig.restart(), "lo", 0, -1, quiet), (0, first, 6));
+}
+
+/// Both partitions of `lo` have a record that is written with these acks, but not committed.
+fn uncommitted(acks: i16) -> Rig {
+    let mut rig = Rig::new();
+    rig.topic("lo", 2, &[]);
+    rig.commits_stall = true;
+    rig.send(&to("lo", acks, &[(0, Some(hello())), (1, Some(hello()))]), 9);
+    rig
+}
+
+/// Error and offset of each partition, if the request has its answer.
+fn offsets(rig: &mut Rig, number: u64) -> Option<Vec<(i16, i64)>> {
+    let answer = rig.answer::<ListOffsetsRequest>(number, 7)?;
+    Some(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| (one.error_code, one.offset)).collect())
+}
+
+#[test]
+fn an_answer_includes_the_records_that_were_acknowledged_before_their_commit() {
+    for (acks, timestamp, offset) in [(1, -1, 1), (0, -1, 1), (1, -3, 0), (1, 0, 0)] {
+        let mut rig = uncommitted(acks);
+        let mut request = asking("lo", 0, timestamp);
+        request.topics.extend(asking("lo", 1, timestamp).topics);
+        let number = rig.send(&request, 7);
+        assert_eq!(offsets(&mut rig, number), None);
+        rig.release_fsyncs();
+        assert_eq!(offsets(&mut rig, number), Some(vec![(0, offset); 2]), "acks={acks}, timestamp {timestamp}");
+    }
+}
+
+#[test]
+fn neither_the_earliest_offset_nor_unacknowledged_records_make_a_request_wait() {
+    assert_eq!(ask(&mut uncommitted(1), "lo", 3, -2), (0, -1, 0, -1));
+    assert_eq!(ask(&mut uncommitted(-1), "lo", 3, -1), (0, -1, 0, -1));
+}
+
+#[test]
+fn the_wait_for_a_commit_ends_with_time_with_the_connection_or_with_the_topic() {
+    let mut rig = uncommitted(1);
+    let number = rig.send(&asking("lo", 0, -1), 7);
+    rig.advance(COMMIT_WAIT_MS_MAX);
+    assert_eq!(offsets(&mut rig, number), Some(vec![(78, -1)]));
+    rig.send(&asking("lo", 0, -1), 7);
+    rig.close();
+    assert_eq!(rig.broker.inspect().parked, 0);
+    let number = rig.send(&asking("lo", 0, -1), 7);
+    rig.send(&DeleteTopicsRequest { topic_names: vec!["lo".into()], timeout_ms: 1000, ..Default::default() }, 5);
+    assert_eq!(offsets(&mut rig, number), Some(vec![(3, -1)]));
 }

@@ -99,7 +99,10 @@ impl Broker {
             for (appended, acks) in waiting {
                 let queue = &mut self.local.partitions.get_mut(log_id).expect("it was proposed to").acks;
                 match acks {
-                    Acks::None => self.told_appended(now, log_id, appended, out),
+                    Acks::None => {
+                        queue.note_early(&appended);
+                        self.told_appended(now, log_id, appended, out);
+                    }
                     Acks::Leader => queue.wait_written(appended),
                     Acks::All if self.config.mutant.is(Mutant::AckBeforeFsync) => queue.wait_written(appended),
                     Acks::All => queue.wait_committed(appended),

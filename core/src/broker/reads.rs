@@ -8,10 +8,12 @@ use crate::api::ReplyTo;
 use crate::api::fetch::{DiskRead, FetchJob, Patience};
 use crate::api::list_offsets::{ListOffsetsJob, LookupStep};
 use crate::disk::FileName;
+use crate::ids::LogId;
 use crate::output::{Output, Outputs};
 use crate::partition::{Asker, Traffic};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::protocol::messages::list_offsets::ListOffsetsRequest;
+use crate::sorted::SortedSet;
 use crate::time::Now;
 
 impl Broker {
@@ -75,9 +77,11 @@ impl Broker {
         }
     }
 
-    /// Looks at a parked fetch. If its answer is due, reads the records and answers.
+    /// Looks at a request that watches partitions. If the answer of a fetch is due, reads the records and answers.
     pub(super) fn look_again(&mut self, now: Now, number: u64, patience: Patience, out: &mut Outputs) {
-        let Some(Parked { work: Work::Fetch(job), .. }) = self.parking.get_mut(number) else { return };
+        let Some(Parked { work: Work::Fetch(job), .. }) = self.parking.get_mut(number) else {
+            return self.look_at_commits(now, number, patience, out);
+        };
         if job.is_due() {
             return;
         }
@@ -111,9 +115,16 @@ impl Broker {
         reply.answer(&self.sessions.end(now.monotonic, session, whole), out);
     }
 
-    pub(super) fn list_offsets(&mut self, now: Now, reply: ReplyTo, request: ListOffsetsRequest, out: &mut Outputs) {
+    pub(super) fn list_offsets(
+        &mut self,
+        now: Now,
+        reply: ReplyTo,
+        request: ListOffsetsRequest,
+        late: &SortedSet<LogId>,
+        out: &mut Outputs,
+    ) {
         let view = self.local.view_of(now, reply);
-        let mut job = ListOffsetsJob::new(&view, reply.version, request);
+        let mut job = ListOffsetsJob::new(&view, reply.version, request, late);
         let Some(step) = job.advance(&view) else { return reply.answer(&job.respond(), out) };
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::ListOffsets(job) });
         self.look_up(number, step, out);

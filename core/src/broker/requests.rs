@@ -5,6 +5,7 @@ use super::Broker;
 use super::markers::error_of;
 use super::parking::Parked;
 use super::told::Told;
+use super::uncommitted::AboutEnds;
 use super::verification::Writes;
 use super::work::Work;
 use crate::api::fetch::Patience;
@@ -59,11 +60,11 @@ impl Broker {
                 self.produce(now, reply, header.client_id.as_deref(), request, batches, &SortedMap::new(), out);
             }
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
-            Ask::ListOffsets(request) => self.list_offsets(now, reply, request, out),
+            Ask::ListOffsets(request) => self.after_commits(now, reply, AboutEnds::ListOffsets(request), out),
             Ask::Metadata(request) => self.metadata(now, reply, request, out),
             Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), is_controller, reply, out),
             Ask::FindCoordinator(request) => self.find_coordinator(now, reply, &request, out),
-            Ask::DeleteRecords(request) => self.delete_records(now, reply, request, out),
+            Ask::DeleteRecords(request) => self.after_commits(now, reply, AboutEnds::DeleteRecords(request), out),
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
             Ask::AlterReplicaLogDirs(request) => self.move_replicas(now, reply, &request, &folders, out),
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
@@ -229,6 +230,7 @@ impl Broker {
                 }
             }
             Work::Fetch(_) => self.look_again(now, number, Patience::Over, out),
+            Work::Commits(_) => self.look_at_commits(now, number, Patience::Over, out),
             Work::Elect(_) => self.look_at_election(now, number, out),
             Work::DeleteRecords(job) => {
                 job.time_out();
@@ -258,6 +260,7 @@ impl Broker {
                     self.unwatch(number, &job);
                     self.woken.remove(&number);
                 }
+                Work::Commits(wait) => wait.unwatch(number, &mut self.local.partitions),
                 Work::Coordinators(work) => self.forget_questions(number, &work),
                 #[cfg(any(test, feature = "mutants"))]
                 Work::Tally(log_id) => self.coordinators.tally.runtime.forget(log_id, Caller { request: number, part: 0 }),

@@ -17,6 +17,7 @@ use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::protocol::messages::delete_records::DeleteRecordsRequest;
 use crate::raft::Proposal;
+use crate::sorted::SortedSet;
 use crate::time::{Instant, Now};
 
 /// Milliseconds from startup to the first check of retention, at most; Kafka's `LogConfig.DEFAULT_INITIAL_TASK_DELAY_MS`.
@@ -64,9 +65,16 @@ impl Broker {
     }
 
     /// Handles DeleteRecords.
-    pub(super) fn delete_records(&mut self, now: Now, reply: ReplyTo, request: DeleteRecordsRequest, out: &mut Outputs) {
+    pub(super) fn delete_records(
+        &mut self,
+        now: Now,
+        reply: ReplyTo,
+        request: DeleteRecordsRequest,
+        late: &SortedSet<LogId>,
+        out: &mut Outputs,
+    ) {
         let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or(0);
-        let (job, starts) = DeleteRecordsJob::new(&self.local.view_of(now, reply), request);
+        let (job, starts) = DeleteRecordsJob::new(&self.local.view_of(now, reply), request, late);
         if job.is_settled() {
             reply.answer(&job.respond(), out);
             return;

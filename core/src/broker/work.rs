@@ -1,6 +1,7 @@
 //! [`Work`] describes why a request is *parked*, that is, waiting as in Kafka's purgatory.
 
 use super::coordinator_work::CoordinatorWork;
+use super::uncommitted::CommitWait;
 use crate::api::delete_records::DeleteRecordsJob;
 use crate::api::elect_leaders::Election;
 use crate::api::fetch::FetchJob;
@@ -19,6 +20,8 @@ pub(crate) enum Work {
     Produce(ProduceJob),
     /// For data, or for the disk once its answer is due. Boxed, because it is much larger than a Produce request.
     Fetch(Box<FetchJob>),
+    /// For the commit of records that were acknowledged before it came.
+    Commits(Box<CommitWait>),
     /// For the disk, or a search.
     ListOffsets(ListOffsetsJob),
     /// For the start of a log to move.

@@ -58,6 +58,8 @@ pub enum AppendEnd {
 pub struct AckQueue {
     written: VecDeque<Appended>,
     committed: VecDeque<Appended>,
+    /// The last batch whose asker did not wait for the commit.
+    last_early: (Term, Offset),
 }
 
 impl AckQueue {
@@ -85,7 +87,20 @@ impl AckQueue {
 
     /// Entries up to `index` are in the page cache.
     pub fn release_written(&mut self, index: Index, released: &mut Vec<Appended>) {
-        release(&mut self.written, index, released);
+        while let Some(appended) = self.written.pop_front_if(|appended| appended.index <= index) {
+            self.note_early(&appended);
+            released.push(appended);
+        }
+    }
+
+    /// The asker of this batch does not wait for the commit.
+    pub(crate) fn note_early(&mut self, appended: &Appended) {
+        self.last_early = self.last_early.max((appended.term, appended.base_offset));
+    }
+
+    /// Term and base offset of the last such batch.
+    pub(crate) fn last_early(&self) -> (Term, Offset) {
+        self.last_early
     }
 
     /// Entries up to `index` are committed and held by as many replicas as the topic demands.

@@ -57,7 +57,7 @@ pub struct Partition {
     pub factor: usize,
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
-    /// Parked fetches, by request.
+    /// Parked requests that wait for the next commit, mostly fetches.
     pub fetchers: SortedSet<u64>,
     /// What went through it.
     pub traffic: Traffic,

@@ -26,7 +26,39 @@ fn timestamp_of(which: Which) -> (i64, i16) {
     }
 }
 
+/// A write that a broker has acknowledged.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OwnWrite {
+    broker: usize,
+    /// The broker led in this epoch before the write.
+    epoch: i32,
+    /// The offset after the last record.
+    end: i64,
+}
+
 impl Client {
+    /// The leader that the client knows has acknowledged records before `end`.
+    pub(super) fn note_write(&mut self, key: Key, end: i64) {
+        if let Some((broker, seen)) = self.leaders.broker(key).zip(self.leaders.get(key)) {
+            self.written.insert(key, OwnWrite { broker, epoch: seen.epoch, end });
+        }
+    }
+
+    /// The latest offset includes the client's own writes. With acks=1, that holds only while the leadership lasts.
+    fn check_own_write(&self, key: Key, epoch: i32, offset: i64) -> Result<(), Breach> {
+        match self.written.get(&key) {
+            Some(own) if self.leaders.broker(key) == Some(own.broker) && epoch == own.epoch && offset < own.end => breach(
+                "own-write",
+                format!(
+                    "The latest offset includes a client's acknowledged writes, but the leader of {key:?} in epoch {epoch} \
+                     acknowledged the records before {} and then answered {offset}.",
+                    own.end
+                ),
+            ),
+            Some(_) | None => Ok(()),
+        }
+    }
+
     pub(super) fn ask_offsets(&mut self, shared: &Shared, key: Key, which: Which) -> Action {
         let broker = self.broker_of(key);
         let (timestamp, version_min) = timestamp_of(which);
@@ -87,6 +119,7 @@ impl Client {
             // ListOffsets names topics, so an answer may belong to another life of the topic. After the loss of a disk, it may be
             // from before.
             Which::Latest if found.epoch >= 0 && !shared.plan(key).is_mortal && !shared.plan(key).is_frail => {
+                self.check_own_write(key, found.epoch, offset)?;
                 self.leaders.epoch_seen(shared, key, found.epoch);
                 shared.history.latest(key, found.epoch, offset, told)
             }

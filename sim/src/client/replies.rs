@@ -131,6 +131,7 @@ impl Client {
                 return breach("codec", format!("A response names every requested partition, but {:?} is missing.", batch.key));
             };
             if answer.error == error::NONE {
+                self.note_write(batch.key, answer.base_offset + i64::try_from(batch.values.len()).expect("small"));
                 if acks == -1 {
                     shared.counters.acked += 1;
                     for (n, value) in batch.values.iter().enumerate() {
