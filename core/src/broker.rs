@@ -137,6 +137,7 @@ pub struct Broker {
     /// Topics that set `compression.type`, as the connections know them.
     intakes: IntakeNews,
     compactions: compaction::Compactions,
+    producer_expiry: crate::partition::ExpirySchedule,
     /// When to check retention next.
     retention_at: Instant,
     spread_at: Instant,

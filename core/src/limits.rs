@@ -146,7 +146,8 @@ pub const BATCHES_PER_PRODUCER: usize = 5;
 /// Producers that the leader remembers of each partition, about 300 bytes each. At the bound those that wrote longest ago expire,
 /// as after `producer.id.expiration.ms`.
 pub const PRODUCERS_PER_PARTITION_MAX: usize = 16_384;
-/// Producers of a partition that outlive `producer.id.expiration.ms`, because they wrote last: about 20 KB.
+/// Producers of a partition that get the whole `producer.id.expiration.ms` again after a restart: about 20 KB. If there are more,
+/// those with older timestamps expire after an hour without a write.
 pub const PRODUCERS_KEPT: usize = 64;
 /// Aborted transactions that every replica remembers of a partition, 32 bytes each. Consumers need those of the records that they can
 /// still read. At the bound the partition takes no records of new transactions: their producers get POLICY_VIOLATION and abort. It

@@ -272,6 +272,8 @@ catalogue! {
     TwoFoundersMissing = 169,
     /// ListOffsets does not wait for the commit of records that the leader has acknowledged with acks=1.
     OffsetBeforeOwnWrite = 170,
+    /// A producer of old records expires as soon as another producer writes a new record.
+    ProducersExpireByLogTime = 171,
 }
 
 impl Mutant {

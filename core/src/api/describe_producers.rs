@@ -76,6 +76,7 @@ mod tests {
     use crate::api::produce::tests::to;
     use crate::broker::rig::Rig;
     use crate::protocol::messages::describe_producers::request::Topics as Asked;
+    use crate::protocol::messages::incremental_alter_configs::{IncrementalAlterConfigsRequest, request as alter};
     use crate::record::BatchBuilder;
 
     type Seen = Vec<(i64, i32, i32, i64)>;
@@ -115,6 +116,21 @@ mod tests {
             ask(&mut rig, "id", &[1, 9, 0]),
             [(0, None, vec![(5, 0, 2, t + 1), (7, 3, 4, t + 4)]), (3, None, vec![]), (0, None, vec![])]
         );
+    }
+
+    #[test]
+    fn an_idle_producer_is_gone_after_a_shorter_expiration_is_set_at_run_time() {
+        let mut rig = Rig::new();
+        rig.topic("id", 2, &[]);
+        write(&mut rig, 7, 0, 0, 1);
+        rig.advance(2_000);
+        assert_eq!(ask(&mut rig, "id", &[1])[0].2.len(), 1);
+        let configs =
+            vec![alter::Configs { name: "producer.id.expiration.ms".into(), config_operation: 0, value: Some("100".into()) }];
+        let resources = vec![alter::Resources { resource_type: 4, resource_name: "".into(), configs }];
+        assert_eq!(rig.ask(&IncrementalAlterConfigsRequest { resources, validate_only: false }, 1).responses[0].error_code, 0);
+        rig.advance(2_000);
+        assert_eq!(ask(&mut rig, "id", &[1]), [(0, None, vec![])]);
     }
 
     #[test]

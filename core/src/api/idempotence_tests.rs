@@ -106,8 +106,8 @@ fn what_producers_wrote_is_known_after_a_restart() {
 }
 
 #[test]
-fn a_producer_is_forgotten_by_the_time_of_the_log() {
-    let mut rig = Rig::with_settings(&[("producer.id.expiration.ms", "3600000")]);
+fn a_producer_is_forgotten_by_its_idle_time_and_not_by_timestamps() {
+    let mut rig = Rig::with_settings(&[("producer.id.expiration.ms", "10000")]);
     rig.topic("orders", 1, &[]);
     let of = |producer: i64, sequence: i32, at_ms: i64| {
         let mut builder = BatchBuilder::new().producer(producer, 0, sequence);
@@ -117,10 +117,13 @@ fn a_producer_is_forgotten_by_the_time_of_the_log() {
     put(&mut rig, 9, of(7, 0, START_MS - 7_200_000));
     assert_eq!(put(&mut rig, 9, of(8, 0, START_MS - 1_000_000)).0, 0);
     assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, 0, "a new record after old ones expires no recent producer");
-    for producer in (100..).take(crate::limits::PRODUCERS_KEPT) {
+    for producer in (100..).take(2 * crate::limits::PRODUCERS_KEPT) {
         put(&mut rig, 9, of(producer, 0, START_MS - 1_000_000));
     }
     let last = put(&mut rig, 9, of(8, 1, START_MS)).1;
+    rig.advance(9_900);
+    assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, 0, "however many producers wrote after it");
+    rig.advance(3_000);
     assert_eq!(put(&mut rig, 9, of(7, 0, START_MS - 7_200_000)).1, last + 1, "forgotten: any sequence starts anew");
 }
 

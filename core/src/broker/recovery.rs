@@ -171,6 +171,7 @@ impl Recovery {
             intakes: IntakeNews::default(),
             compactions,
             retention_at,
+            producer_expiry: Default::default(),
             spread_at: now.monotonic,
             repeat_at: now.monotonic,
             leader_rebalance_at: now.monotonic.plus_ms(BALANCE_FIRST_MS),

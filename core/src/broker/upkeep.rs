@@ -4,6 +4,7 @@
 //! These periodic tasks need no timer of their own, because Raft's timer wakes the broker often enough.
 
 use super::Broker;
+use crate::config::broker_value;
 use crate::output::Outputs;
 use crate::time::Now;
 
@@ -21,6 +22,7 @@ impl Broker {
         self.tell_folder_rules(out);
         self.spread_offline(now);
         self.rest_partitions();
+        self.expire_producers(now);
         let requests = self.renew_lost(now, out);
         if self.cluster().level() == 0 {
             return;
@@ -29,6 +31,14 @@ impl Broker {
         self.update_throttles();
         self.run_balancer(now);
         self.look_at_voters(now, requests);
+    }
+
+    /// Forgets idle producers, if it is time.
+    fn expire_producers(&mut self, now: Now) {
+        let setting = || broker_value("producer.id.expiration.ms", self.local.controller.layers())?.value?.trim().parse().ok();
+        if let Some(expiration_ms) = self.producer_expiry.take_due(now.monotonic, setting) {
+            self.local.partitions.expire_producers(now, expiration_ms);
+        }
     }
 
     /// Frees the queues of the partitions that have just gone to sleep.

@@ -83,7 +83,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     ro("remote.log.storage.manager.impl.prefix", Text, "rsm.config."),
     rw("ssl.provider", Text, NULL),
     ro("delete.records.purgatory.purge.interval.requests", Int, "1"),
-    rw("producer.id.expiration.ms", Int, "86400000").at_least(1).used("Milliseconds after which an idempotent producer expires if it writes nothing. Measured by the timestamps of the partition's records. The 64 producers that wrote last stay."),
+    rw("producer.id.expiration.ms", Int, "86400000").at_least(1).used("Milliseconds after which an idempotent producer expires if it writes nothing. Measured by the broker's clock, whatever timestamps the records have."),
     rw("log.roll.ms", Long, NULL).at_least(1).used("Milliseconds after which the broker begins a new segment."),
     rw("ssl.cipher.suites", List, "").used("Cipher suites in the order of preference. Empty: all with AES-GCM or ChaCha20 and forward secrecy."),
     ro("controller.quorum.retry.backoff.ms", Int, "20"),

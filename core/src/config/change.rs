@@ -173,8 +173,7 @@ fn is_about_listeners(name: &str) -> bool {
 }
 
 /// Dynamic settings of Kafka that this broker reads at startup only.
-const READ_AT_START: [&str; 4] =
-    ["producer.id.expiration.ms", "max.connections", "max.connections.per.ip", "max.connection.creation.rate"];
+const READ_AT_START: [&str; 3] = ["max.connections", "max.connections.per.ip", "max.connection.creation.rate"];
 
 /// Whether Kafka allows this setting only with the prefix of a listener.
 fn is_a_key_store(name: &str) -> bool {
@@ -369,8 +368,6 @@ mod tests {
         check(all, &[], &[("listeners", set("PLAINTEXT://:1"))], Err(request(sentence)));
         let sentence = "Cannot update these configs dynamically: [listeners]";
         check(one, &[], &[("listeners", set("PLAINTEXT://:1"))], Err(request(sentence)));
-        let sentence = "Cannot update these configs dynamically: [producer.id.expiration.ms]";
-        check(all, &[], &[("producer.id.expiration.ms", set("7"))], Err(request(sentence)));
         let sentence = "Cannot update these configs dynamically: [max.connections, max.connections.per.ip]";
         check(all, &[], &[("max.connections", set("7")), ("max.connections.per.ip", set("7"))], Err(request(sentence)));
         let sentence = "These security configs can be dynamically updated only per-listener using the listener prefix: [ssl.keystore.password]";

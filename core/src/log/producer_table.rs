@@ -2,23 +2,15 @@
 //! to detect duplicates, and the partition's open and aborted transactions.
 //!
 //! The broker computes the producer state only from the batches in the log. So all replicas have the same state at the same
-//! offset, whether they updated it batch by batch or rebuilt it from the segments. The exception is the list of aborted
-//! transactions, which begins at each replica's own log start offset.
+//! offset, whether they updated it batch by batch or rebuilt it from the segments. There are two exceptions. The list of
+//! aborted transactions begins at each replica's own log start offset. And each broker expires idle producers by its own clock
+//! (`partition/producer_expiry.rs`).
 //!
-//! Kafka expires producer ids by the broker's clock. Ottla uses the timestamps in the log, so that all replicas agree. The log's
-//! *time* is the greatest timestamp of any producer's batch so far. Each batch marks its producer as active at the log's time,
-//! not at the batch's own timestamps. Otherwise a producer of old data would expire at once (KAFKA-9144). A producer expires when
-//! the log's time is `expiration_ms` past the producer's last activity. The broker looks for such producers each time the log's
-//! time advances by a sixteenth of `expiration_ms`. If a partition has too many producers, the least recently active sixteenth of
-//! them expires. An expired producer may start with any sequence, as in Kafka. A producer with an open transaction never expires.
+//! If a partition has too many producers, the least recently active sixteenth of them expires. An expired producer may start with
+//! any sequence, as in Kafka. A producer with an open transaction never expires.
 //!
-//! Producer ids expire by the timestamps in the log, and these can advance by days in a moment when producers import old data. A
-//! producer that expires then may still repeat a batch, and the leader would write it twice. So the [`PRODUCERS_KEPT`] producers
-//! that wrote last never expire by time.
-//!
-//! Producer ids expire by the greatest timestamp in the log (the log's time). A client can set that time into the future by at
-//! most `message.timestamp.after.max.ms` (an hour by default). Transaction markers carry a broker's time, which no setting
-//! limits. So markers do not advance the log's time.
+//! The log's *time* is the greatest timestamp of any producer's batch so far; transaction markers do not advance it. Each batch
+//! marks its producer as active at the log's time. After a restart, that is all that the broker knows of a producer's age.
 //!
 //! Consumers with `read_committed` need the list of *aborted transactions* among the records that they read. The table forgets
 //! transactions that ended before the log start offset. The number of open and aborted transactions is limited, so the leader
@@ -33,7 +25,7 @@
 use super::producer_entry::{EntryKind, ProducerEntry};
 use super::producer_window::{ProducerStatus, ProducerWindow};
 use crate::ids::{Index, Offset};
-use crate::limits::{ABORTED_TRANSACTIONS_MAX, PRODUCERS_KEPT};
+use crate::limits::ABORTED_TRANSACTIONS_MAX;
 use crate::mutant::Mutant;
 use crate::sorted::SortedMap;
 use std::collections::VecDeque;
@@ -41,7 +33,7 @@ use std::collections::VecDeque;
 /// When producers expire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerRules {
-    /// `producer.id.expiration.ms`: expire after this many milliseconds without a batch. At least 1.
+    /// `producer.id.expiration.ms` at the broker's start, in milliseconds. At least 1.
     pub expiration_ms: i64,
     /// Bound for the number of producers. Half as many may have a transaction open.
     pub producers_max: usize,
@@ -73,7 +65,7 @@ pub struct ProducerTable {
     rules: ProducerRules,
 }
 
-/// Producers expire in steps of this part of `expiration_ms` and of `producers_max`.
+/// Producers expire in steps of this part of `producers_max`.
 const PARTS: u8 = 16;
 
 impl ProducerTable {
@@ -179,34 +171,20 @@ impl ProducerTable {
         while self.aborted.pop_front_if(|aborted| aborted.marker < start).is_some() {}
     }
 
+    /// Removes the producers that `is_over` picks among those without an open transaction.
+    pub(crate) fn expire(&mut self, mut is_over: impl FnMut(i64, &ProducerWindow) -> bool) {
+        self.producers.retain(|id, window| window.status().open_from.is_some() || !is_over(*id, window));
+    }
+
     fn move_time(&mut self, timestamp_ms: i64) {
         if timestamp_ms <= self.time_ms {
             return;
         }
-        let step = (self.rules.expiration_ms / i64::from(PARTS)).max(1);
-        let before = self.time_ms / step;
         self.time_ms = timestamp_ms;
-        if timestamp_ms / step > before {
-            // Rounds the time down to a step, so that it does not matter which batch moved it.
-            let now_ms = timestamp_ms / step * step;
-            let kept_from = self.kept_from();
-            let is_kept = |window: &ProducerWindow| {
-                window.status().open_from.is_some()
-                    || window.last_index() >= kept_from
-                    || now_ms - window.heard_ms() < self.rules.expiration_ms
-            };
-            self.producers.retain(|_, window| is_kept(window));
+        let ProducerRules { expiration_ms, mutant, .. } = self.rules;
+        if mutant.is(Mutant::ProducersExpireByTheirData) || mutant.is(Mutant::ProducersExpireByLogTime) {
+            self.expire(|_, window| timestamp_ms.saturating_sub(window.heard_ms()) >= expiration_ms);
         }
-    }
-
-    /// The entry from which on [`PRODUCERS_KEPT`] producers have written.
-    fn kept_from(&self) -> Index {
-        if self.rules.mutant.is(Mutant::ProducersExpireByTheirData) {
-            return Index(u64::MAX);
-        }
-        let Some(older) = self.producers.len().checked_sub(PRODUCERS_KEPT) else { return Index(0) };
-        let mut indexes: Vec<Index> = self.producers.values().map(ProducerWindow::last_index).collect();
-        *indexes.select_nth_unstable(older).1
     }
 
     fn forget_most_silent(&mut self) {

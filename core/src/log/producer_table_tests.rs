@@ -1,7 +1,7 @@
 //! Tests when producer ids expire, and which aborted transactions a consumer gets in its Fetch response.
 
 use super::*;
-use crate::limits::PRODUCERS_PER_PARTITION_MAX;
+use crate::limits::{PRODUCERS_KEPT, PRODUCERS_PER_PARTITION_MAX};
 use crate::log::ProducedBatch;
 use crate::random::Random;
 
@@ -27,27 +27,13 @@ fn write(table: &mut ProducerTable, producer: i64, index: u64, timestamp_ms: i64
 /// The id of the first producer of [`crowd`].
 const CROWD: i64 = 1000;
 
-/// So many other producers write, from `index` on, that the earlier ones may expire.
+/// Many other producers write, from `index` on.
 fn crowd(table: &mut ProducerTable, index: u64) {
     (CROWD..).zip(index..).take(PRODUCERS_KEPT).for_each(|(id, index)| write(table, id, index, -1));
 }
 
 fn known(table: &ProducerTable) -> Vec<i64> {
     table.iter().map(|(id, _)| id).filter(|id| *id < CROWD).collect()
-}
-
-#[test]
-fn a_producer_expires_when_the_log_has_moved_on_by_a_day() {
-    let mut table = table(100);
-    write(&mut table, 1, 2, 50 * DAY);
-    write(&mut table, 2, 3, 50 * DAY + DAY / 2);
-    crowd(&mut table, 4);
-    write(&mut table, 3, 100, 51 * DAY);
-    assert_eq!(known(&table), vec![2, 3]);
-    write(&mut table, 2, 101, 51 * DAY);
-    crowd(&mut table, 102);
-    write(&mut table, 3, 200, 51 * DAY + DAY - 1);
-    assert_eq!(known(&table), vec![2, 3], "a day after the last batch, not after the first");
 }
 
 #[test]
@@ -68,12 +54,12 @@ fn old_timestamps_expire_no_producer() {
 }
 
 #[test]
-fn the_producers_that_wrote_last_outlive_any_jump_of_the_timestamps() {
+fn all_producers_outlive_any_jump_of_the_timestamps() {
     let mut table = table(100);
     write(&mut table, 1, 2, DAY);
     crowd(&mut table, 3);
     write(&mut table, CROWD + 1, 100, 900 * DAY);
-    assert_eq!((known(&table), table.iter().count()), (vec![], PRODUCERS_KEPT));
+    assert_eq!((known(&table), table.iter().count()), (vec![1], PRODUCERS_KEPT + 1));
 }
 
 #[test]
@@ -109,12 +95,12 @@ fn a_producer_with_an_open_transaction_stays() {
     }
     crowd(&mut table, 200);
     write(&mut table, 1, 300, 9 * DAY);
+    table.expire(|id, _| id != 1);
     table.check();
     assert_eq!(known(&table), [1, 7]);
     table.apply(&entry(7, 301, 99 * DAY, COMMIT));
-    assert_eq!(known(&table), [1, 7], "a marker does not move the time");
-    crowd(&mut table, 302);
-    write(&mut table, 1, 400, 10 * DAY);
+    assert_eq!(table.time_ms(), 9 * DAY, "a marker does not move the time");
+    table.expire(|id, _| id != 1);
     assert_eq!(known(&table), [1]);
 }
 

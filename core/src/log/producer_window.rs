@@ -139,7 +139,7 @@ impl ProducerWindow {
     }
 
     /// Index of its newest entry.
-    pub(super) fn last_index(&self) -> Index {
+    pub(crate) fn last_index(&self) -> Index {
         let batch = self.newest_first().next().map_or(Index(0), |batch| batch.index);
         self.status.ended.map_or(batch, |end| end.marker.index.max(batch))
     }

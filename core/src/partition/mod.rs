@@ -8,6 +8,7 @@ mod offline_table;
 #[expect(clippy::module_inception, reason = "one main type per file, and this is the folder's")]
 mod partition;
 mod partitions;
+mod producer_expiry;
 mod producers;
 mod round;
 mod traffic;
@@ -18,6 +19,7 @@ pub use leader_table::{LeaderTable, Leadership, REPEAT_MS, SPREAD_MS, Tell};
 pub use offline_table::OfflineTable;
 pub use partition::{Acks, Partition, PendingBatch};
 pub use partitions::Partitions;
+pub(crate) use producer_expiry::ExpirySchedule;
 pub use producers::{Producers, Source, Verdict};
 pub use round::{CONDITION_FAILED, Round};
 pub use traffic::Traffic;

@@ -13,6 +13,7 @@ use super::{Partition, PendingBatch, Producers, Traffic};
 use crate::ids::LogId;
 use crate::log::{ProducerEntry, ProducerRules, ProducerTable};
 use crate::sorted::{SortedMap, SortedSet};
+use crate::time::Now;
 
 /// All partitions of a broker.
 #[derive(Debug)]
@@ -72,6 +73,11 @@ impl Partitions {
     #[must_use]
     pub fn producer_rules(&self) -> ProducerRules {
         self.producer_rules
+    }
+
+    /// Forgets the producers that have been idle for so many milliseconds.
+    pub(crate) fn expire_producers(&mut self, now: Now, expiration_ms: u64) {
+        self.by_log.values_mut().for_each(|partition| partition.producers_mut().expire(now, expiration_ms));
     }
 
     /// Takes out a partition with everybody who waits for it.

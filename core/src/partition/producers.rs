@@ -45,12 +45,14 @@
 //! treats the marker as a duplicate unless that time is later than the previous marker's.
 
 use super::Asker;
+use super::producer_expiry::IdleTimes;
 use crate::ids::{Index, Offset};
 use crate::limits::BATCHES_PER_PRODUCER;
 use crate::log::{EntryKind, ProducedBatch, ProducerEntry, ProducerRules, ProducerStatus, ProducerTable, sequence_plus};
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::sorted::{SortedMap, SortedSet};
+use crate::time::Now;
 use std::collections::VecDeque;
 
 /// What to do with an entry that has a producer id.
@@ -115,6 +117,7 @@ pub struct Producers {
     /// Each producer's newest delta.
     newest: SortedMap<i64, u64>,
     opening: usize,
+    idle: IdleTimes,
 }
 
 impl Producers {
@@ -127,7 +130,15 @@ impl Producers {
     /// For a log with these committed producers.
     #[must_use]
     pub fn recovered(committed: ProducerTable) -> Producers {
-        Producers { committed, commit: Index(0), deltas: VecDeque::new(), first: 0, newest: SortedMap::new(), opening: 0 }
+        Producers {
+            idle: IdleTimes::new(&committed),
+            committed,
+            commit: Index(0),
+            deltas: VecDeque::new(),
+            first: 0,
+            newest: SortedMap::new(),
+            opening: 0,
+        }
     }
 
     /// The committed producers.
@@ -270,6 +281,11 @@ impl Producers {
             self.opening -= usize::from(delta.opens_transaction());
             self.committed.apply(&delta.entry);
         }
+    }
+
+    /// Forgets the producers that have been idle for so many milliseconds.
+    pub(super) fn expire(&mut self, now: Now, expiration_ms: u64) {
+        self.idle.expire(&mut self.committed, now, expiration_ms, |id| self.newest.contains_key(&id));
     }
 
     /// Frees the memory of uncommitted entries, if there are none.
