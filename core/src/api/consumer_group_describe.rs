@@ -2,7 +2,9 @@
 
 use super::View;
 use super::metadata::OPERATIONS_NOT_ASKED;
-use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
+use super::questions::{
+    Answers, Questions, expect, for_each, refuse_repeated, require_consumer_protocol, to_named_group, with_answers,
+};
 use crate::coordinator::group::Question;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, response};
@@ -11,7 +13,10 @@ use crate::sorted::SortedSet;
 
 /// Asks the coordinator of each group.
 pub(crate) fn questions(view: &View<'_>, request: &ConsumerGroupDescribeRequest) -> Questions {
-    let questions = for_each(&request.group_ids, |group| to_group(view, group, Question::ConsumerGroupDescribe(group.clone())));
+    let questions = for_each(&request.group_ids, |group| {
+        let (log_id, question) = to_named_group(view, group, Question::ConsumerGroupDescribe(group.clone()));
+        (require_consumer_protocol(view).and(log_id), question)
+    });
     refuse_repeated(questions, &request.group_ids)
 }
 
@@ -41,7 +46,9 @@ pub(crate) fn respond(
         },
     });
     let mut groups: Vec<_> = groups.collect();
-    groups.sort_by_key(|group| group.error_code != ErrorCode::GroupAuthorizationFailed.code());
+    groups.sort_by_key(|group| {
+        [ErrorCode::GroupAuthorizationFailed, ErrorCode::InvalidGroupId].map(|first| group.error_code != first.code())
+    });
     ConsumerGroupDescribeResponse { throttle_time_ms: 0, groups }
 }
 

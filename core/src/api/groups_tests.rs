@@ -6,6 +6,7 @@ use crate::limits::{
     OFFSETS_PER_REQUEST_MAX,
 };
 use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribeRequest;
+use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use crate::protocol::messages::create_partitions::{CreatePartitionsRequest, request::Topics};
 use crate::protocol::messages::delete_groups::DeleteGroupsRequest;
 use crate::protocol::messages::delete_topics::{DeleteTopicsRequest, request::Topics as DeletedTopic};
@@ -19,6 +20,7 @@ use crate::protocol::messages::offset_commit::{OffsetCommitRequest, request as c
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, request as delete};
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequest, request as fetch};
 use crate::protocol::messages::sync_group::{SyncGroupRequest, request::Assignments};
+use crate::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, request as in_transaction};
 use crate::protocol::{Bytes, ErrorCode, Text, Uuid};
 
 /// A broker whose coordinators have loaded their logs, with the topic `orders`.
@@ -62,7 +64,7 @@ fn the_first_client_creates_the_topic_of_the_coordinators() {
     let mut rig = Rig::new();
     let heartbeat = HeartbeatRequest { group_id: "g".into(), ..Default::default() };
     let unavailable = ErrorCode::CoordinatorNotAvailable.code();
-    assert_eq!(rig.ask(&heartbeat, 4).error_code, unavailable);
+    assert_eq!(rig.ask(&heartbeat, 4).error_code, ErrorCode::NotCoordinator.code());
     assert_eq!(find(&mut rig, "g"), unavailable);
     rig.advance(3_000);
     assert_eq!(find(&mut rig, "g"), 0);
@@ -331,5 +333,66 @@ fn an_offset_with_its_own_retention_time_expires_after_that_time() {
         rig.now.wall.0 += 20 * day_ms;
         rig.advance(1_000);
         assert_eq!(committed(&mut rig, "g").0, expected);
+    }
+}
+
+/// The error of a commit by a member that no group has.
+fn commit_as_member(rig: &mut Rig, topic: &str, version: i16) -> i16 {
+    let topics = vec![commit::Topics { name: topic.into(), partitions: vec![Default::default()], ..Default::default() }];
+    let request = OffsetCommitRequest {
+        group_id: "g".into(),
+        member_id: "m".into(),
+        generation_id_or_member_epoch: 3,
+        topics,
+        ..Default::default()
+    };
+    rig.ask(&request, version).topics[0].partitions[0].error_code
+}
+
+fn commit_in_transaction(rig: &mut Rig, group: &str) -> i16 {
+    let topics = vec![in_transaction::Topics { name: "orders".into(), partitions: vec![Default::default()] }];
+    let request = TxnOffsetCommitRequest { transactional_id: "t".into(), group_id: group.into(), topics, ..Default::default() };
+    rig.ask(&request, 3).topics[0].partitions[0].error_code
+}
+
+fn describe_consumers(rig: &mut Rig, group: &str) -> i16 {
+    rig.ask(&ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() }, 1).groups[0].error_code
+}
+
+#[test]
+fn a_commit_to_an_unknown_group_has_the_error_of_its_version() {
+    let mut rig = rig();
+    assert_eq!([8, 9].map(|version| commit_as_member(&mut rig, "orders", version)), [22, 69]);
+}
+
+#[test]
+fn invalid_requests_get_the_same_error_with_and_without_a_coordinator() {
+    for mut rig in [Rig::new(), rig()] {
+        assert_eq!(rig.ask(&OffsetDeleteRequest::default(), 0).error_code, 24);
+        assert_eq!((describe_consumers(&mut rig, ""), commit_in_transaction(&mut rig, "")), (24, 24));
+        assert_eq!(rig.ask(&ConsumerGroupHeartbeatRequest::default(), 1).error_code, 42);
+        assert_eq!(rig.ask(&JoinGroupRequest { group_id: "g".into(), ..Default::default() }, 5).error_code, 26);
+        assert_eq!(commit_as_member(&mut rig, "absent", 9), 3);
+    }
+}
+
+#[test]
+fn a_broker_is_not_the_coordinator_before_the_internal_topics_exist() {
+    let mut rig = Rig::new();
+    rig.topic("orders", 1, &[]);
+    assert_eq!(rig.ask(&OffsetFetchRequest { group_id: "g".into(), ..Default::default() }, 7).error_code, 16);
+    assert_eq!((commit_as_member(&mut rig, "orders", 9), describe_consumers(&mut rig, "g")), (16, 16));
+    let transactions = DescribeTransactionsRequest { transactional_ids: vec!["t".into()] };
+    assert_eq!(rig.ask(&transactions, 0).transaction_states[0].error_code, 16);
+    assert_eq!(commit_in_transaction(&mut rig, "g"), 15);
+}
+
+#[test]
+fn the_operator_can_switch_off_the_consumer_protocol() {
+    for (protocols, error) in [("classic", 35), ("classic,streams", 35), ("classic, consumer", 16)] {
+        let mut rig = Rig::with_settings(&[("group.coordinator.rebalance.protocols", protocols)]);
+        let heartbeat =
+            ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_id: "m".into(), member_epoch: 1, ..Default::default() };
+        assert_eq!((rig.ask(&heartbeat, 1).error_code, describe_consumers(&mut rig, "g")), (error, error), "{protocols}");
     }
 }

@@ -1,9 +1,10 @@
 //! OffsetCommit: a consumer commits its positions. The answer comes when the commit is replicated.
 
-use super::View;
 use super::questions::{Answers, Questions, only, to_group};
 use super::questions::{topic_denial, unknown_first, withheld};
+use super::{TopicKey, View};
 use crate::coordinator::group::Question;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse, request, response};
 
 /// Asks the coordinator of the group.
@@ -22,10 +23,24 @@ pub(crate) fn respond(view: &View<'_>, request: &OffsetCommitRequest, answers: A
             let denied = withheld(view, &request.topics, |topic| (&topic.name, topic.topic_id), answered);
             denied.into_iter().map(|(topic, error_code)| refuse(topic, error_code)).chain(topics).collect()
         }
+        Err(ErrorCode::NotCoordinator) => request.topics.iter().map(|topic| refuse_elsewhere(view, topic)).collect(),
         // The response has no error code of its own: each partition gets the error.
         Err(error) => request.topics.iter().map(|topic| refuse(topic, error.code())).collect(),
     };
     OffsetCommitResponse { throttle_time_ms: 0, topics }
+}
+
+/// A broker that is not the coordinator still names the partitions that don't exist.
+fn refuse_elsewhere(view: &View<'_>, topic: &request::Topics) -> response::Topics {
+    let found =
+        view.topic(if topic.topic_id.is_zero() { TopicKey::Name(&topic.name) } else { TopicKey::Id(topic.topic_id.into()) });
+    let mut answer = refuse(topic, found.err().unwrap_or(ErrorCode::NotCoordinator).code());
+    for one in &mut answer.partitions {
+        if found.is_ok_and(|topic| topic.partition(one.partition_index).is_none()) {
+            one.error_code = ErrorCode::UnknownTopicOrPartition.code();
+        }
+    }
+    answer
 }
 
 fn refuse(topic: &request::Topics, error_code: i16) -> response::Topics {

@@ -1,7 +1,7 @@
 //! OffsetDelete: removes committed offsets of topics to which no member subscribes (KIP-496).
 
 use super::View;
-use super::questions::{Answers, Questions, only, to_group};
+use super::questions::{Answers, Questions, only, to_named_group};
 use super::questions::{topic_denial, unknown_first, withheld};
 use crate::coordinator::group::Question;
 use crate::protocol::Uuid;
@@ -12,7 +12,7 @@ use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDelete
 pub(crate) fn questions(view: &View<'_>, request: &OffsetDeleteRequest) -> Questions {
     let mut allowed = request.clone();
     allowed.topics.retain(|topic| topic_denial(view, &topic.name, Uuid::ZERO).is_none());
-    vec![to_group(view, &request.group_id, Question::OffsetDelete(allowed))]
+    vec![to_named_group(view, &request.group_id, Question::OffsetDelete(allowed))]
 }
 
 /// Answers the client.

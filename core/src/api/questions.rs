@@ -4,7 +4,7 @@
 use super::TopicKey;
 use super::View;
 use crate::coordinator::transaction::Producer;
-use crate::coordinator::{group, transaction};
+use crate::coordinator::{Context, group, transaction};
 use crate::ids::LogId;
 use crate::limits::{GROUPS_PER_REQUEST_MAX, MENTIONS_MAX};
 use crate::protocol::Uuid;
@@ -81,14 +81,32 @@ pub(super) fn unknown_first<T>(view: &View<'_>, topics: &mut [T], error: impl Fn
     }
 }
 
+/// The log of a coordinator on this broker. Clients get NOT_COORDINATOR also while its topic does not exist, as from Kafka.
+fn coordinator(view: &View<'_>, topic: &str, key: &str) -> Result<LogId, ErrorCode> {
+    view.coordinator(topic, key).map_err(|_| ErrorCode::NotCoordinator)
+}
+
+/// The surroundings in which a broker that is not the coordinator checks a request.
+pub(super) fn without_coordinator<'a>(view: &View<'a>) -> Context<'a> {
+    let View { now, random, broker, cluster, settings, mutant, .. } = *view;
+    Context { now, random, broker, cluster, settings, room: Err(ErrorCode::NotCoordinator), first_producer_epoch: 0, mutant }
+}
+
+/// Fails if the operator has switched off the consumer protocol (KIP-848).
+pub(super) fn require_consumer_protocol(view: &View<'_>) -> Result<(), ErrorCode> {
+    let protocols = view.settings.given.get("group.coordinator.rebalance.protocols");
+    let is_on = protocols.is_none_or(|names| names.split(',').any(|name| name.trim().eq_ignore_ascii_case("consumer")));
+    if is_on { Ok(()) } else { Err(ErrorCode::UnsupportedVersion) }
+}
+
 /// A question to the coordinator of this group, if the client has the ACL that its API needs on groups.
 pub(super) fn to_group(view: &View<'_>, group: &str, question: group::Question) -> (Result<LogId, ErrorCode>, Question) {
-    (view.require(ResourceType::Group, group).and_then(|()| view.coordinator(group::TOPIC, group)), Question::Group(question))
+    (view.require(ResourceType::Group, group).and_then(|()| coordinator(view, group::TOPIC, group)), Question::Group(question))
 }
 
 /// A question to the coordinator of this transactional id, which can't be empty.
 pub(super) fn to_transaction(view: &View<'_>, id: &str, question: transaction::Question) -> (Result<LogId, ErrorCode>, Question) {
-    let log_id = if id.is_empty() { Err(ErrorCode::InvalidRequest) } else { view.coordinator(transaction::TOPIC, id) };
+    let log_id = if id.is_empty() { Err(ErrorCode::InvalidRequest) } else { coordinator(view, transaction::TOPIC, id) };
     (view.require(ResourceType::TransactionalId, id).and(log_id), Question::Transaction(question))
 }
 
@@ -126,8 +144,14 @@ pub(super) fn with_answers<T>(asked: &[T], answers: Answers) -> impl Iterator<It
 
 /// The only question of a member to its group, whose id can't be empty.
 pub(super) fn of_member(view: &View<'_>, group: &str, question: group::Question) -> Questions {
+    vec![to_named_group(view, group, question)]
+}
+
+/// As [`to_group`], for an API that refuses an empty group id.
+pub(super) fn to_named_group(view: &View<'_>, group: &str, question: group::Question) -> (Result<LogId, ErrorCode>, Question) {
     let (log_id, question) = to_group(view, group, question);
-    vec![(if group.is_empty() { Err(ErrorCode::InvalidGroupId) } else { log_id }, question)]
+    let is_invalid = group.is_empty() && log_id != Err(ErrorCode::GroupAuthorizationFailed);
+    (if is_invalid { Err(ErrorCode::InvalidGroupId) } else { log_id }, question)
 }
 
 /// The only answer, about a group.

@@ -2,9 +2,10 @@
 //! the transaction commits.
 
 use super::View;
-use super::questions::{Answers, Questions, only, to_group};
+use super::questions::{Answers, Questions, only, to_named_group};
 use super::questions::{topic_denial, unknown_first, withheld};
 use crate::coordinator::group::Question;
+use crate::coordinator::transaction;
 use crate::protocol::ErrorCode;
 use crate::protocol::Uuid;
 use crate::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse, request, response};
@@ -17,7 +18,10 @@ const LOADING_FROM: i16 = 2;
 pub(crate) fn questions(view: &View<'_>, request: &TxnOffsetCommitRequest) -> Questions {
     let mut allowed = request.clone();
     allowed.topics.retain(|topic| topic_denial(view, &topic.name, Uuid::ZERO).is_none());
-    vec![to_group(view, &request.group_id, Question::TxnOffsetCommit(allowed))]
+    let (log_id, question) = to_named_group(view, &request.group_id, Question::TxnOffsetCommit(allowed));
+    // Kafka looks for the coordinator of the transaction first.
+    let has_none = log_id == Err(ErrorCode::NotCoordinator) && view.cluster.topic(transaction::TOPIC).is_none();
+    vec![(if has_none { Err(ErrorCode::CoordinatorNotAvailable) } else { log_id }, question)]
 }
 
 /// Checks the ACLs on the transactional id and the group. The broker does so before it adds anything to the transaction.

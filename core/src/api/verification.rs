@@ -104,7 +104,7 @@ impl Claim {
 
     /// Of a TxnOffsetCommit request: the partition is that of the group's coordinator.
     pub fn of_offsets(view: &View<'_>, request: &TxnOffsetCommitRequest) -> Claim {
-        let log_id = view.coordinator(group::TOPIC, &request.group_id);
+        let log_id = view.coordinator(group::TOPIC, &request.group_id).ok().filter(|_| !request.group_id.is_empty());
         Claim {
             transactional_id: request.transactional_id.clone(),
             producer: Producer { id: request.producer_id, epoch: request.producer_epoch },

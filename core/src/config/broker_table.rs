@@ -162,7 +162,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     rw("compression.gzip.level", Int, "-1").gzip_level().used("gzip level, if compression.type is gzip."),
     ro("metrics.num.samples", Int, "2"),
     ro("socket.send.buffer.bytes", Int, "102400"),
-    ro("group.coordinator.rebalance.protocols", List, "classic,consumer,streams"),
+    ro("group.coordinator.rebalance.protocols", List, "classic,consumer,streams").used("Without `consumer` in this list, the broker refuses consumers with `group.protocol=consumer`. The other names have no effect."),
     ro("remote.log.storage.manager.class.name", Text, NULL),
     ro("socket.receive.buffer.bytes", Int, "102400"),
     ro("group.streams.initial.rebalance.delay.ms", Int, "3000"),

@@ -64,7 +64,7 @@ fn write(turn: &mut Turn<'_>, new: NewOffsets<'_>) -> Vec<offset_commit::respons
         let mut partitions = Vec::with_capacity(asked.partitions.len());
         for offset in asked.partitions {
             let metadata = offset.committed_metadata.unwrap_or_default();
-            let outcome = allowed.and(found).and_then(|topic| {
+            let outcome = found.and_then(|topic| {
                 topic.partition(offset.partition_index).ok_or(ErrorCode::UnknownTopicOrPartition)?;
                 let place = TopicPartition { topic: topic.id, partition: offset.partition_index };
                 let allowed = allowed?;
@@ -110,7 +110,8 @@ fn may_commit<'a>(
         let instance = request.group_instance_id.as_deref();
         return group.check_commit(turn, &request.group_id, member, instance, epoch).map(|()| Commits::All);
     }
-    without_members(groups, &request.group_id, epoch)
+    let unknown = if client.version >= MEMBER_EPOCH_FROM { ErrorCode::GroupIdNotFound } else { ErrorCode::IllegalGeneration };
+    without_members(groups, &request.group_id, epoch, unknown)
 }
 
 /// TxnOffsetCommit.
@@ -175,14 +176,15 @@ fn producer_may_commit<'a>(
             Ok(Commits::All)
         };
     }
-    without_members(groups, &request.group_id, generation)
+    without_members(groups, &request.group_id, generation, ErrorCode::IllegalGeneration)
 }
 
 /// A group without members accepts only commits without a generation: from a consumer that assigns itself partitions, or a reset.
-fn without_members<'a>(groups: &Groups, id: &str, generation: i32) -> Result<Commits<'a>, ErrorCode> {
+/// `unknown` is the error if the group does not exist.
+fn without_members<'a>(groups: &Groups, id: &str, generation: i32, unknown: ErrorCode) -> Result<Commits<'a>, ErrorCode> {
     match groups.groups.get(id) {
         _ if generation < 0 => Ok(Commits::All),
         Some(_) => Err(ErrorCode::UnknownMemberId),
-        None => Err(ErrorCode::IllegalGeneration),
+        None => Err(unknown),
     }
 }

@@ -35,7 +35,9 @@ mod rig;
 mod turn;
 
 pub use ask::{Answer, Ask, Client, Question};
+pub(crate) use classic::check as check_join;
 pub use classic::join_error;
+pub(crate) use consumer::refuse_heartbeat;
 pub use groups::{Groups, Timer};
 pub use offsets::belongs_to;
 pub use record::Record;

@@ -52,13 +52,21 @@ pub fn heartbeat(
     match decided {
         Ok(response) => turn.answer(caller, Answer::ConsumerGroupHeartbeat(response)),
         Err(Refusal { error, message: None }) => turn.refuse(caller, error),
-        Err(Refusal { error, message: Some(message) }) => {
-            let (error_code, error_message) = (error.code(), Some(message.into()));
-            let response =
-                ConsumerGroupHeartbeatResponse { error_code, error_message, ..ConsumerGroupHeartbeatResponse::default() };
-            turn.answer(caller, Answer::ConsumerGroupHeartbeat(response));
-        }
+        Err(refusal) => turn.answer(caller, Answer::ConsumerGroupHeartbeat(refused(refusal))),
     }
+}
+
+/// The answer to a request that no group would accept.
+pub(crate) fn refuse_heartbeat(
+    request: &ConsumerGroupHeartbeatRequest,
+    version: i16,
+    context: &Context<'_>,
+) -> Option<ConsumerGroupHeartbeatResponse> {
+    check(request, version, context).err().map(refused)
+}
+
+fn refused(Refusal { error, message }: Refusal) -> ConsumerGroupHeartbeatResponse {
+    ConsumerGroupHeartbeatResponse { error_code: error.code(), error_message: message.map(Text::from), ..Default::default() }
 }
 
 /// A member joins a group that is new, or has the classic protocol so far.

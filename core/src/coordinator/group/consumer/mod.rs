@@ -53,6 +53,7 @@ pub use describe::describe;
 pub use fence::{rebalance_over, session_over};
 pub use group::ConsumerGroup;
 pub use heartbeat::heartbeat;
+pub(crate) use heartbeat::refuse_heartbeat;
 pub use live::Live;
 pub use matching::go_on as go_on_matching;
 pub use mixed::{heartbeat as heartbeat_classic, join, leave, sync};
