@@ -396,3 +396,44 @@ fn the_operator_can_switch_off_the_consumer_protocol() {
         assert_eq!((rig.ask(&heartbeat, 1).error_code, describe_consumers(&mut rig, "g")), (error, error), "{protocols}");
     }
 }
+
+/// A heartbeat in group `g`: the member's epoch, and the number of its partitions if they have changed.
+fn beat(rig: &mut Rig, member: &str, member_epoch: i32, pattern: Option<&str>) -> (i32, Option<usize>) {
+    let request = ConsumerGroupHeartbeatRequest {
+        group_id: "g".into(),
+        member_id: member.into(),
+        member_epoch,
+        rebalance_timeout_ms: 60_000,
+        subscribed_topic_regex: pattern.map(Text::from),
+        topic_partitions: pattern.map(|_| Vec::new()),
+        ..Default::default()
+    };
+    let answer = rig.ask(&request, 1);
+    assert_eq!(answer.error_code, 0);
+    (answer.member_epoch, answer.assignment.map(|all| all.topic_partitions.iter().map(|topic| topic.partitions.len()).sum()))
+}
+
+#[test]
+fn a_regular_expression_brings_a_new_epoch_only_when_it_matches_a_topic() {
+    let mut rig = rig();
+    assert_eq!(beat(&mut rig, "m", 0, Some("foo*")), (1, Some(0)));
+    rig.topic("foo", 3, &[]);
+    for pause_ms in [11_000, 100] {
+        assert_eq!(beat(&mut rig, "m", 1, None), (1, None));
+        rig.advance(pause_ms);
+    }
+    assert_eq!(beat(&mut rig, "m", 1, None), (2, Some(3)));
+}
+
+#[test]
+fn a_member_whose_new_expression_matches_nothing_leaves_its_partitions_to_the_others() {
+    let mut rig = rig();
+    let (mut first, mut second) = ((0, None), (0, None));
+    for (pattern, expected) in [("ord.*", (Some(1), Some(1))), ("none", (Some(2), Some(0)))] {
+        for _ in 0..6 {
+            (first, second) = (beat(&mut rig, "a", first.0, Some("ord.*")), beat(&mut rig, "b", second.0, Some(pattern)));
+            rig.advance(3_000);
+        }
+        assert_eq!((first.1, second.1), expected);
+    }
+}

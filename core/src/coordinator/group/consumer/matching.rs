@@ -80,7 +80,10 @@ pub fn go_on(groups: &Groups, turn: &mut Turn<'_>, live: &mut Live, id: &Text) {
         let mut subscriptions = group.subscriptions.clone();
         let mut has_changed = false;
         if subscriptions.members_with(&pattern) > 0 {
-            has_changed = subscriptions.matched(&pattern).is_none_or(|before| before.topics != matched.topics);
+            has_changed = match subscriptions.matched(&pattern) {
+                Some(before) => before.topics != matched.topics,
+                None => !matched.topics.is_empty() || has_unwanted_targets(group, cluster, &pattern),
+            };
             turn.write(records::matched(id, &pattern, Some(&matched)));
             subscriptions.set_matched(&pattern, Some(matched));
         }
@@ -90,6 +93,15 @@ pub fn go_on(groups: &Groups, turn: &mut Turn<'_>, live: &mut Live, id: &Text) {
     }
     live.searches.insert(id.clone(), search);
     turn.timers.set(Timer::ConsumerMatching(id.clone()), turn.context.now.monotonic.plus_ms(NEXT_TURN_MS));
+}
+
+/// Whether a member with this regular expression is still to get partitions of its former subscription.
+fn has_unwanted_targets(group: &ConsumerGroup, cluster: &ClusterState, pattern: &Text) -> bool {
+    group.members.iter().filter(|(_, member)| member.subscription.pattern == *pattern).any(|(id, member)| {
+        let target = group.target(id);
+        let mut topics = target.iter().filter_map(|partition| cluster.topic_by_id(partition.topic));
+        topics.any(|topic| !group.subscriptions.covers(&member.subscription, &topic.name))
+    })
 }
 
 /// A regular expression has its topics.
