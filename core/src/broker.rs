@@ -20,6 +20,7 @@ mod admin_tests;
 mod appends;
 mod balancer;
 pub(crate) mod before_registration;
+mod catching_up;
 mod changes;
 mod compaction;
 mod config;

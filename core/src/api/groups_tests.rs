@@ -2,8 +2,8 @@
 
 use crate::broker::rig::Rig;
 use crate::limits::{
-    COORDINATOR_LOAD_BYTES, EXPIRY_GROUPS_PER_TURN, GROUP_FILTERS_MAX, GROUPS_PER_REQUEST_MAX, MENTIONS_MAX,
-    OFFSETS_PER_REQUEST_MAX,
+    COORDINATOR_LOAD_BYTES, DELETED_TOPICS_REMEMBERED, EXPIRY_GROUPS_PER_TURN, GROUP_FILTERS_MAX, GROUPS_PER_REQUEST_MAX,
+    MENTIONS_MAX, OFFSETS_PER_REQUEST_MAX,
 };
 use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribeRequest;
 use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
@@ -436,4 +436,29 @@ fn a_member_whose_new_expression_matches_nothing_leaves_its_partitions_to_the_ot
         }
         assert_eq!((first.1, second.1), expected);
     }
+}
+
+#[test]
+fn the_offset_of_a_deleted_topic_stays_hidden_however_many_deletions_follow() {
+    let mut rig = Rig::with_settings(&[("offsets.topic.num.partitions", "1")]);
+    find(&mut rig, "g");
+    rig.advance(3_000);
+    for name in core::iter::once("orders").chain(["other"; DELETED_TOPICS_REMEMBERED]) {
+        rig.topic(name, 1, &[]);
+        assert_eq!(commit(&mut rig, "g", name, 0, 7), 0);
+        rig.ask(&DeleteTopicsRequest { topic_names: vec![name.into()], timeout_ms: 1000, ..Default::default() }, 5);
+    }
+    assert_eq!(committed(&mut rig, "g").0, -1);
+    let mut rig = rig.restart_without_waiting();
+    let topics = Some(vec![fetch::Topics { name: "orders".into(), partition_indexes: vec![0] }]);
+    let request = OffsetFetchRequest { group_id: "g".into(), topics, ..Default::default() };
+    let mut seen = Vec::new();
+    for _ in 0..60 {
+        let number = rig.send(&request, 1);
+        let answer = rig.answer::<OffsetFetchRequest>(number, 1).map(|mut answer| answer.topics.remove(0).partitions.remove(0));
+        seen.extend(answer.map(|one| (one.error_code, one.committed_offset)));
+        rig.advance(50);
+    }
+    seen.dedup();
+    assert_eq!(seen, [(14, -1), (0, -1)], "a new coordinator first makes sure that the topic is not a new one");
 }

@@ -217,11 +217,12 @@ impl Broker {
         self.perform::<C>(now, log_id, effects, out);
     }
 
-    /// A write or read of a coordinator ended. If the write was a marker, another one waits for it, too.
+    /// A write, read or question of a coordinator ended. If the write was a marker, another one waits for it, too.
     pub(super) fn coordinator_told(&mut self, now: Now, log_id: LogId, number: u64, what: Told, out: &mut Outputs) {
         let marker = match what {
             Told::Append(_, end) => self.coordinators.markers.remove(&(log_id, number)).map(|asker| (asker, end)),
-            Told::Read(_) | Told::Searched(_) | Told::Controller(_) => None,
+            Told::Read(_) | Told::Searched(_) => None,
+            Told::Controller(response) => return self.told_about_unknown_topics(now, log_id, number, &response),
         };
         self.told_of_any_kind(now, log_id, number, what, out);
         if let Some((asker, end)) = marker {

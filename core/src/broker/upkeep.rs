@@ -23,6 +23,7 @@ impl Broker {
         self.spread_offline(now);
         self.rest_partitions();
         self.expire_producers(now);
+        self.ask_about_unknown_topics(now);
         let requests = self.renew_lost(now, out);
         if self.cluster().level() == 0 {
             return;

@@ -156,7 +156,7 @@ pub struct TopicRef {
 
 impl ControllerRequest {
     /// Milliseconds after which the broker that asks gives up. A client that gives no time still waits for one try.
-    pub(super) fn timeout_ms(&self) -> u64 {
+    pub(crate) fn timeout_ms(&self) -> u64 {
         match self {
             ControllerRequest::CreateTopics { timeout_ms, .. }
             | ControllerRequest::DeleteTopics { timeout_ms, .. }

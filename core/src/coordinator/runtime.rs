@@ -136,6 +136,14 @@ impl<C: Coordinator> Runtime<C> {
         self.hosted.get(&log_id).filter(|hosted| matches!(hosted.phase, Phase::Active(_))).map(|hosted| &hosted.state)
     }
 
+    /// What the active coordinators keep beside their records. The caller must leave their timers alone.
+    pub(crate) fn lives_mut(&mut self) -> impl Iterator<Item = (LogId, &mut C::Live)> {
+        self.hosted.iter_mut().filter_map(|(log_id, hosted)| match &mut hosted.phase {
+            Phase::Active(active) => Some((*log_id, &mut active.live)),
+            Phase::Loading { .. } => None,
+        })
+    }
+
     /// Whether a question has no answer yet.
     #[must_use]
     pub fn is_open(&self, log_id: LogId, caller: Caller) -> bool {

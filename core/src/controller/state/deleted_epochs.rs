@@ -12,7 +12,7 @@
 
 use super::super::bytes_io::{ByteReader, ByteWriter};
 use crate::ids::LeaderEpoch;
-use crate::limits::DELETED_NAMES_REMEMBERED;
+use crate::limits::{DELETED_NAMES_REMEMBERED, DELETED_TOPICS_REMEMBERED};
 use crate::sorted::SortedMap;
 
 /// The highest epochs of deleted topics.
@@ -36,6 +36,13 @@ struct DeletedName {
 impl Default for DeletedEpochs {
     fn default() -> Self {
         DeletedEpochs { names: SortedMap::new(), order: SortedMap::new(), next: 0, forgotten_epoch_max: LeaderEpoch::NONE }
+    }
+}
+
+impl super::ClusterState {
+    /// Whether there were more deletions than [`Self::deleted`] remembers.
+    pub(crate) fn has_forgotten_deletions(&self) -> bool {
+        self.deleted_epochs.next > DELETED_TOPICS_REMEMBERED as u64
     }
 }
 

@@ -15,8 +15,9 @@
 use super::Turn;
 use super::classic::ClassicGroups;
 use super::groups::{Group, Groups, Members, Timer};
-use super::offsets::{is_of_deleted_topic, remove};
+use super::offsets::remove;
 use super::record::OffsetCommitValue;
+use super::unknown_topics::UnknownTopics;
 use crate::limits::{EXPIRY_BYTES_PER_TURN, EXPIRY_GROUPS_PER_TURN};
 use crate::mutant::Mutant;
 use crate::protocol::Text;
@@ -38,12 +39,12 @@ pub fn begin(turn: &mut Turn<'_>) {
 }
 
 /// Examines the next groups.
-pub fn expire(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, progress: &mut Progress) {
+pub fn expire(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics, progress: &mut Progress) {
     let from = progress.last.take().map_or(Bound::Unbounded, Bound::Excluded);
     let mut rest = groups.groups.range::<Text>((from, Bound::Unbounded));
     let mut is_full = false;
     for (id, group) in rest.by_ref().take(EXPIRY_GROUPS_PER_TURN) {
-        is_full = !look_at(turn, classic, id, group);
+        is_full = !look_at(turn, classic, unknown, id, group);
         if is_full {
             break;
         }
@@ -58,7 +59,7 @@ pub fn expire(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, pro
 }
 
 /// Returns whether it is done with the group. Otherwise the next turn looks at it again.
-fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Group) -> bool {
+fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics, id: &Text, group: &Group) -> bool {
     let now = turn.context.now.wall.0;
     let retention_ms = turn.context.number("offsets.retention.minutes").saturating_mul(60_000);
     // The record says when the last member left only after the rebalance has ended.
@@ -75,7 +76,7 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, id: &Text, group: &Grou
         }
         let is_taken_for_deleted =
             turn.context.mutant.is(Mutant::UnknownTopicIsDeleted) && turn.context.cluster.topic(topic).is_none();
-        if is_of_deleted_topic(turn.context.cluster, topic, value) || is_taken_for_deleted {
+        if unknown.is_deleted(turn.context.cluster, topic, value) || is_taken_for_deleted {
             return true;
         }
         if is_kept(topic) && !turn.context.mutant.is(Mutant::ExpiryIgnoresMembers) {

@@ -12,6 +12,7 @@ use super::classic::ClassicGroups;
 use super::consumer::{self, ConsumerGroup};
 use super::offsets::Offsets;
 use super::record::{GroupMetadataKey, GroupMetadataValue, OffsetCommitValue, Record};
+use super::unknown_topics::UnknownTopics;
 use super::{Answer, Ask, Question, Turn, classic, commit, expiry, listing, offsets};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorRecord, Decision, Timers};
 use crate::protocol::Text;
@@ -54,6 +55,7 @@ pub struct Live {
     pub(super) consumer: consumer::Live,
     pub(super) timers: Timers<Timer>,
     pub(super) expiry: expiry::Progress,
+    pub(crate) unknown_topics: UnknownTopics,
 }
 
 /// A timer.
@@ -89,6 +91,7 @@ impl Coordinator for Groups {
                 Members::Classic(_) | Members::None => {}
             }
         }
+        live.unknown_topics = UnknownTopics::of(self, context.cluster);
         expiry::begin(&mut turn);
     }
 
@@ -119,8 +122,12 @@ impl Coordinator for Groups {
             Question::ConsumerGroupDescribe(id) => consumer::describe(self, turn_now, caller, id),
             Question::OffsetCommit(request) => commit::offsets(self, turn_now, classic, caller, &client, request),
             Question::TxnOffsetCommit(request) => commit::offsets_in_transaction(self, turn_now, classic, caller, request),
-            Question::OffsetFetch(request) => offsets::fetch(self, turn_now, caller, &client, request, false),
-            Question::StableOffsetFetch(request) => offsets::fetch(self, turn_now, caller, &client, request, true),
+            Question::OffsetFetch(request) => {
+                offsets::fetch(self, turn_now, &live.unknown_topics, caller, &client, request, false)
+            }
+            Question::StableOffsetFetch(request) => {
+                offsets::fetch(self, turn_now, &live.unknown_topics, caller, &client, request, true)
+            }
             Question::OffsetDelete(request) => offsets::delete(self, turn_now, classic, caller, request),
             Question::DescribeGroup(id) => listing::describe(self, turn_now, classic, caller, &client, id),
             Question::ListGroups(request) => listing::list(self, turn_now, classic, caller, &request),
@@ -150,7 +157,7 @@ impl Coordinator for Groups {
                 }
             }
             Some(Timer::ConsumerMatching(id)) => consumer::go_on_matching(self, &mut turn, &mut live.consumer, &id),
-            Some(Timer::Expiry) => expiry::expire(self, &mut turn, &live.classic, &mut live.expiry),
+            Some(Timer::Expiry) => expiry::expire(self, &mut turn, &live.classic, &live.unknown_topics, &mut live.expiry),
             None => {}
         }
         turn.finish()

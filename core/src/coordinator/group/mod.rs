@@ -13,6 +13,7 @@
 //! | `by_topic` | a small map for the topics of a group |
 //! | `pending` | offsets in open transactions |
 //! | `listing` | lists, describes and deletes groups |
+//! | `unknown_topics` | tells deleted topics from those that this broker has not heard of yet |
 //! | `expiry` | removes unused offsets and groups |
 //!
 //! Source: Kafka `GroupMetadataManager`, `OffsetMetadataManager`; KIP-62, 134, 345, 394, 429, 848; answers of a real Kafka 4.3.1.
@@ -33,6 +34,7 @@ mod record;
 #[cfg(test)]
 mod rig;
 mod turn;
+mod unknown_topics;
 
 pub use ask::{Answer, Ask, Client, Question};
 pub(crate) use classic::check as check_join;

@@ -8,6 +8,7 @@ use super::classic::{CONSUMER, ClassicGroups};
 use super::groups::{Groups, Members};
 use super::pending::Pending;
 use super::record::{OffsetCommitKey, OffsetCommitValue};
+use super::unknown_topics::UnknownTopics;
 use super::{Answer, Client, Turn};
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::Caller;
@@ -91,14 +92,6 @@ pub fn belongs_to(value: &OffsetCommitValue, topic: &TopicState) -> bool {
     value.topic_id == Uuid::ZERO || value.topic_id.0 == topic.id.0
 }
 
-/// Whether the topic of the offset was surely deleted. An unknown topic may be a new one: an earlier coordinator may have been
-/// ahead of this broker in the controller's log.
-#[must_use]
-pub fn is_of_deleted_topic(cluster: &ClusterState, name: &str, value: &OffsetCommitValue) -> bool {
-    let is_unknown = cluster.topic(name).is_none_or(|topic| !belongs_to(value, topic));
-    is_unknown && (value.topic_id == Uuid::ZERO || cluster.deleted(TopicId(value.topic_id.0)).is_some())
-}
-
 /// Finds a topic as the version of the request names it.
 pub fn topic<'a>(cluster: &'a ClusterState, version: i16, name: &str, id: Uuid) -> Result<&'a TopicState, ErrorCode> {
     if version >= TOPIC_IDS_FROM {
@@ -110,7 +103,15 @@ pub fn topic<'a>(cluster: &'a ClusterState, version: i16, name: &str, id: Uuid) 
 
 /// OffsetFetch of one group. Where `is_stable`, a partition with an offset in an open transaction gets an error instead, so that
 /// a consumer which takes over the partition waits for the transaction (KIP-447).
-pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Client, request: request::Groups, is_stable: bool) {
+pub fn fetch(
+    groups: &Groups,
+    turn: &mut Turn<'_>,
+    unknown: &UnknownTopics,
+    caller: Caller,
+    client: &Client,
+    request: request::Groups,
+    is_stable: bool,
+) {
     let mut answer = response::Groups { group_id: request.group_id.clone(), topics: Vec::new(), error_code: 0 };
     let group = groups.groups.get(&request.group_id);
     if let Some(Members::Consumer(members)) = group.map(|group| &group.members)
@@ -122,6 +123,9 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
     let offsets = group.map(|group| &group.offsets);
     let is_unstable = |topic: &str, number| is_stable && offsets.is_some_and(|offsets| offsets.pending.has(topic, number));
     let cluster = turn.context.cluster;
+    if unknown.doubts(cluster, offsets.into_iter().flat_map(Offsets::iter).map(|(.., value)| value)) {
+        return turn.refuse(caller, ErrorCode::CoordinatorLoadInProgress);
+    }
     if let Some(topics) = request.topics {
         let mut mentions: SortedMap<(Text, u128, i32), usize> = SortedMap::new();
         for asked in topics {
@@ -135,7 +139,7 @@ pub fn fetch(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, client: &Clie
                 let outlives = turn.context.mutant.is(Mutant::OffsetOutlivesTopic);
                 let value = offsets.and_then(|offsets| offsets.topics.get(name)?.get(&number)).filter(|value| match found {
                     Ok(topic) => outlives || belongs_to(value, topic),
-                    Err(_) => !is_of_deleted_topic(cluster, name, value),
+                    Err(_) => !unknown.is_deleted(cluster, name, value),
                 });
                 if let Some(value) = value.filter(|value| !value.metadata.is_empty()) {
                     let count = mentions.entry((asked.name.clone(), value.topic_id.0, number)).or_default();

@@ -68,6 +68,11 @@ impl Pending {
         self.topics.get(topic).is_some_and(|partitions| partitions.contains_key(&partition))
     }
 
+    /// The offsets that their transactions may still commit.
+    pub fn values(&self) -> impl Iterator<Item = &OffsetCommitValue> {
+        self.topics.values().flat_map(SortedMap::values).flatten().filter_map(|offset| offset.value.as_ref())
+    }
+
     /// Partitions with an offset that its transaction may still commit.
     pub fn iter(&self) -> impl Iterator<Item = (&Text, i32)> {
         let all = self.topics.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |of| (topic, of)));
