@@ -53,6 +53,7 @@ mod peers;
 mod quotas;
 mod reads;
 mod recovery;
+mod refused_joins;
 mod replica_news;
 mod requests;
 mod retention;

@@ -1,15 +1,18 @@
 //! [`CoordinatorChronicle`]: logs why consumer groups rebalance, when they are stable, and which groups this broker coordinates. Also
-//! logs transactions that the broker aborts.
+//! logs refused joins, and transactions that the broker aborts.
 //!
 //! The broker logs at most [`LINES_MAX`] changes of groups and transactions per second. When that second is over, one more line
 //! says how many it left out.
 
 use ottla_core::broker::{CoordinatorChange, CoordinatorNews, MemberName, Why};
+use ottla_core::protocol::ErrorCode;
 use ottla_core::time::Instant;
 use slog::{Logger, info};
 
 /// Lines in one second.
 const LINES_MAX: usize = 20;
+/// Refused joins among them. A client that tries again and again must not hide the other changes.
+const REFUSALS_MAX: usize = 5;
 /// Bytes of an id in a line. Clients may choose ids of 32 KB.
 const ID_BYTES_MAX: usize = 200;
 
@@ -21,13 +24,15 @@ pub(crate) struct CoordinatorChronicle {
     since: Instant,
     /// Lines in this second.
     lines: usize,
+    /// Refused joins in this second.
+    refusals: usize,
     /// Changes in this second that have no line.
     left_out: u64,
 }
 
 impl CoordinatorChronicle {
     pub(crate) fn new(log: &Logger) -> CoordinatorChronicle {
-        CoordinatorChronicle { log: log.clone(), since: Instant(0), lines: 0, left_out: 0 }
+        CoordinatorChronicle { log: log.clone(), since: Instant(0), lines: 0, refusals: 0, left_out: 0 }
     }
 
     /// A round of the broker is over, and brought these changes.
@@ -36,11 +41,13 @@ impl CoordinatorChronicle {
             if self.left_out > 0 {
                 info!(self.log, "groups or transactions changed too often to log each change"; "left_out" => self.left_out);
             }
-            (self.since, self.lines, self.left_out) = (now, 0, 0);
+            (self.since, self.lines, self.refusals, self.left_out) = (now, 0, 0, 0);
         }
         self.left_out += news.left_out;
         for (partition, change) in news.listed {
-            if self.lines < LINES_MAX {
+            let is_refusal = matches!(change, CoordinatorChange::JoinRefused { .. });
+            self.refusals += usize::from(is_refusal);
+            if self.lines < LINES_MAX && (!is_refusal || self.refusals <= REFUSALS_MAX) {
                 self.lines += 1;
                 self.write(&partition, &change);
             } else {
@@ -64,6 +71,10 @@ impl CoordinatorChronicle {
                     "client_id" => cut(client_id), "host" => cut(client_host), "member" => cut(id)
                 );
             }
+            CoordinatorChange::JoinRefused { group, member, error, message } => info!(
+                self.log, "group {} refuses a member: {}", cut(group), cut(message.as_deref().unwrap_or(refusal(*error)));
+                "error" => error.name(), "client_id" => cut(&member.client_id), "host" => cut(&member.client_host)
+            ),
             CoordinatorChange::TopicsChanged { group } => {
                 info!(self.log, "group {} rebalances: its topics or their partitions changed", cut(group));
             }
@@ -84,6 +95,22 @@ impl CoordinatorChronicle {
             ),
         }
     }
+}
+
+/// The cause of a refused join whose answer has no sentence.
+fn refusal(error: ErrorCode) -> &'static str {
+    let causes = [
+        (
+            ErrorCode::InvalidSessionTimeout,
+            "its session timeout is outside group.min.session.timeout.ms and group.max.session.timeout.ms",
+        ),
+        (ErrorCode::InconsistentGroupProtocol, "its protocol or its assignors don't match those of the group"),
+        (ErrorCode::GroupMaxSizeReached, "the group is full"),
+        (ErrorCode::FencedInstanceId, "another member has its group.instance.id"),
+        (ErrorCode::UnsupportedVersion, "group.coordinator.rebalance.protocols lacks its protocol"),
+        (ErrorCode::CoordinatorNotAvailable, "__consumer_offsets takes no records now"),
+    ];
+    causes.into_iter().find(|(known, _)| *known == error).map_or(error.name(), |(_, cause)| cause)
 }
 
 fn reason(why: Why) -> String {
@@ -147,6 +174,20 @@ mod tests {
             "INFO aborted the transaction of import: it was open for more than 60000 ms (transaction.timeout.ms)",
             "INFO aborted the transaction of import: a producer with this id started, or an operator aborted it",
         ];
+        assert_eq!(memory.take(), expected);
+    }
+
+    #[test]
+    fn refused_joins_leave_room_for_other_lines() {
+        let memory = Memory::default();
+        let mut chronicle = CoordinatorChronicle::new(&Logger::root(memory.clone(), o!()));
+        let member = MemberName { id: "".into(), client_id: "app".into(), client_host: "/10.0.0.1".into() };
+        let error = ErrorCode::GroupMaxSizeReached;
+        let mut changes = vec![CoordinatorChange::JoinRefused { group: "g".into(), member, error, message: None }; 100];
+        changes.push(CoordinatorChange::Empty { group: "h".into() });
+        chronicle.round(news(changes), Instant(5));
+        let mut expected = vec!["INFO group g refuses a member: the group is full"; REFUSALS_MAX];
+        expected.push("INFO group h has no members");
         assert_eq!(memory.take(), expected);
     }
 

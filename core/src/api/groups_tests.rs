@@ -1,5 +1,6 @@
 //! Tests requests about consumer groups on one broker: committed offsets, and the behaviour of the group coordinator.
 
+use crate::broker::CoordinatorChange;
 use crate::broker::rig::Rig;
 use crate::limits::{
     COORDINATOR_LOAD_BYTES, DELETED_TOPICS_REMEMBERED, EXPIRY_GROUPS_PER_TURN, GROUP_FILTERS_MAX, GROUPS_PER_REQUEST_MAX,
@@ -461,4 +462,19 @@ fn the_offset_of_a_deleted_topic_stays_hidden_however_many_deletions_follow() {
     }
     seen.dedup();
     assert_eq!(seen, [(14, -1), (0, -1)], "a new coordinator first makes sure that the topic is not a new one");
+}
+
+#[test]
+fn refused_joins_of_both_protocols_are_reported_but_normal_steps_are_not() {
+    let mut rig = rig();
+    let protocols = vec![Protocols { name: "range".into(), ..Protocols::default() }];
+    let join = JoinGroupRequest { group_id: "g".into(), protocol_type: "consumer".into(), protocols, ..Default::default() };
+    rig.ask(&join, 5);
+    assert_eq!(rig.ask(&JoinGroupRequest { session_timeout_ms: 10_000, ..join }, 5).error_code, 79);
+    rig.ask(&ConsumerGroupHeartbeatRequest { group_id: "h".into(), ..Default::default() }, 1);
+    let refused = rig.broker.take_coordinator_news().listed.into_iter().filter_map(|(_, change)| {
+        let CoordinatorChange::JoinRefused { group, member, error, .. } = change else { return None };
+        Some(format!("{group} {} {}", member.client_id, error.code()))
+    });
+    assert_eq!(refused.collect::<Vec<_>>(), ["g rig 26", "h rig 42"]);
 }

@@ -26,12 +26,13 @@ impl Broker {
     }
 
     pub(super) fn note_coordinator_change(&mut self, log_id: LogId, change: CoordinatorChange) {
-        if self.coordinator_news.listed.len() >= COORDINATOR_NEWS_MAX {
-            self.coordinator_news.left_out += 1;
-            return;
-        }
-        let partition = self.label(log_id);
-        self.coordinator_news.listed.push((partition, change));
+        self.coordinator_news.note(self.label(log_id), change);
+    }
+}
+
+impl CoordinatorNews {
+    pub(super) fn note(&mut self, partition: String, change: CoordinatorChange) {
+        if self.listed.len() < COORDINATOR_NEWS_MAX { self.listed.push((partition, change)) } else { self.left_out += 1 }
     }
 }
 

@@ -8,6 +8,7 @@ use super::changes::Changes;
 use super::coordinator_work::{CoordinatorWork, Part};
 use super::coordinators::{Coordinators, Kind, OfKind};
 use super::parking::Parked;
+use super::refused_joins::Joiner;
 use super::verification_messages::is_verification;
 use super::work::Work;
 use crate::api::questions::{Answer, Question};
@@ -95,7 +96,7 @@ impl Broker {
             Changes::of_groups(&self.local.view_of(now, reply), client.address, &job, groups)
         });
         let parts = questions.iter().map(|(log_id, _)| Part::Asked(log_id.unwrap_or_default())).collect();
-        let work = Box::new(CoordinatorWork { job, missing: questions.len(), parts });
+        let work = Box::new(CoordinatorWork { joiner: Joiner::of(&job, client), job, missing: questions.len(), parts });
         let request = self.parking.park(Parked { reply, deadline: None, work: Work::Coordinators(work) });
         self.changes.open(request, open);
         for (part, (log_id, question)) in questions.into_iter().enumerate() {
@@ -152,12 +153,15 @@ impl Broker {
         if work.missing == 0
             && let Some(Parked { reply, work: Work::Coordinators(work), .. }) = self.parking.take(caller.request)
         {
-            let CoordinatorWork { job, parts, .. } = *work;
+            let CoordinatorWork { job, parts, joiner, .. } = *work;
             let answers = parts.into_iter().map(|part| match part {
                 Part::Answered(answer) => answer,
                 Part::Asked(_) | Part::NeedsProducerId(_) => unreachable!("{part:?} is not answered"),
             });
             let answers: Vec<_> = answers.collect();
+            if let Some((joiner, answer)) = joiner.zip(answers.first()) {
+                self.note_join(*joiner, answer);
+            }
             self.changes.groups_answered(caller.request, self.local.controller.state(), &answers);
             job.respond(&self.local.view_for(now, reply), answers, reply, out);
         }

@@ -1,5 +1,6 @@
 //! [`CoordinatorWork`] holds a client request while it waits for answers from group or transaction coordinators.
 
+use super::refused_joins::Joiner;
 use crate::api::CoordinatorJob;
 use crate::api::questions::Answer;
 use crate::coordinator::transaction::Question;
@@ -13,6 +14,8 @@ pub(crate) struct CoordinatorWork {
     pub(super) parts: Vec<Part>,
     /// Number of questions without an answer.
     pub(super) missing: usize,
+    /// The client, if it asks to join a group.
+    pub(super) joiner: Option<Box<Joiner>>,
 }
 
 /// A question of the request.

@@ -5,7 +5,7 @@
 //!
 //! Source: the log lines of Kafka's `GroupMetadataManager`, `GroupCoordinatorService` and `TransactionCoordinator`.
 
-use crate::protocol::Text;
+use crate::protocol::{ErrorCode, Text};
 
 /// A change of one group or transactional id, or of all groups in a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,6 +62,17 @@ pub enum CoordinatorChange {
     TransactionFenced {
         /// The transactional id.
         transactional_id: Text,
+    },
+    /// A client could not join the group.
+    JoinRefused {
+        /// The id of the group.
+        group: Text,
+        /// The client. It may have no member id yet.
+        member: MemberName,
+        /// The error that it got.
+        error: ErrorCode,
+        /// The sentence that it got, if any.
+        message: Option<Text>,
     },
 }
 
