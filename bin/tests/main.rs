@@ -33,6 +33,7 @@ mod kafka_commands_access;
 mod kafka_commands_golden;
 mod kafka_commands_groups;
 mod kafka_commands_server;
+mod kafka_files;
 mod kafka_flags;
 mod listeners;
 mod log_dirs;

@@ -7,7 +7,7 @@
 
 use super::security::Lookup;
 use super::{Failure, Link, Mistake};
-use crate::configuration::LoginModule;
+use crate::configuration::{LoginModule, client_module};
 use crate::entropy::random_bytes;
 use ottla_core::protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
@@ -38,11 +38,14 @@ impl Login {
         let name = filled("sasl.mechanism").or_else(|| filled("sasl.mechanisms"));
         let name = name.ok_or_else(|| format!("sasl.mechanism is missing: set it to {CHOICES}"))?.to_ascii_uppercase();
         let module = filled("sasl.jaas.config").map(|line| LoginModule::parse(&line));
-        let options = module.transpose().map_err(|why| format!("sasl.jaas.config {why}"))?.map(|module| module.options);
-        let options = options.unwrap_or_default();
+        let mut module = module.transpose().map_err(|why| format!("sasl.jaas.config {why}"))?;
+        if module.is_none() && filled("sasl.username").is_none() {
+            module = client_module(&name)?;
+        }
+        let options = module.map(|module| module.options).unwrap_or_default();
         let credential = |key: &str| {
             let value = options.get(key).cloned().or_else(|| filled(&format!("sasl.{key}")));
-            value.ok_or_else(|| format!("{name} needs a {key}: put {key}=\"...\" into sasl.jaas.config, or set sasl.{key}"))
+            value.ok_or_else(|| format!("{name} needs a {key}: put {key}=\"...\" into sasl.jaas.config or the JAAS file's KafkaClient, or set sasl.{key}"))
         };
         if let Some(mechanism) = ScramMechanism::of_name(&name) {
             let is_token = options.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true"));

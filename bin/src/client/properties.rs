@@ -2,7 +2,8 @@
 //! for another SCRAM user of the same cluster.
 
 use super::Security;
-use crate::configuration::{parse_pairs, property};
+use crate::configuration::{ClientEntries, is_provider_setting, property};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
@@ -12,7 +13,8 @@ pub const REGISTRY_URL: &str = "schema.registry.url";
 /// A client's properties file that has been read and checked.
 #[derive(Clone, Default)]
 pub struct ClientFile {
-    pairs: Vec<(String, String)>,
+    entries: ClientEntries,
+    values: BTreeMap<String, String>,
     /// Its TLS and login.
     pub security: Security,
 }
@@ -20,34 +22,37 @@ pub struct ClientFile {
 impl ClientFile {
     /// Reads a file. The error is a sentence without a full stop.
     pub fn read(path: &Path) -> Result<ClientFile, String> {
-        let text = std::fs::read_to_string(path).map_err(|error| format!("the client's properties can't be read: {error}"))?;
-        let mut file = ClientFile { pairs: parse_pairs(&text), security: Security::default() };
+        let entries = ClientEntries::read(path)?;
+        let mut file = ClientFile { values: entries.resolve()?, entries, security: Security::default() };
         file.security = Security::read(&|name| file.get(name).map(str::to_owned))?;
         Ok(file)
     }
 
     /// The value of a setting.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+        self.values.get(name).map(String::as_str)
     }
 
     /// Whether it has no settings.
     pub fn is_empty(&self) -> bool {
-        self.pairs.is_empty()
+        self.values.is_empty()
     }
 
     /// Whether the name of a setting begins with this text.
     pub fn has_prefix(&self, prefix: &str) -> bool {
-        self.pairs.iter().any(|(name, _)| name.starts_with(prefix))
+        self.values.keys().any(|name| name.starts_with(prefix))
     }
 
     /// The text of a file for a SCRAM user of the same cluster. It has this file's addresses and trust, and none of its keys.
+    /// Placeholders stay, so that their values are not written to a file.
     pub fn for_user(&self, name: &str, password: &str, mechanism: &str) -> String {
         const SHARED: [&str; 5] =
             ["bootstrap.servers", "ssl.truststore.", "ssl.ca.", "ssl.endpoint.identification.algorithm", "ssl.enabled.protocols"];
         // The address of a registry may have a password before an @.
-        let shared = self.pairs.iter().filter(|(name, value)| {
-            SHARED.iter().any(|start| name.starts_with(start)) || (name == REGISTRY_URL && !value.contains('@'))
+        let shared = self.entries.written().filter(|(name, value)| {
+            SHARED.iter().any(|start| name.starts_with(start))
+                || is_provider_setting(name)
+                || (*name == REGISTRY_URL && !value.contains('@'))
         });
         let protocol = if self.security.has_tls() { "SASL_SSL" } else { "SASL_PLAINTEXT" };
         let shared: String = shared.map(|(name, value)| property(name, value)).collect();
@@ -63,7 +68,8 @@ impl fmt::Debug for ClientFile {
 
 /// The lines with which a Java client, and Ottla's, logs in as a SCRAM user.
 pub fn scram_login(name: &str, password: &str, mechanism: &str) -> String {
-    let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
+    // The backslash keeps a part of a password from being a placeholder.
+    let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace("${", "$\\{"));
     let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
     let jaas = format!("{module} required username={} password={};", quoted(name), quoted(password));
     property("sasl.mechanism", mechanism) + &property("sasl.jaas.config", &jaas)
@@ -83,10 +89,10 @@ mod tests {
         std::fs::write(&path, text).expect("writable");
         let admin = ClientFile::read(&path).expect("valid");
         assert!(!format!("{admin:?} {:?}", admin.security).contains("hunter2"));
-        let text = admin.for_user("alice", "a\"b\\c", "SCRAM-SHA-512");
+        let text = admin.for_user("alice", "a\"b\\c${d:é}", "SCRAM-SHA-512");
         assert!(!text.contains("hunter2") && text.starts_with("bootstrap.servers=a:1\n"), "{text}");
         std::fs::write(&path, text).expect("writable");
         let login = ClientFile::read(&path).expect("valid").security.login.expect("a login");
-        assert!(matches!(&*login, crate::client::login::Login::Scram { password, .. } if password == "a\"b\\c"));
+        assert!(matches!(&*login, crate::client::login::Login::Scram { password, .. } if password == "a\"b\\c${d:é}"));
     }
 }

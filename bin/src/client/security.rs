@@ -7,7 +7,7 @@
 use super::Tunnel;
 use super::encryption::Encryption;
 use super::login::Login;
-use crate::configuration::Protocol;
+use crate::configuration::{LOGIN_CLASSES, Protocol, is_class_of_kafka};
 use std::sync::Arc;
 
 /// The environment variable that names a client's properties file, if the command line names none.
@@ -61,6 +61,12 @@ impl Security {
         let protocol = Protocol::parse(&name);
         let protocol =
             protocol.ok_or_else(|| format!("{PROTOCOL}={name} is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL"))?;
+        let classes = LOGIN_CLASSES.into_iter().filter(|_| protocol.has_sasl());
+        for key in classes.chain(protocol.has_tls().then_some("ssl.engine.factory.class")) {
+            if let Some(class) = setting(key).filter(|class| !is_class_of_kafka(class)) {
+                return Err(format!("{key}={class}: Ottla can't run Java classes; remove the setting"));
+            }
+        }
         Ok(Security {
             encryption: protocol.has_tls().then(|| Encryption::read(setting)).transpose()?,
             login: protocol.has_sasl().then(|| Login::read(setting)).transpose()?.map(Arc::new),

@@ -6,8 +6,10 @@
 //! Ottla maps environment variables to settings as Apache Kafka's container image does (`kafka.docker.KafkaDockerWrapper`), and
 //! skips the same variables that are not broker settings. Ottla also accepts the names of Bitnami's image: the prefix
 //! `KAFKA_CFG_` for `KAFKA_`, and `KAFKA_KRAFT_CLUSTER_ID` for `CLUSTER_ID`.
+//!
+//! The images copy each value into a properties file. So a backslash in a value of Kafka's settings is an escape here, too.
 
-use super::{Entry, Finding, Origin};
+use super::{Entry, Finding, Origin, java_properties};
 
 /// Variables that images use for the JVM, its logging, or the image itself.
 const FOR_OTHERS: [&str; 19] = [
@@ -41,6 +43,12 @@ pub fn belongs_to_kafka(name: &str) -> bool {
     name.starts_with("KAFKA_") || name == "CLUSTER_ID"
 }
 
+/// The variables of this process, without those that are not Unicode.
+pub(super) fn of_process() -> Vec<(String, String)> {
+    let text = |text: std::ffi::OsString| text.into_string().ok();
+    std::env::vars_os().filter_map(|(name, value)| Some((text(name)?, text(value)?))).collect()
+}
+
 /// The settings of an environment, sorted by name, and its contradictions.
 #[must_use]
 pub fn parse(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Finding>) {
@@ -50,11 +58,17 @@ pub fn parse(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Finding>) {
     for (variable, value) in sorted {
         let Some(name) = setting_name(variable) else { continue };
         let origin = Origin::Environment(variable.clone());
-        if let Some(other) = entries.iter().find(|other| other.name == name && other.value != *value) {
+        let is_of_kafka = super::layers::is_known(&name) && !name.starts_with("ottla.");
+        let plain = if is_of_kafka { java_properties::unescape(value) } else { Ok(value.clone()) };
+        let value = plain.unwrap_or_else(|why| {
+            contradictions.push(Finding::at(&origin, format!("{name} {why}.")));
+            value.clone()
+        });
+        if let Some(other) = entries.iter().find(|other| other.name == name && other.value != value) {
             let sentence = format!("{} sets {name} to another value; remove one of the two.", other.origin);
             contradictions.push(Finding::at(&origin, sentence));
         }
-        entries.push(Entry { name, value: value.clone(), origin });
+        entries.push(Entry { name, value, origin });
     }
     (entries, contradictions)
 }

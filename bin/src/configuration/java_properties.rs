@@ -13,79 +13,113 @@ pub struct Line {
     pub value: String,
 }
 
-/// All settings of a text, in order; a name may come more than once.
+/// The characters that Java skips around names.
+const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
+
+const BAD_ESCAPE: &str = "has a \\u that is not the code of a character; write a backslash as \\\\";
+
+/// All settings of a text, in order, and the numbers of the wrong lines, each with the end of a sentence. A name may come more
+/// than once. A value keeps the blanks at its end.
 #[must_use]
-pub fn parse_lines(text: &str) -> Vec<Line> {
-    let mut found = Vec::new();
-    let mut lines = text.lines().enumerate();
-    while let Some((index, line)) = lines.next() {
-        let mut line = line.trim_start().to_string();
-        if line.is_empty() || line.starts_with(['#', '!']) {
+pub fn parse(text: &str) -> (Vec<Line>, Vec<(usize, &'static str)>) {
+    let (mut found, mut wrong) = (Vec::new(), Vec::new());
+    let mut lines = (1..).zip(lines(text).map(|line| line.trim_start_matches(BLANKS)));
+    while let Some((number, mut part)) = lines.next() {
+        if part.is_empty() || part == "\\" || part.starts_with(['#', '!']) {
             continue;
         }
+        let mut line = String::new();
         // An odd number of backslashes at the end: the next line goes on with it.
-        while line.chars().rev().take_while(|c| *c == '\\').count() % 2 == 1 {
-            line.pop();
-            let Some((_, next)) = lines.next() else { break };
-            line.push_str(next.trim_start());
+        while part.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1 {
+            line.push_str(&part[..part.len() - 1]);
+            part = lines.next().map_or("", |(_, next)| next);
         }
-        let (name, value) = split_pair(&line);
-        found.push(Line { number: index + 1, name, value });
+        match split_pair(&(line + part)) {
+            Ok((name, value)) => found.push(Line { number, name, value }),
+            Err(why) => wrong.push((number, why)),
+        }
     }
-    found
+    (found, wrong)
 }
 
-/// Names and values of a text, in order; of a name that is set twice the last one counts.
+/// The lines of a text. Each ends with LF, CR, or both.
+pub fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().flat_map(|line| line.split('\r'))
+}
+
+/// The settings of a text without its wrong lines, for files that Ottla wrote.
+#[must_use]
+pub fn parse_lines(text: &str) -> Vec<Line> {
+    parse(text.trim_start_matches('\u{feff}')).0
+}
+
+/// Names and values of such a file, in order and without blanks at their ends; of a name that is set twice the last one counts.
 #[must_use]
 pub fn parse_pairs(text: &str) -> Vec<(String, String)> {
     let mut pairs: Vec<(String, String)> = Vec::new();
     for line in parse_lines(text) {
         pairs.retain(|(known, _)| *known != line.name);
-        pairs.push((line.name, line.value));
+        pairs.push((line.name, line.value.trim_end_matches(BLANKS).to_owned()));
     }
     pairs
 }
 
-/// A line of a properties file.
+/// A line of a properties file. It is ASCII, so that it means the same in UTF-8 and in Java's Latin-1.
 #[must_use]
 pub fn property(name: &str, value: &str) -> String {
-    format!("{name}={}\n", value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r"))
+    let mut line = format!("{name}={}", if value.starts_with(' ') { "\\" } else { "" });
+    for unit in value.encode_utf16() {
+        match u8::try_from(unit) {
+            Ok(b'\\') => line.push_str("\\\\"),
+            Ok(b'\n') => line.push_str("\\n"),
+            Ok(b'\r') => line.push_str("\\r"),
+            Ok(plain @ b' '..=b'~') => line.push(char::from(plain)),
+            Ok(_) | Err(_) => line.push_str(&format!("\\u{unit:04x}")),
+        }
+    }
+    line + "\n"
 }
 
-fn split_pair(line: &str) -> (String, String) {
+fn split_pair(line: &str) -> Result<(String, String), &'static str> {
     let mut escaped = false;
     let end = line.find(|c: char| {
-        let ends = !escaped && (c == '=' || c == ':' || c.is_whitespace());
+        let ends = !escaped && (c == '=' || c == ':' || BLANKS.contains(&c));
         escaped = c == '\\' && !escaped;
         ends
     });
     let (name, rest) = line.split_at(end.unwrap_or(line.len()));
-    let rest = rest.trim_start();
-    let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim();
-    (unescape(name), unescape(value))
+    let rest = rest.trim_start_matches(BLANKS);
+    let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANKS);
+    Ok((unescape(name)?, unescape(value)?))
 }
 
-fn unescape(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let mut chars = text.chars();
+/// Replaces the escapes of a name or a value, and joins the lines that go on. The error is the end of a sentence.
+pub fn unescape(text: &str) -> Result<String, &'static str> {
+    // Two escapes may be the halves of one character.
+    let mut units: Vec<u16> = Vec::with_capacity(text.len());
+    let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
-        if c != '\\' {
-            plain.push(c);
-            continue;
-        }
-        match chars.next() {
-            Some('n') => plain.push('\n'),
-            Some('t') => plain.push('\t'),
-            Some('r') => plain.push('\r'),
-            Some('u') => {
-                let code = u32::from_str_radix(&chars.by_ref().take(4).collect::<String>(), 16).ok();
-                plain.push(code.and_then(char::from_u32).unwrap_or(char::REPLACEMENT_CHARACTER));
+        let plain = match (c == '\\').then(|| chars.next()) {
+            None => c,
+            Some(None) => break,
+            Some(Some('n')) => '\n',
+            Some(Some('t')) => '\t',
+            Some(Some('r')) => '\r',
+            Some(Some('f')) => '\x0c',
+            Some(Some('u')) => {
+                let code = (0..4).try_fold(0, |code, _| Some(code * 16 + chars.next()?.to_digit(16)?));
+                units.push(code.and_then(|code| u16::try_from(code).ok()).ok_or(BAD_ESCAPE)?);
+                continue;
             }
-            Some(other) => plain.push(other),
-            None => {}
-        }
+            Some(Some('\r' | '\n')) => {
+                while chars.next_if(char::is_ascii_whitespace).is_some() {}
+                continue;
+            }
+            Some(Some(other)) => other,
+        };
+        units.extend_from_slice(plain.encode_utf16(&mut [0; 2]));
     }
-    plain
+    String::from_utf16(&units).map_err(|_| BAD_ESCAPE)
 }
 
 #[cfg(test)]

@@ -5,8 +5,10 @@
 //! treats every unknown setting as one. The broker accepts Kafka settings that have no effect in Ottla, but logs their names,
 //! so that the operator does not rely on them.
 
+use super::java_options::SYSTEM_PROPERTY;
 use super::listener_settings::why_prefix_is_idle;
 use super::{Entry, Finding, NodeConfiguration, OWN_SETTINGS, Origin, own_setting, setting_behind_prefix};
+use super::{is_provider_setting, java_classes};
 use ottla_core::config::{BrokerSettings, broker_setting, nearest_broker_setting, nearest_setting, topic_setting};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -21,6 +23,10 @@ pub struct Layers {
     pub entries: Vec<Entry>,
     /// Errors of the sources: syntax errors of the file, contradictions in the environment.
     pub faults: Vec<Finding>,
+    /// Warnings about the sources.
+    pub remarks: Vec<Finding>,
+    /// The names of the settings with a placeholder that has no value. Each has an error in `faults`.
+    pub unresolved: Vec<String>,
 }
 
 /// How much to validate.
@@ -70,6 +76,22 @@ fn why_not_available(name: &str) -> Option<&'static str> {
     NOT_AVAILABLE.iter().find(|(known, _)| is_meant(known)).map(|(_, why)| *why)
 }
 
+/// The warning for a broker that expects to find the others through ZooKeeper.
+const ALONE: &str = "zookeeper.connect has no effect, so this broker is a cluster of its own. For a cluster of several brokers, write \
+                     controller.quorum.voters=ID@HOST:PORT,... on each.";
+
+fn has_quorum(counting: &Counting<'_>) -> bool {
+    let names = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+    names.iter().any(|name| counting.get(name).is_some_and(|entry| !entry.value.trim().is_empty()))
+}
+
+/// Whether Kafka's broker or Ottla has a setting of this name.
+pub(super) fn is_known(name: &str) -> bool {
+    broker_setting(name).or_else(|| setting_behind_prefix(name)).is_some()
+        || own_setting(name).is_some()
+        || is_provider_setting(name)
+}
+
 impl Layers {
     /// The effective entries, by name.
     #[must_use]
@@ -80,19 +102,24 @@ impl Layers {
     /// Validates the settings, and lists all errors at once.
     #[must_use]
     pub fn judge(&self, how: Thoroughness) -> Judgement {
-        let (mut faults, mut remarks, mut idle) = (self.faults.clone(), Vec::new(), Vec::new());
+        let (mut faults, mut remarks, mut idle) = (Vec::new(), self.remarks.clone(), Vec::new());
         let is_of_file = |origin: &Origin| matches!(origin, Origin::Line { .. });
         let is_file_broken = self.faults.iter().any(|fault| fault.origin.as_ref().is_some_and(is_of_file))
             && !self.entries.iter().any(|entry| is_of_file(&entry.origin));
         let counting = self.counting();
         for entry in &self.entries {
             let counts = counting.get(entry.name.as_str()).is_some_and(|found| std::ptr::eq(*found, entry));
-            if !counts && how == Thoroughness::Counting {
+            let is_of_java = entry.name.starts_with(SYSTEM_PROPERTY) && matches!(entry.origin, Origin::Environment(_));
+            if (!counts && how == Thoroughness::Counting) || is_of_java || is_provider_setting(&entry.name) {
                 continue;
             }
             let say = |sentence: String| Finding::at(&entry.origin, sentence);
             let setting = broker_setting(&entry.name).or_else(|| setting_behind_prefix(&entry.name));
-            if counts && setting.is_some_and(|setting| !setting.is_used) {
+            if let Some(sentence) = java_classes::refusal(entry, &counting).filter(|_| counts) {
+                faults.push(say(sentence));
+            } else if let Some(sentence) = java_classes::warning(entry).filter(|_| counts) {
+                remarks.push(say(sentence));
+            } else if counts && setting.is_some_and(|setting| !setting.is_used) {
                 idle.push(entry.clone());
             }
             let listeners = counting.get("listeners").map_or("PLAINTEXT://:9092", |entry| &entry.value);
@@ -106,6 +133,10 @@ impl Layers {
                 }
                 Some(_) => {}
                 None if own_setting(&entry.name).is_some() => {}
+                None if entry.name == "zookeeper.connect" && !has_quorum(&counting) => remarks.push(say(ALONE.to_string())),
+                None if entry.name.starts_with("confluent.") => {
+                    remarks.push(say(format!("{} has no effect: only Confluent's brokers have it.", entry.name)));
+                }
                 None if entry.name.starts_with("zookeeper.") => {
                     remarks.push(say(format!("{} has no effect: Ottla needs no ZooKeeper.", entry.name)));
                 }
@@ -130,14 +161,34 @@ impl Layers {
         if let Some((node, entry)) = node.as_ref().zip(counting.get(super::CLIENT_AUTH)) {
             remarks.extend(super::protection::ignored_client_auth(node).map(|sentence| Finding::at(&entry.origin, sentence)));
         }
-        // Values that are legal alone may contradict each other.
-        if let Some(node) = node.as_ref().filter(|_| faults.is_empty()) {
-            let whole = BrokerSettings::parse(&node.for_core());
-            faults.extend(whole.err().map(|reason| Finding { origin: None, sentence: format!("{reason}.") }));
+        remarks.extend(
+            node.iter().flat_map(super::sasl::unusable_mechanisms).map(|(name, sentence)| Finding {
+                origin: counting.get(name.as_str()).map(|entry| entry.origin.clone()),
+                sentence,
+            }),
+        );
+        faults.extend(contradiction(node.as_ref(), &counting));
+        // The text of a placeholder is no value, so errors about that text would mislead.
+        for entry in self.unresolved.iter().filter_map(|name| counting.get(name.as_str())) {
+            faults.retain(|fault| fault.origin.as_ref() != Some(&entry.origin) || !fault.sentence.contains(&entry.name));
         }
+        faults.splice(..0, self.faults.iter().cloned());
         faults.sort_by_key(|fault| fault.origin.as_ref().map_or((1, 0), place_in_order));
         Judgement { node: node.filter(|_| faults.is_empty()), faults, remarks, idle }
     }
+}
+
+/// Finds values that are legal alone but contradict each other, even if other settings are wrong.
+fn contradiction(node: Option<&NodeConfiguration>, counting: &Counting<'_>) -> Option<Finding> {
+    let others =
+        counting.values().filter(|entry| !NodeConfiguration::reads(&entry.name) && broker_setting(&entry.name).is_some());
+    let all =
+        node.map_or_else(|| others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(), NodeConfiguration::for_core);
+    let (wrong, legal): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|(name, value)| broker_setting(name).is_some_and(|setting| setting.check(value).is_err()));
+    let sentence = format!("{}.", BrokerSettings::parse(&legal).err()?);
+    // The default of a wrong setting is not what the user meant.
+    wrong.iter().all(|(name, _)| !sentence.contains(name)).then_some(Finding { origin: None, sentence })
 }
 
 /// Sorts by the lines of the file, then all others in their order.
@@ -218,10 +269,8 @@ mod tests {
             Thoroughness::Everything,
         );
         assert_eq!(faults, ["--set: unknown setting num.partition; did you mean num.partitions?"]);
-        let expect = [
-            "KAFKA_CREATE_TOPICS: unknown setting create.topics is ignored.",
-            "KAFKA_ZOOKEEPER_CONNECT: zookeeper.connect has no effect: Ottla needs no ZooKeeper.",
-        ];
+        let expect =
+            ["KAFKA_CREATE_TOPICS: unknown setting create.topics is ignored.", &format!("KAFKA_ZOOKEEPER_CONNECT: {ALONE}")];
         assert_eq!(remarks, expect);
     }
 

@@ -13,7 +13,10 @@ const PREFIX: &str = "listener.name.";
 
 /// Values by key, each with the name under which it is set. `Debug` shows no values, because some are passwords.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub struct ListenerSettings(BTreeMap<String, (String, String)>);
+pub struct ListenerSettings {
+    listener: String,
+    values: BTreeMap<String, (String, String)>,
+}
 
 impl ListenerSettings {
     /// The view of the listener with this name on the settings of a broker.
@@ -28,7 +31,12 @@ impl ListenerSettings {
                 None => _ = values.entry(name.to_string()).or_insert(entry),
             }
         }
-        ListenerSettings(values)
+        ListenerSettings { listener: listener.to_string(), values }
+    }
+
+    /// The name of the listener.
+    pub(super) fn listener(&self) -> &str {
+        &self.listener
     }
 
     /// Settings without prefixes, such as those of a client.
@@ -45,19 +53,19 @@ impl ListenerSettings {
     /// The same, but an empty value counts as set.
     #[must_use]
     pub fn given(&self, key: &str) -> Option<&str> {
-        self.0.get(key).map(|(_, value)| value.trim())
+        self.values.get(key).map(|(_, value)| value.trim())
     }
 
     /// The name under which the value is set, for messages; the key itself if it is not set.
     #[must_use]
     pub fn name_of<'a>(&'a self, key: &'a str) -> &'a str {
-        self.0.get(key).map_or(key, |(name, _)| name)
+        self.values.get(key).map_or(key, |(name, _)| name)
     }
 }
 
 impl fmt::Debug for ListenerSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
+        f.debug_set().entries(self.values.keys()).finish()
     }
 }
 
@@ -78,7 +86,8 @@ pub(super) fn why_prefix_is_idle(name: &str, listeners: &str) -> Option<&'static
     }
     let names = Listener::parse_all(listeners).ok()?.into_iter().map(|listener| listener.name);
     // The listener of metrics has the name HTTP.
-    let is_meant = names.chain(["HTTP".to_string()]).any(|listener| ListenerSettings::of(&listener, [(name, "")]).0.len() == 1);
+    let is_meant =
+        names.chain(["HTTP".to_string()]).any(|listener| ListenerSettings::of(&listener, [(name, "")]).values.len() == 1);
     (!is_meant).then_some("this broker has no listener of that name")
 }
 

@@ -10,6 +10,7 @@
 
 mod address;
 mod authorization;
+mod client_entries;
 mod cluster_id;
 mod cluster_secret;
 mod console;
@@ -19,6 +20,9 @@ mod finding;
 pub mod first_user;
 mod http;
 mod jaas;
+mod jaas_file;
+mod java_classes;
+mod java_options;
 mod java_properties;
 mod layers;
 mod listener_settings;
@@ -28,11 +32,16 @@ mod own;
 mod protection;
 mod protocol;
 mod protocol_map;
+mod providers;
 mod sasl;
+mod settings_file;
 mod sources;
+#[cfg(test)]
+mod syntax_tests;
 mod toml_file;
 
 pub use address::Address;
+pub use client_entries::ClientEntries;
 pub use cluster_id::id_text;
 pub use console::Anonymous;
 pub use entry::{Entry, Origin};
@@ -40,6 +49,8 @@ pub use environment::belongs_to_kafka;
 pub use finding::Finding;
 pub use http::{HTTP_LISTENER, HttpPlace, HttpSettings};
 pub use jaas::LoginModule;
+pub use jaas_file::client_module;
+pub use java_classes::{LOGIN_CLASSES, is_class_of_kafka};
 pub use java_properties::{parse_pairs, property};
 pub use layers::{Layers, Thoroughness};
 pub use listener_settings::{ListenerSettings, setting_behind_prefix};
@@ -50,5 +61,7 @@ pub use own::{
     METRICS_LISTENER, OWN_SETTINGS, REGISTRY_LISTENER, SECRET_FILE, own_setting,
 };
 pub use protocol::{CLIENT_AUTH, Protocol};
+pub use providers::is_provider_setting;
 pub use sasl::{plain_passwords, reception};
+pub use settings_file::{read_properties, read_text};
 pub use sources::Sources;

@@ -6,8 +6,10 @@
 //!
 //! Source: Kafka's `SaslChannelBuilder` and `JaasContext`. Unlike Kafka, Ottla has no GSSAPI (Kerberos), so
 //! `sasl.enabled.mechanisms` defaults to the SCRAM mechanisms. Ottla also loads no Java classes, such as custom callback
-//! handlers, and reads no JAAS file.
+//! handlers.
 
+use super::jaas_file::{JAAS_FILE, server_module};
+use super::java_classes::{LOGIN_CLASSES, is_class_of_kafka};
 use super::own::OAUTH_GROUPS_CLAIM;
 use super::{ListenerSettings, LoginModule, NodeConfiguration, Protocol};
 use crate::oauth::{ClaimRules, KeySource, OAuthSettings};
@@ -22,6 +24,8 @@ use std::sync::Arc;
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const JAAS: &str = "sasl.jaas.config";
+const PLAIN_MODULE: &str = "PlainLoginModule";
+const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const RATE: &str = "max.connection.creation.rate";
 const ALTERNATIVES: &str = "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or PLAIN";
 
@@ -43,6 +47,8 @@ struct SaslSettings {
     policy: Policy,
     /// The place of OAUTHBEARER among the offers, its settings, and the length of its sessions.
     oauth: Option<(usize, OAuthSettings, Option<u64>)>,
+    /// Why the listener leaves out some of its enabled mechanisms.
+    unusable: Vec<Fault>,
 }
 
 /// The settings as one mechanism of a listener sees them.
@@ -54,14 +60,28 @@ struct Lookup<'a> {
 
 /// The errors in the settings of logins: the name of a setting, and a sentence.
 pub(super) fn login_faults(node: &NodeConfiguration) -> BTreeSet<(String, String)> {
-    let mut faults = BTreeSet::new();
-    for (name, protocol, settings) in listeners(node) {
-        let lookup = Lookup::new(settings, None);
-        let sasl = if protocol.has_sasl() { SaslSettings::read(name, settings).map(drop) } else { Ok(()) };
-        let builder = lookup.class("principal.builder.class", &["DefaultKafkaPrincipalBuilder"]);
-        faults.extend([builder, sasl].into_iter().filter_map(Result::err).map(|(name, sentence)| (name, sentence + ".")));
-    }
-    faults
+    listeners(node).flat_map(|(name, protocol, settings)| listener_faults(name, protocol, settings)).collect()
+}
+
+/// The same for one listener.
+pub(super) fn listener_faults(name: &str, protocol: Protocol, settings: &ListenerSettings) -> Vec<(String, String)> {
+    let sasl = if protocol.has_sasl() { SaslSettings::read(name, settings).err() } else { None };
+    let builder = Lookup::new(settings, None).class("principal.builder.class", &["DefaultKafkaPrincipalBuilder"]);
+    sasl.into_iter().flatten().chain(builder.err()).map(|(name, sentence)| (name, sentence + ".")).collect()
+}
+
+/// The enabled mechanisms that listeners leave out: the name of a setting, and a sentence.
+pub(super) fn unusable_mechanisms(node: &NodeConfiguration) -> BTreeSet<(String, String)> {
+    let with_sasl = listeners(node).filter(|(_, protocol, _)| protocol.has_sasl());
+    let unusable =
+        with_sasl.filter_map(|(name, _, settings)| SaslSettings::read(name, settings).ok()).flat_map(|sasl| sasl.unusable);
+    unusable.map(|(name, sentence)| (name, sentence + ". The broker offers only the other mechanisms.")).collect()
+}
+
+/// The login module of a listener for a mechanism. It comes from `sasl.jaas.config` with the mechanism's prefix, or else from the
+/// JAAS file, or else from `sasl.jaas.config` without that prefix, which Kafka ignores. The error is a sentence without a full stop.
+pub(super) fn login_module(settings: &ListenerSettings, mechanism: &str) -> Result<Option<LoginModule>, String> {
+    Lookup { settings, prefix: mechanism.to_ascii_lowercase() + "." }.module().map_err(|(_, sentence)| sentence)
 }
 
 /// The settings of logins and new connections. Loads the keys of OAuth servers, and starts the threads that refresh them.
@@ -79,7 +99,8 @@ pub fn reception(node: &NodeConfiguration, log: &Logger) -> Result<ReceptionSett
     for (id, (name, protocol, settings)) in (0..).map(ListenerId).zip(listeners(node)) {
         reception.listener_rates.extend(Lookup::new(settings, None).rate().map_err(sentence)?.map(|rate| (id, rate)));
         if protocol.has_sasl() {
-            let SaslSettings { mut policy, oauth } = SaslSettings::read(name, settings).map_err(sentence)?;
+            let sentences = |faults: Vec<Fault>| faults.into_iter().map(sentence).collect::<Vec<_>>().join("\n");
+            let SaslSettings { mut policy, oauth, .. } = SaslSettings::read(name, settings).map_err(sentences)?;
             if let Some((place, oauth, session_ms_max)) = oauth {
                 let method = Method::OAuthBearer(crate::oauth::start(oauth, settings, log)?);
                 policy.offers.insert(place, Offer { method, session_ms_max });
@@ -93,8 +114,10 @@ pub fn reception(node: &NodeConfiguration, log: &Logger) -> Result<ReceptionSett
 /// The names and passwords of the users of PLAIN on the listeners for clients.
 pub fn plain_passwords(node: &NodeConfiguration) -> Vec<(String, String)> {
     let with_sasl = node.clients.iter().filter(|listener| listener.protocol.has_sasl());
-    let lines = with_sasl.filter_map(|listener| Lookup::new(&listener.settings, Some(Mechanism::Plain)).get(JAAS));
-    let options = lines.filter_map(|line| LoginModule::parse(line).ok()).flat_map(|module| module.options);
+    let with_plain =
+        with_sasl.filter(|listener| Lookup::new(&listener.settings, None).mechanisms().iter().any(|name| name == "PLAIN"));
+    let modules = with_plain.filter_map(|listener| login_module(&listener.settings, "PLAIN").ok().flatten());
+    let options = modules.filter(|module| module.simple_name() == PLAIN_MODULE).flat_map(|module| module.options);
     options.filter_map(|(name, password)| Some((name.strip_prefix("user_")?.to_owned(), password))).collect()
 }
 
@@ -107,22 +130,58 @@ pub(super) fn listeners(node: &NodeConfiguration) -> impl Iterator<Item = (&str,
 }
 
 impl SaslSettings {
-    fn read(listener: &str, settings: &ListenerSettings) -> Result<SaslSettings, Fault> {
+    /// A mechanism that Kafka would start with, but with which no client can log in here, is an error only if no other one remains.
+    fn read(listener: &str, settings: &ListenerSettings) -> Result<SaslSettings, Vec<Fault>> {
         let general = Lookup::new(settings, None);
-        let (mut offers, mut oauth) = (Vec::new(), None);
-        for mechanism in general.mechanisms()? {
-            let lookup = Lookup::new(settings, Some(mechanism));
-            CLASSES.iter().try_for_each(|(key, known)| lookup.class(key, known))?;
-            let session_ms_max = Some(lookup.number("connections.max.reauth.ms")?).filter(|ms| *ms > 0);
-            match mechanism {
-                Mechanism::Plain => offers.push(Offer { method: Method::Plain(lookup.plain_users(listener)?), session_ms_max }),
-                Mechanism::Scram(scram) => offers.push(Offer { method: Method::Scram(scram), session_ms_max }),
-                Mechanism::OAuthBearer => oauth = Some((offers.len(), lookup.oauth(listener)?, session_ms_max)),
+        let mut faults = Vec::new();
+        let mut number = |key| general.number(key).map_err(|fault| faults.push(fault)).unwrap_or_default();
+        let frame_bytes_max = usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX);
+        let failure_delay_ms = number("connection.failed.authentication.delay.ms");
+        let policy = Policy { listener: listener.to_string(), offers: Vec::new(), frame_bytes_max, failure_delay_ms };
+        let mut sasl = SaslSettings { policy, oauth: None, unusable: Vec::new() };
+        for name in general.mechanisms() {
+            let lacking = |why: &str| general.fault(MECHANISMS, &format!(": {why}; use {ALTERNATIVES}"));
+            match Mechanism::of_name(&name) {
+                Some(mechanism) => {
+                    let lookup = Lookup::new(settings, Some(mechanism));
+                    faults.extend(lookup.foreign_classes());
+                    faults.extend(sasl.offer(mechanism, &lookup).err());
+                }
+                None if name == "GSSAPI" => sasl.unusable.push(lacking("Ottla has no GSSAPI (Kerberos)")),
+                None => faults.push(lacking(&format!("{name:?} is no mechanism"))),
             }
         }
-        let frame_bytes_max = usize::try_from(general.number("sasl.server.max.receive.size")?).unwrap_or(usize::MAX);
-        let failure_delay_ms = general.number("connection.failed.authentication.delay.ms")?;
-        Ok(SaslSettings { policy: Policy { listener: listener.to_string(), offers, frame_bytes_max, failure_delay_ms }, oauth })
+        if sasl.policy.offers.is_empty() && sasl.oauth.is_none() {
+            faults.append(&mut sasl.unusable);
+        }
+        if faults.is_empty() { Ok(sasl) } else { Err(faults) }
+    }
+
+    fn offer(&mut self, mechanism: Mechanism, lookup: &Lookup<'_>) -> Result<(), Fault> {
+        let session_ms_max = Some(lookup.number("connections.max.reauth.ms")?).filter(|ms| *ms > 0);
+        let Policy { listener, offers, .. } = &mut self.policy;
+        match mechanism {
+            Mechanism::Scram(scram) => offers.push(Offer { method: Method::Scram(scram), session_ms_max }),
+            Mechanism::Plain => match lookup.module()? {
+                Some(module) if !module.is_built_in() => {
+                    return Err(
+                        lookup.no_users(listener, &format!(", because Ottla can't run Java classes such as {}", module.class))
+                    );
+                }
+                Some(module) if module.simple_name() == PLAIN_MODULE => {
+                    let users =
+                        module.options.iter().filter_map(|(name, value)| Some((name.strip_prefix("user_")?, value.as_str())));
+                    offers.push(Offer { method: Method::Plain(PlainUsers::new(users)), session_ms_max });
+                }
+                Some(_) => self.unusable.push(lookup.no_users(listener, "")),
+                None => return Err(lookup.no_users(listener, "")),
+            },
+            Mechanism::OAuthBearer => match lookup.oauth(listener) {
+                Err(fault) if lookup.get(KEYS_URL).is_none() => self.unusable.push(fault),
+                oauth => self.oauth = Some((offers.len(), oauth?, session_ms_max)),
+            },
+        }
+        Ok(())
     }
 }
 
@@ -170,47 +229,53 @@ impl<'a> Lookup<'a> {
         Err(self.fault(key, &rest))
     }
 
-    fn mechanisms(&self) -> Result<Vec<Mechanism>, Fault> {
-        let Some(names) = self.get(MECHANISMS) else { return Ok(ScramMechanism::ALL.map(Mechanism::Scram).to_vec()) };
-        let mut mechanisms = Vec::new();
-        for name in names.split(',').map(|name| name.trim().to_ascii_uppercase()) {
-            let mechanism = Mechanism::of_name(&name).ok_or_else(|| {
-                let why = if name == "GSSAPI" {
-                    "Ottla has no GSSAPI (Kerberos)".to_string()
-                } else {
-                    format!("{name:?} is no mechanism")
-                };
-                self.fault(MECHANISMS, &format!(": {why}; use {ALTERNATIVES}"))
-            })?;
-            mechanisms.extend((!mechanisms.contains(&mechanism)).then_some(mechanism));
-        }
-        Ok(mechanisms)
+    fn foreign_classes(&self) -> impl Iterator<Item = Fault> {
+        let of_logins = LOGIN_CLASSES.iter().filter_map(|key| {
+            let class = self.get(key).filter(|class| !is_class_of_kafka(class))?;
+            Some(self.fault(key, &format!("={class}: Ottla can't run Java classes; remove the setting")))
+        });
+        CLASSES.iter().filter_map(|(key, known)| self.class(key, known).err()).chain(of_logins)
     }
 
-    fn plain_users(&self, listener: &str) -> Result<PlainUsers, Fault> {
-        let module = self.get(JAAS).map(LoginModule::parse).transpose().map_err(|why| self.fault(JAAS, &format!(" {why}")))?;
-        let Some(module) = module.filter(|module| module.simple_name() == "PlainLoginModule") else {
-            let rest = format!(
-                ": PLAIN has no users on the listener {listener}; set listener.name.{}.plain.{JAAS}=\
-                 org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=\"PASSWORD\";",
-                listener.to_ascii_lowercase()
-            );
-            return Err(self.fault(MECHANISMS, &format!("{rest} with one user_ option for each user")));
-        };
-        Ok(PlainUsers::new(module.options.iter().filter_map(|(name, value)| Some((name.strip_prefix("user_")?, value.as_str())))))
+    /// The names of the enabled mechanisms, in capitals, each once.
+    fn mechanisms(&self) -> Vec<String> {
+        let Some(names) = self.get(MECHANISMS) else { return ScramMechanism::ALL.map(|scram| scram.name().to_string()).to_vec() };
+        let mut seen = BTreeSet::new();
+        names.split(',').map(|name| name.trim().to_ascii_uppercase()).filter(|name| seen.insert(name.clone())).collect()
+    }
+
+    fn module(&self) -> Result<Option<LoginModule>, Fault> {
+        if self.settings.get(&format!("{}{JAAS}", self.prefix)).is_none() {
+            let of_file = server_module(self.settings, self.prefix.trim_end_matches('.'));
+            if let Some(module) = of_file.map_err(|sentence| (JAAS_FILE.to_string(), sentence))? {
+                return Ok(Some(module));
+            }
+        }
+        self.get(JAAS).map(LoginModule::parse).transpose().map_err(|why| self.fault(JAAS, &format!(" {why}")))
+    }
+
+    fn no_users(&self, listener: &str, because: &str) -> Fault {
+        let in_file =
+            self.settings.get(JAAS_FILE).map(|path| format!(", or put that module into the section KafkaServer of {path}"));
+        let rest = format!(
+            ": PLAIN has no users on the listener {listener}{because}; set listener.name.{}.plain.{JAAS}=\
+             org.apache.kafka.common.security.plain.{PLAIN_MODULE} required user_NAME=\"PASSWORD\"; with one user_ option for each user{}",
+            listener.to_ascii_lowercase(),
+            in_file.unwrap_or_default()
+        );
+        self.fault(MECHANISMS, &rest)
     }
 
     fn oauth(&self, listener: &str) -> Result<OAuthSettings, Fault> {
-        const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-        let Some(url) = self.get(URL) else {
+        let Some(url) = self.get(KEYS_URL) else {
             let rest = format!(
-                ": OAUTHBEARER has no keys to check tokens on the listener {listener}; set {URL} to an https: or file: address"
+                ": OAUTHBEARER has no keys to check tokens on the listener {listener}; set {KEYS_URL} to an https: or file: address"
             );
             return Err(self.fault(MECHANISMS, &rest));
         };
         let audiences = self.text("sasl.oauthbearer.expected.audience").split(',').map(str::trim).filter(|name| !name.is_empty());
         Ok(OAuthSettings {
-            source: KeySource::parse(url).map_err(|why| self.fault(URL, &format!(" {why}")))?,
+            source: KeySource::parse(url).map_err(|why| self.fault(KEYS_URL, &format!(" {why}")))?,
             refresh_ms: self.number("sasl.oauthbearer.jwks.endpoint.refresh.ms")?,
             rules: ClaimRules {
                 audiences: audiences.map(str::to_string).collect(),
@@ -234,7 +299,7 @@ mod tests {
         let base = "node.id=1\nlog.dirs=x\nlisteners=A://h:1,B://h:2,C://h:3\nlistener.security.protocol.map=A:SASL_PLAINTEXT,B:PLAINTEXT,C:SASL_PLAINTEXT";
         let entry = |(name, value): (&str, &str)| Entry { name: name.into(), value: value.into(), origin: Origin::CommandLine };
         let entries = base.lines().chain(lines.lines()).filter_map(|line| line.split_once('=')).map(entry).collect();
-        let judgement = Layers { entries, faults: Vec::new() }.judge(Thoroughness::Everything);
+        let judgement = Layers { entries, ..Layers::default() }.judge(Thoroughness::Everything);
         judgement.node.ok_or_else(|| judgement.faults.iter().map(|fault| fault.sentence.clone()).collect::<Vec<_>>().join("\n"))
     }
 
@@ -260,7 +325,7 @@ mod tests {
     fn a_broker_does_not_start_with_logins_that_it_cannot_check() {
         let kerberos =
             "sasl.enabled.mechanisms: Ottla has no GSSAPI (Kerberos); use SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or PLAIN.";
-        assert_eq!(judged("sasl.enabled.mechanisms=PLAIN,GSSAPI").err().as_deref(), Some(kerberos));
+        assert_eq!(judged("sasl.enabled.mechanisms=GSSAPI").err().as_deref(), Some(kerberos));
         for (lines, why) in [
             ("sasl.enabled.mechanisms=MAGIC", "is no mechanism"),
             ("sasl.enabled.mechanisms=PLAIN", "PLAIN has no users"),

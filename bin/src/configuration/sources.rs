@@ -1,6 +1,7 @@
 //! [`Sources`]: the places that a broker reads its settings from: the configuration file, the environment and `--set`.
 
-use super::{Entry, Finding, Layers, Origin, environment, java_properties, toml_file};
+use super::layers::is_known;
+use super::{Entry, Finding, Layers, Origin, environment, java_options, java_properties, providers, settings_file, toml_file};
 use std::path::{Path, PathBuf};
 
 /// The sources. Each one overrides those above it.
@@ -18,22 +19,16 @@ impl Sources {
     /// The sources of this process. Ignores variables that are not Unicode.
     #[must_use]
     pub fn of_process(file: Option<PathBuf>, set: Vec<(String, String)>) -> Sources {
-        let text = |text: std::ffi::OsString| text.into_string().ok();
-        let environment = std::env::vars_os().filter_map(|(name, value)| Some((text(name)?, text(value)?))).collect();
-        Sources { file, environment, set }
+        Sources { file, environment: environment::of_process(), set }
     }
 
-    /// Reads all sources.
+    /// Reads all sources, and resolves their placeholders.
     ///
     /// # Errors
     /// A sentence: the file can't be read. Syntax errors are in [`Layers::faults`].
     pub fn read(&self) -> Result<Layers, String> {
         let mut layers = match &self.file {
-            Some(path) => {
-                let text =
-                    std::fs::read_to_string(path).map_err(|error| format!("{} can't be read: {error}.", path.display()))?;
-                of_text(path, &text)
-            }
+            Some(path) => of_text(path, &settings_file::read_text(path).map_err(|why| why + ".")?),
             None => Layers::default(),
         };
         let (entries, contradictions) = environment::parse(&self.environment);
@@ -44,6 +39,14 @@ impl Sources {
             value: value.clone(),
             origin: Origin::CommandLine,
         }));
+        let lookalikes: Vec<Finding> = layers.counting().into_values().filter_map(providers::lookalike).collect();
+        layers.remarks.extend(lookalikes);
+        for (name, fault) in providers::resolve(&mut layers.entries, &self.environment, is_known) {
+            layers.unresolved.push(name);
+            layers.faults.push(fault);
+        }
+        layers.entries.iter_mut().for_each(|entry| entry.value = entry.value.trim().to_owned());
+        layers.entries.extend(java_options::system_properties(&self.environment));
         Ok(layers)
     }
 }
@@ -51,14 +54,27 @@ impl Sources {
 fn of_text(path: &Path, text: &str) -> Layers {
     let origin = |line: usize| Origin::Line { file: path.display().to_string(), line };
     let is_toml = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"));
-    let (lines, wrong) = if is_toml { toml_file::parse(text) } else { (java_properties::parse_lines(text), Vec::new()) };
-    Layers {
-        entries: lines
-            .into_iter()
-            .map(|line| Entry { name: line.name, value: line.value, origin: origin(line.number) })
-            .collect(),
-        faults: wrong.into_iter().map(|(line, sentence)| Finding::at(&origin(line), sentence)).collect(),
+    let mut layers = Layers::default();
+    let (lines, wrong) = if is_toml {
+        toml_file::parse(text)
+    } else {
+        let is_ambiguous = |line: &str| !line.trim().is_ascii() && !line.trim_start().starts_with(['#', '!']);
+        let sentence =
+            "this line is not ASCII, and Kafka's Java tools read a file in UTF-8 as Latin-1; write such characters as \\uXXXX.";
+        layers
+            .remarks
+            .extend(java_properties::lines(text).position(is_ambiguous).map(|index| Finding::at(&origin(index + 1), sentence)));
+        let (lines, wrong) = java_properties::parse(text);
+        (lines, wrong.into_iter().map(|(line, why)| (line, format!("this line {why}."))).collect())
+    };
+    layers.faults.extend(wrong.into_iter().map(|(line, sentence)| Finding::at(&origin(line), sentence)));
+    for line in lines {
+        match settings_file::misspelling(&line.name, is_known) {
+            Some(sentence) => layers.faults.push(Finding::at(&origin(line.number), sentence + ".")),
+            None => layers.entries.push(Entry { name: line.name, value: line.value, origin: origin(line.number) }),
+        }
     }
+    layers
 }
 
 #[cfg(test)]

@@ -5,9 +5,9 @@
 
 use crate::cli::Failed;
 use crate::client::{CONFIG_VARIABLE, Client, REGISTRY_URL, Security};
-use crate::configuration::parse_pairs;
-use std::cell::RefCell;
-use std::collections::BTreeSet;
+use crate::configuration::{ClientEntries, is_provider_setting};
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -17,7 +17,9 @@ const PATIENCE_MS: u64 = 60_000;
 /// Names with values.
 #[derive(Default)]
 pub struct ClientSettings {
-    pairs: Vec<(String, String)>,
+    entries: ClientEntries,
+    /// Resolved at the first use, because the command line may add a provider or override a placeholder.
+    values: OnceCell<Result<BTreeMap<String, String>, String>>,
     /// Names that the tool asked for.
     read: RefCell<BTreeSet<String>>,
 }
@@ -26,8 +28,7 @@ impl ClientSettings {
     /// Reads a `.properties` file, if there is one.
     pub fn read(file: Option<&Path>) -> Result<ClientSettings, Failed> {
         let Some(path) = file else { return Ok(ClientSettings::default()) };
-        let text = std::fs::read_to_string(path).map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?;
-        Ok(ClientSettings { pairs: parse_pairs(&text), ..ClientSettings::default() })
+        Ok(ClientSettings { entries: ClientEntries::read(path).map_err(Failed)?, ..ClientSettings::default() })
     }
 
     /// Reads the file of a client: this one, or else the one that the environment names.
@@ -38,25 +39,33 @@ impl ClientSettings {
 
     /// A client with the TLS, the login and the patience of these settings.
     pub fn client(&self, bootstrap: Vec<String>) -> Result<Client, Failed> {
+        self.values()?;
         let security = Security::read(&|name| self.get(name).map(str::to_owned)).map_err(Failed)?;
         Ok(Client::new(bootstrap, security, self.patience()?))
     }
 
     /// The same settings, overridden by those of the command line, each written `name=value`.
     pub fn with(mut self, overrides: &[String]) -> Result<ClientSettings, Failed> {
-        self.pairs.extend(pairs(overrides)?);
+        self.entries.set(pairs(overrides)?);
+        self.values.take();
         Ok(self)
     }
 
-    /// The value of a setting.
-    pub fn get(&self, name: &str) -> Option<&str> {
-        self.read.borrow_mut().insert(name.to_owned());
-        self.pairs.iter().rfind(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    fn values(&self) -> Result<&BTreeMap<String, String>, Failed> {
+        self.values.get_or_init(|| self.entries.resolve()).as_ref().map_err(|why| Failed(why.clone()))
     }
 
-    /// All names and values.
+    /// The value of a setting. If a placeholder has no value, no setting has one, and [`ClientSettings::client`] fails.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.read.borrow_mut().insert(name.to_owned());
+        self.values().ok()?.get(name).map(String::as_str)
+    }
+
+    /// All names and values for a formatter or a reader. As in Kafka, these have no placeholders, and a separator keeps its blanks.
     pub fn into_pairs(self) -> Vec<(String, String)> {
-        self.pairs
+        let is_text = |name: &str| [".separator", ".delimiter", ".literal", ".marker"].iter().any(|end| name.ends_with(end));
+        let pair = |(name, value): (&str, &str)| (name.to_owned(), if is_text(name) { value } else { value.trim() }.to_owned());
+        self.entries.written().map(pair).collect()
     }
 
     /// How long a tool retries: `default.api.timeout.ms`.
@@ -83,8 +92,10 @@ impl ClientSettings {
     fn unread(&self) -> Vec<&str> {
         let read = self.read.borrow();
         // The command line names the brokers. `ottla dev` writes the registry's address for `ottla schema`.
-        let is_unread = |name: &&str| !["bootstrap.servers", REGISTRY_URL].contains(name) && !read.contains(*name);
-        let unread: BTreeSet<&str> = self.pairs.iter().map(|(name, _)| name.as_str()).filter(is_unread).collect();
+        let is_unread = |name: &&str| {
+            !["bootstrap.servers", REGISTRY_URL].contains(name) && !read.contains(*name) && !is_provider_setting(name)
+        };
+        let unread: BTreeSet<&str> = self.entries.written().map(|(name, _)| name).filter(is_unread).collect();
         unread.into_iter().collect()
     }
 }

@@ -11,12 +11,13 @@ use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use crate::cli::{Failed, print};
 use crate::client::{Client, Failure, Resource, Target, printable};
-use crate::configuration::parse_pairs;
+use crate::configuration::read_properties;
 use clap::{ArgGroup, Parser};
 use entity::{Chosen, Entity, Kind, Names};
 use ottla_core::protocol::messages::describe_configs::response::Configs as Described;
 use ottla_core::protocol::messages::list_config_resources::ListConfigResourcesRequest;
 use ottla_core::protocol::messages::list_groups::ListGroupsRequest;
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -168,8 +169,8 @@ impl Configs {
         let added = match (&self.add_config, &self.add_config_file) {
             (Some(text), _) => settings(text)?,
             (None, Some(path)) => {
-                let text = std::fs::read_to_string(path);
-                parse_pairs(&text.map_err(|error| Failed(format!("{} can't be read: {error}", path.display())))?)
+                let lines = read_properties(path).map_err(Failed)?.into_iter();
+                Vec::from_iter(lines.map(|line| (line.name, line.value.trim().to_owned())).collect::<BTreeMap<_, _>>())
             }
             (None, None) => Vec::new(),
         };

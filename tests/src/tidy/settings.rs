@@ -22,7 +22,21 @@ pub const NAMED_ONLY: &[(&str, &str)] = &[
     ("log.roll.jitter.hours", "the coarser form of log.roll.jitter.ms, which is described with its value"),
     ("log.roll.jitter.ms", "see log.roll.jitter.hours"),
     ("sasl.oauthbearer.token.endpoint.url", "a setting of clients, too; the tools read it from a client's file"),
+    ("alter.config.policy.class.name", JAVA_CLASS),
+    ("client.quota.callback.class", JAVA_CLASS),
+    ("create.topic.policy.class.name", JAVA_CLASS),
+    ("kafka.metrics.reporters", JAVA_CLASS),
+    ("metric.reporters", JAVA_CLASS),
+    ("remote.log.storage.manager.class.name", JAVA_CLASS),
+    ("sasl.client.callback.handler.class", JAVA_CLASS),
+    ("sasl.login.callback.handler.class", JAVA_CLASS),
+    ("sasl.login.class", JAVA_CLASS),
+    ("sasl.oauthbearer.jwt.retriever.class", JAVA_CLASS),
+    ("security.providers", JAVA_CLASS),
+    ("ssl.engine.factory.class", JAVA_CLASS),
+    ("remote.log.storage.system.enable", "says whether the class for tiered storage would run"),
 ];
+const JAVA_CLASS: &str = "the broker only refuses the Java class, or warns of it";
 
 /// One line of a table.
 #[derive(Clone, Copy, Debug)]
