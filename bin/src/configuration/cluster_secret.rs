@@ -13,7 +13,7 @@ pub fn read_secret(counting: &Counting<'_>) -> Result<Secret, (&'static str, Str
         (Some(_), Some(_)) => Err((SECRET, format!("{SECRET} and {SECRET_FILE} are both set; remove one of them."))),
         (Some(text), None) => Secret::new(text).map_err(|reason| (SECRET, format!("{SECRET} {reason}."))),
         (None, Some(path)) => {
-            let text = std::fs::read_to_string(path)
+            let text = crate::text_file::read(path.as_ref())
                 .map_err(|error| (SECRET_FILE, format!("{SECRET_FILE}={path} can't be read: {error}.")))?;
             Secret::new(text.trim()).map_err(|reason| (SECRET_FILE, format!("{SECRET_FILE}={path} {reason}.")))
         }
@@ -38,7 +38,7 @@ mod tests {
     fn a_secret_comes_from_its_setting_or_from_a_file() {
         let folder = Scratch::new();
         let file = folder.path().join("secret");
-        std::fs::write(&file, format!("{TEXT}\n")).expect("writable");
+        std::fs::write(&file, format!("\u{feff}{TEXT}\r\n")).expect("writable");
         let file = file.display().to_string();
         assert_eq!(read(&[]), Ok(Secret::default()));
         let secret = read(&[(SECRET, TEXT)]);

@@ -16,7 +16,9 @@ pub struct HttpUsers(Vec<Digest>);
 impl HttpUsers {
     /// Reads lines `NAME=PASSWORD`; a line that begins with `#` is a comment. The error ends a sentence about the file.
     pub fn parse(text: &str) -> Result<HttpUsers, String> {
-        let lines = (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+        let lines = (1..)
+            .zip(crate::text_file::lines(text).map(str::trim))
+            .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
         let user =
             |(number, line): (usize, &str)| match line.split_once('=').map(|(name, password)| (name.trim(), password.trim())) {
                 Some((name, password)) if !name.is_empty() && !name.contains(':') && !password.is_empty() => {
@@ -43,7 +45,7 @@ mod tests {
 
     #[test]
     fn only_a_users_own_password_is_admitted() {
-        let users = HttpUsers::parse("# scrapers\nann=a:b=c\n\n bob = two \n").expect("valid");
+        let users = HttpUsers::parse("# scrapers\rann=a:b=c\r\n\n bob = two \n").expect("valid");
         let admits = |login: &str| users.admits(&format!("basic {}", STANDARD.encode(login)));
         assert!(admits("ann:a:b=c") && admits("bob:two"));
         assert!(!["ann:two", "bob:tw", "bob:", "bob", ":", "", "eve:two"].into_iter().any(admits));
