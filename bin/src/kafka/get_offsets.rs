@@ -131,7 +131,7 @@ mod tests {
             [("a", 0..i32::MAX), ("a:", 0..i32::MAX), ("a:1", 1..2), (":0-3", 0..3), ("a:5-", 5..i32::MAX), ("a:-3", 0..3)];
         for (text, partitions) in cases {
             let rule = Rule::parse(text).expect("valid");
-            assert!(rule.topics.matches("a"), "{text}");
+            assert!(rule.topics.matches("a").is_ok_and(|matches| matches), "{text}");
             assert_eq!(rule.partitions, partitions, "{text}");
         }
         assert!(["a:x", "a:1:2", "a:1-2-3", "a:-1-"].iter().all(|text| Rule::parse(text).is_err()));
