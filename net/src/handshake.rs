@@ -11,8 +11,8 @@
 //! In the handshake, each broker proves that it knows the cluster's secret. Both compute their proofs over fresh random values
 //! from both sides, so an attacker can't replay them. The connecting broker goes first, so an attacker who connects learns
 //! nothing that helps to guess the secret. Its first message also has a weaker proof, which could be replayed. That proof only
-//! keeps other programs from counting against the limit of concurrent handshakes of brokers. Without a secret, the broker checks
-//! IP addresses instead (`voter_addresses.rs`).
+//! keeps other programs from counting against the limit of concurrent handshakes of brokers. Without a secret, the key of a SASL
+//! login takes its place, or the broker checks certificates or IP addresses (`topology.rs`).
 //!
 //! During the handshake, the accepting broker sends its decision (the *verdict*) as one byte: 0 accepts the connection, and any
 //! other value is a [`Refusal`].
@@ -54,6 +54,7 @@ pub(crate) enum Refusal {
 pub(crate) struct Opening {
     pub(crate) theirs: Hello,
     hello: Bytes,
+    seal: Bytes,
     is_sealed: bool,
 }
 
@@ -86,21 +87,31 @@ impl<H: Host> Stream<H> {
         self.writer.write_all(frames).await.map_err(|error| error.to_string())
     }
 
-    /// Runs the dialling side of the handshake. Returns the hello of the other broker.
-    pub(crate) async fn greet(&mut self, ours: &Hello, secret: &Secret) -> Result<Hello, String> {
+    /// Begins the dialling side of the handshake. Returns the unproven hello of the other broker, and its bytes.
+    pub(crate) async fn exchange_hellos(&mut self, ours: &Hello, secret: &Secret) -> Result<(Hello, Bytes), String> {
         let hello = ours.encode();
         self.write(vec![hello.clone(), proof(secret, Purpose::Hello, &[&hello])]).await?;
         let silent = |reason| format!("{reason} before it answered; see its log");
         let answer = self.next_frame().await.map_err(silent)?;
-        let theirs = Hello::decode(&answer)?;
+        Ok((Hello::decode(&answer)?, answer))
+    }
+
+    /// Completes the dialling side of the handshake.
+    pub(crate) async fn prove(
+        &mut self,
+        ours: &Hello,
+        (theirs, answer): (&Hello, &Bytes),
+        secret: &Secret,
+    ) -> Result<(), String> {
+        let hello = ours.encode();
         theirs.check(ours)?;
         self.verdict().await?;
-        self.write(vec![proof(secret, Purpose::Dialler, &[&hello, &answer])]).await?;
+        self.write(vec![proof(secret, Purpose::Dialler, &[&hello, answer])]).await?;
         let last = self.verdict().await?;
-        if !secret.is_proof(Purpose::Acceptor, &[&hello, &answer], &last) {
+        if !secret.is_proof(Purpose::Acceptor, &[&hello, answer], &last) {
             return Err("it does not know the cluster's secret".to_string());
         }
-        Ok(theirs)
+        Ok(())
     }
 
     /// Asks who listens at the other end. The answer proves nothing, and the other side closes the stream.
@@ -139,8 +150,9 @@ impl<H: Host> Stream<H> {
                 return Err(reason);
             }
         };
-        let is_sealed = secret.is_proof(Purpose::Hello, &[&hello], &self.next_frame().await?);
-        Ok(Opening { theirs, hello, is_sealed })
+        let seal = self.next_frame().await?;
+        let is_sealed = secret.is_proof(Purpose::Hello, &[&hello], &seal);
+        Ok(Opening { theirs, hello, seal, is_sealed })
     }
 
     /// Answers a hello and checks the proof that follows.
@@ -168,6 +180,11 @@ impl<H: Host> Stream<H> {
 }
 
 impl Opening {
+    /// The one of these further keys with which the other broker has sealed its hello. The rest of the handshake uses that key.
+    pub(crate) fn find_key<'a>(&mut self, keys: &'a [Secret]) -> Option<&'a Secret> {
+        keys.iter().find(|key| key.is_proof(Purpose::Hello, &[&self.hello], &self.seal)).inspect(|_| self.is_sealed = true)
+    }
+
     /// The reason to refuse the broker after its hello: as a code for the broker, as a sentence for the log.
     pub(crate) fn fault(&self, ours: &Hello) -> Option<(Refusal, String)> {
         if let Err(reason) = self.theirs.check(ours) {
@@ -290,6 +307,14 @@ pub(crate) mod tests {
         }
     }
 
+    impl Stream<Streams> {
+        /// Runs the dialling side of the handshake.
+        pub(crate) async fn greet(&mut self, ours: &Hello, secret: &Secret) -> Result<Hello, String> {
+            let (theirs, answer) = self.exchange_hellos(ours, secret).await?;
+            self.prove(ours, (&theirs, &answer), secret).await.map(|()| theirs)
+        }
+    }
+
     fn secret() -> Secret {
         Secret::new("the secret of this test").expect("long enough")
     }
@@ -305,7 +330,7 @@ pub(crate) mod tests {
     }
 
     /// The results of both sides.
-    fn together<A, B>(one: impl Future<Output = A>, other: impl Future<Output = B>) -> (A, B) {
+    pub(crate) fn together<A, B>(one: impl Future<Output = A>, other: impl Future<Output = B>) -> (A, B) {
         let mut both = pin!(join(one, other));
         for _ in 0..20 {
             if let Poll::Ready(said) = both.as_mut().poll(&mut Context::from_waker(Waker::noop())) {

@@ -5,10 +5,13 @@
 //! ```text
 //! frame   | 0..4 size of the rest | 4..8 CRC-32C of the payload | 8.. payload, empty for a heartbeat |
 //! hello   | 0..8 "ottla-p2" | 8..10 highest version | 10..12 lowest version | 12 class: 0 control, 1 data, 2 gateway
-//!         | 13 flags: 1 has a cluster secret | 14..16 0 | 16..20 from: broker id | 20..24 to: broker id
+//!         | 13 flags | 14..16 0 | 16..20 from: broker id | 20..24 to: broker id
 //!         | 24..32 boot: a random number of the process | 32..40 birth number of the cluster, 0 if not known | 40..56 random
 //!         | 56..58 length of the cluster id | 58.. cluster id, UTF-8
-//!         | from version 4 on: length u16, address of the sender | fields of later versions |
+//!         | from version 4 on: length u16, address of the sender's controller listener
+//!         | length u16, address of its inter-broker listener, if it accepts brokers there | fields of later versions |
+//! flags   1 has a key, 2 is only a controller, 4 keeps records off its controller listener, 8 needs return connections,
+//!         16 this is a return connection
 //! ```
 //!
 //! Each broker lists the protocol versions that it speaks in its first message (the *hello*), and both use the highest common
@@ -29,6 +32,10 @@ const VERSIONS: Versions = Versions { highest: 4, lowest: 3 };
 const VERSION_FIRST: u16 = 3;
 const HELLO_BYTES: usize = 58;
 const FLAG_SECRET: u8 = 1;
+const FLAG_CONTROLLER: u8 = 2;
+const FLAG_INTER_BROKER: u8 = 4;
+const FLAG_NEEDS_RETURN: u8 = 8;
+const FLAG_RETURN: u8 = 16;
 const CRC_BYTES: usize = 4;
 
 /// The versions that a broker speaks.
@@ -55,6 +62,24 @@ pub(crate) struct Hello {
     pub(crate) cluster_id: String,
     /// Where the sender listens, so that a broker that does not know it yet can connect back. May be empty.
     pub(crate) address: String,
+    /// The address of the sender's inter-broker listener. Empty if it accepts no broker there.
+    pub(crate) inter_broker: String,
+    pub(crate) role: Role,
+    /// The sender does not connect to brokers without a controller listener.
+    pub(crate) needs_return: bool,
+    /// The node that accepts this connection sends on it.
+    pub(crate) is_return: bool,
+}
+
+/// Whether a node has records, and where they may travel.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Role {
+    /// It has none.
+    Controller,
+    /// Through any listener.
+    Broker,
+    /// Only through inter-broker listeners.
+    GuardedBroker,
 }
 
 impl Versions {
@@ -79,7 +104,29 @@ impl Hello {
     pub(crate) fn new(class: PeerClass, from: BrokerId, to: BrokerId, cluster_id: String) -> Hello {
         let (boot, birth, random, has_secret) = (0, ClusterBirth(0), [0; 16], false);
         let (is_gateway, address) = (false, String::new());
-        Hello { versions: VERSIONS, class, is_gateway, from, to, boot, birth, random, has_secret, cluster_id, address }
+        Hello {
+            versions: VERSIONS,
+            class,
+            is_gateway,
+            from,
+            to,
+            boot,
+            birth,
+            random,
+            has_secret,
+            cluster_id,
+            address,
+            inter_broker: String::new(),
+            role: Role::Broker,
+            needs_return: false,
+            is_return: false,
+        }
+    }
+
+    /// Whether the senders of the two hellos must not use a controller listener for each other.
+    pub(crate) fn must_use_inter_broker(&self, other: &Hello) -> bool {
+        let roles = [self.role, other.role];
+        roles.contains(&Role::GuardedBroker) && !roles.contains(&Role::Controller)
     }
 
     pub(crate) fn encode(&self) -> Bytes {
@@ -92,7 +139,14 @@ impl Hello {
             PeerClass::Control => 0,
             PeerClass::Data => 1,
         });
-        bytes.put_u8(if self.has_secret { FLAG_SECRET } else { 0 });
+        let flags = [
+            (self.has_secret, FLAG_SECRET),
+            (self.role == Role::Controller, FLAG_CONTROLLER),
+            (self.role == Role::GuardedBroker, FLAG_INTER_BROKER),
+            (self.needs_return, FLAG_NEEDS_RETURN),
+            (self.is_return, FLAG_RETURN),
+        ];
+        bytes.put_u8(flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).sum());
         bytes.put_u16_le(0);
         bytes.put_i32_le(self.from.0);
         bytes.put_i32_le(self.to.0);
@@ -102,9 +156,10 @@ impl Hello {
         // A longer one does not fit into a hello: the other broker says that this one is cut short.
         bytes.put_u16_le(u16::try_from(self.cluster_id.len()).unwrap_or(u16::MAX));
         bytes.put_slice(self.cluster_id.as_bytes());
-        if !self.address.is_empty() {
-            bytes.put_u16_le(u16::try_from(self.address.len()).unwrap_or(u16::MAX));
-            bytes.put_slice(self.address.as_bytes());
+        let count = if self.inter_broker.is_empty() { usize::from(!self.address.is_empty()) } else { 2 };
+        for address in &[&self.address, &self.inter_broker][..count] {
+            bytes.put_u16_le(u16::try_from(address.len()).unwrap_or(u16::MAX));
+            bytes.put_slice(address.as_bytes());
         }
         bytes.freeze()
     }
@@ -133,7 +188,13 @@ impl Hello {
             2 => (PeerClass::Control, true),
             other => return Err(format!("its connection class {other} is unknown")),
         };
-        let has_secret = bytes.get_u8() & FLAG_SECRET != 0;
+        let flags = bytes.get_u8();
+        let [has_secret, needs_return, is_return] = [FLAG_SECRET, FLAG_NEEDS_RETURN, FLAG_RETURN].map(|flag| flags & flag != 0);
+        let role = match flags & (FLAG_CONTROLLER | FLAG_INTER_BROKER) {
+            0 => Role::Broker,
+            FLAG_CONTROLLER => Role::Controller,
+            _ => Role::GuardedBroker,
+        };
         bytes.advance(2);
         let (from, to) = (BrokerId(bytes.get_i32_le()), BrokerId(bytes.get_i32_le()));
         let (boot, birth) = (bytes.get_u64_le(), ClusterBirth(bytes.get_u64_le()));
@@ -143,9 +204,27 @@ impl Hello {
         let cluster_id = bytes.get(..length).ok_or("its hello is cut short")?;
         let cluster_id = std::str::from_utf8(cluster_id).map_err(|_| "its cluster id is no text")?.to_string();
         bytes.advance(length);
-        let address = bytes.try_get_u16_le().ok().and_then(|length| bytes.get(..usize::from(length)));
-        let address = String::from_utf8_lossy(address.unwrap_or_default()).into_owned();
-        Ok(Hello { versions, class, is_gateway, from, to, boot, birth, random, has_secret, cluster_id, address })
+        let [address, inter_broker] = [(); 2].map(|()| {
+            let address = bytes.try_get_u16_le().ok().and_then(|length| bytes.split_off(..usize::from(length)));
+            String::from_utf8_lossy(address.unwrap_or_default()).into_owned()
+        });
+        Ok(Hello {
+            versions,
+            class,
+            is_gateway,
+            from,
+            to,
+            boot,
+            birth,
+            random,
+            has_secret,
+            cluster_id,
+            address,
+            inter_broker,
+            role,
+            needs_return,
+            is_return,
+        })
     }
 
     /// Checks that this hello and `ours` belong to the same connection. The error is a sentence for the log.

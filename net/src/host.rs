@@ -53,6 +53,10 @@ pub trait Host: Clone + 'static {
     fn accept(&self, listener: &mut Self::Listener) -> impl Future<Output = io::Result<(Self::Reader, Self::Writer, String)>>;
     /// Opens a stream to `address`, `host:port`. Has no timeout: callers set one.
     fn connect(&self, address: &str) -> impl Future<Output = io::Result<(Self::Reader, Self::Writer)>>;
+    /// The same to the inter-broker listener of another broker, which also serves clients and may have other TLS settings.
+    fn connect_inter_broker(&self, address: &str) -> impl Future<Output = io::Result<(Self::Reader, Self::Writer)>> {
+        self.connect(address)
+    }
     /// Resolves the name in `address`, `host:port`. May take long.
     fn resolve(&self, address: &str) -> impl Future<Output = io::Result<Vec<IpAddr>>>;
 }

@@ -37,6 +37,7 @@ mod schema_check;
 mod secret;
 mod strangers;
 mod timing;
+mod topology;
 mod visit;
 mod voter_addresses;
 
@@ -56,4 +57,5 @@ pub use reception::{Passwords, Reception, ReceptionSettings};
 pub use schema_check::{SCHEMA_PREFIX_BYTES, SchemaDirectory, SchemaUse, Subjects, schema_id};
 pub use secret::Secret;
 pub use timing::Timing;
+pub use topology::{InterBroker, PeerAuth, Topology, Unproven};
 pub use visit::{Errand, Visit};

@@ -145,7 +145,7 @@ impl<H: Host> Node<H> {
                 }
                 Output::Intakes(news) => self.clients.broadcast(&self.host, || Order::Intakes(news.clone()), now),
                 Output::ClusterBegun(birth) => self.peers.belong(birth),
-                Output::Peers(news) => self.peers.learn(&self.host, &news),
+                Output::Peers(news) => self.peers.learn(&self.host, &news, self.broker.cluster()),
                 Output::Halt(fatal) => ended = Some(Ended::Halted(fatal)),
                 Output::Stopped => ended = ended.or(Some(Ended::Stopped)),
             }

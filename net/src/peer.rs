@@ -16,11 +16,14 @@
 //!   queue drops frames. Once the queue is empty, the state machine receives `PeerDown` and `PeerUp`, so that raft probes for the
 //!   missing entries.
 //!
+//! `topology.rs` says which listener a connection uses, and when a peer opens it in this node's place.
+//!
 //! Brokers send heartbeats on these connections, because TCP alone would take minutes to detect a network partition.
 
 mod accepting;
 mod directory;
 mod gateway;
+mod route;
 
 pub use directory::identity_at;
 pub use gateway::{Gateway, GatewaySettings, Question, Ticket};
@@ -29,7 +32,7 @@ use crate::bell::Bell;
 use crate::client::Clients;
 use crate::complaints::Complaints;
 use crate::handshake::{Stream, next_frame};
-use crate::hello::{Hello, Versions, encode_frame, is_same_cluster};
+use crate::hello::{Hello, Role, Versions, encode_frame, is_same_cluster};
 use crate::host::{Host, Writer, within};
 use crate::inbox::Inbox;
 use crate::limits::{
@@ -40,18 +43,21 @@ use crate::metrics::PeerMetrics;
 use crate::outbox::Outbox;
 use crate::secret::{Purpose, Secret};
 use crate::strangers::Strangers;
+use crate::topology::{PeerListener, Topology};
 use crate::voter_addresses::VoterAddresses;
-use accepting::accept;
+use accepting::{accept, receive_all};
 use bytes::Bytes;
 use core::cell::{Cell, RefCell};
-use core::future::{Future, poll_fn};
+use core::future::{Future, pending, poll_fn};
 use core::pin::pin;
 use core::task::Poll;
-use futures_util::future::{select, try_join};
+use futures_util::future::select;
 use ottla_core::ids::{BrokerId, ClusterBirth, ListenerId};
 use ottla_core::input::Input;
 use ottla_core::output::PeerClass;
+use ottla_core::raft::is_only_metadata;
 use ottla_core::time::Instant;
+use route::{Connections, Returns};
 use slog::{Logger, info, warn};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -90,6 +96,7 @@ pub struct Peers(Rc<Links>);
 
 struct Links {
     book: PeerBook,
+    topology: Topology,
     inbox: Inbox,
     log: Logger,
     links: RefCell<BTreeMap<BrokerId, Rc<Link>>>,
@@ -116,7 +123,16 @@ struct Links {
 }
 
 struct Link {
+    /// The peer's controller listener; empty if it has none.
     address: RefCell<String>,
+    /// Its inter-broker listener, and the address from which it has connected, if it has no controller listener.
+    inter_broker: RefCell<String>,
+    source: RefCell<String>,
+    /// The cluster's metadata lists the peer as a broker.
+    is_broker: Cell<bool>,
+    /// The present connections to the peer must carry no records.
+    is_only_for_metadata: Cell<bool>,
+    returns: Returns,
     standing: Cell<Standing>,
     control: Outbox,
     data: Outbox,
@@ -164,6 +180,10 @@ impl Peers {
     /// Links to all peers in the book. [`Peers::serve`] connects them.
     #[must_use]
     pub fn new(book: PeerBook, inbox: Inbox, log: Logger) -> Peers {
+        Peers::in_topology(Topology::with_secret(&book.secret), book, inbox, log)
+    }
+
+    pub(crate) fn in_topology(topology: Topology, book: PeerBook, inbox: Inbox, log: Logger) -> Peers {
         let links =
             RefCell::new(book.peers.iter().map(|(peer, address)| (*peer, Link::new(address, Standing::Configured))).collect());
         Peers(Rc::new(Links {
@@ -174,6 +194,7 @@ impl Peers {
             random: Secret::of_seed(book.seed),
             birth: Cell::new(book.birth),
             book,
+            topology,
             inbox,
             log,
             links,
@@ -191,12 +212,21 @@ impl Peers {
     /// Connects to all peers and, with a listener, accepts connections.
     pub fn serve<H: Host>(&self, host: &H, listener: Option<H::Listener>) {
         if let Some(listener) = listener {
-            host.spawn(accept(self.clone(), host.clone(), listener));
+            host.spawn(accept(self.clone(), host.clone(), listener, PeerListener::Controller));
         }
         for (peer, link) in self.0.links.borrow().iter() {
             host.spawn(dial(self.clone(), host.clone(), *peer, link.clone()));
         }
         host.spawn(directory::seek(self.clone(), host.clone()));
+    }
+
+    /// Accepts the connections that brokers open to the inter-broker listener.
+    pub(crate) fn serve_inter_broker<H: Host>(&self, host: &H, listener: H::Listener) {
+        host.spawn(accept(self.clone(), host.clone(), listener, PeerListener::InterBroker));
+    }
+
+    fn has_controller_listener(&self) -> bool {
+        !self.0.book.address.is_empty() || self.0.topology.inter_broker.is_none()
     }
 
     /// Hands Admin clients that connect to the brokers' port to `clients`, which has so many listeners of its own.
@@ -212,7 +242,8 @@ impl Peers {
     /// Puts a frame into an outbox. Drops it while the peer is not connected.
     pub fn send(&self, to: BrokerId, class: PeerClass, frame: Vec<Bytes>) {
         let bytes: usize = frame.iter().map(Bytes::len).sum();
-        if self.link(to).is_some_and(|link| link.outbox(class).push(frame)) {
+        let link = self.link(to).filter(|link| !link.is_only_for_metadata.get() || is_only_metadata(&frame.concat().into()));
+        if link.is_some_and(|link| link.outbox(class).push(frame)) {
             self.0.bytes_out.set(self.0.bytes_out.get() + bytes as u64);
         } else {
             self.0.frames_dropped.set(self.0.frames_dropped.get() + 1);
@@ -268,7 +299,16 @@ impl Peers {
         let (book, number) = (&self.0.book, self.0.hellos.get());
         self.0.hellos.set(number + 1);
         let random = self.0.random.proof(Purpose::Random, &[&number.to_le_bytes()]);
+        let topology = &self.0.topology;
+        let served = topology.inter_broker.as_ref().filter(|_| topology.needs_inter_broker || !self.has_controller_listener());
         Hello {
+            inter_broker: served.map(|listener| listener.address.clone()).unwrap_or_default(),
+            role: match (topology.is_broker, topology.needs_inter_broker) {
+                (false, _) => Role::Controller,
+                (true, false) => Role::Broker,
+                (true, true) => Role::GuardedBroker,
+            },
+            needs_return: topology.needs_return() && self.has_controller_listener(),
             boot: book.boot,
             birth: self.0.birth.get(),
             random: *random.first_chunk().expect("a proof is longer"),
@@ -288,6 +328,11 @@ impl Link {
     fn new(address: &str, standing: Standing) -> Rc<Link> {
         Rc::new(Link {
             address: RefCell::new(address.to_owned()),
+            inter_broker: RefCell::default(),
+            source: RefCell::default(),
+            is_broker: Cell::new(false),
+            is_only_for_metadata: Cell::new(false),
+            returns: Returns::default(),
             standing: Cell::new(standing),
             control: Outbox::default(),
             data: Outbox::default(),
@@ -382,26 +427,31 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, link: Rc<Link>) {
     let mut retry_ms = PEER_RETRY_MS_MIN;
     let mut told = String::new();
     loop {
-        let address = link.address.borrow().clone();
-        let both = try_join(
-            greet(&peers, &host, PeerClass::Control, peer, &address),
-            greet(&peers, &host, PeerClass::Data, peer, &address),
-        );
-        let broken = match within(&host, HELLO_MS_MAX, both).await {
+        let route = link.route();
+        let (address, awaits_return) = (route.address.clone(), peers.awaits_return(&route));
+        let broken = match within(&host, HELLO_MS_MAX, peers.connect(&host, peer, link)).await {
+            None if awaits_return => "it does not connect to this node's controller listener".to_string(),
             None => format!("no answer within {HELLO_MS_MAX} ms"),
             Some(Err(reason)) => reason,
-            Some(Ok(((_, control), (_, data)))) if control.boot != data.boot => {
+            Some(Ok(Connections { control, data, .. })) if control.theirs.boot != data.theirs.boot => {
                 format!("two processes answer at this address as broker {}; each broker needs its own address", peer.0)
             }
-            Some(Ok(((control, hello), (data, _)))) => {
+            Some(Ok(Connections { control, data, returns })) => {
                 info!(log, "connected to broker {}", peer.0; "address" => &address);
-                link.answers(&peers, &host, peer, &hello);
+                link.answers(&peers, &host, peer, &control.theirs);
+                link.is_only_for_metadata
+                    .set([&control, &data].iter().any(|it| peers.0.topology.is_only_for_metadata(it.listener)));
                 link.control.open();
                 link.data.open();
                 inbox.send(Input::PeerUp { peer });
-                let control = pin!(send(&peers, &host, peer, link, &link.control, control));
-                let data = pin!(send(&peers, &host, peer, link, &link.data, data));
-                let reason = first(pin!(first(control, data)), pin!(parting(&peers, link))).await;
+                let control = pin!(send(&peers, &host, peer, link, &link.control, control.stream));
+                let data = pin!(send(&peers, &host, peer, link, &link.data, data.stream));
+                let receiving = pin!(async {
+                    let Some([control, data]) = returns else { return pending().await };
+                    first(pin!(receive_all(&peers, &host, link, control)), pin!(receive_all(&peers, &host, link, data))).await;
+                    "the connection was closed".to_string()
+                });
+                let reason = first(pin!(first(control, data)), pin!(first(pin!(parting(&peers, link)), receiving))).await;
                 link.answering.set(None);
                 link.control.shut();
                 link.data.shut();
@@ -417,22 +467,11 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, link: Rc<Link>) {
         if link.standing.get() == Standing::Guest {
             return peers.drop_link(peer);
         }
-        host.sleep_until(host.now().monotonic.plus_ms(retry_ms)).await;
+        if !awaits_return {
+            host.sleep_until(host.now().monotonic.plus_ms(retry_ms)).await;
+        }
         retry_ms = (retry_ms * 2).min(PEER_RETRY_MS_MAX);
     }
-}
-
-/// Connects one class and proves who this broker is.
-async fn greet<H: Host>(
-    peers: &Peers,
-    host: &H,
-    class: PeerClass,
-    peer: BrokerId,
-    address: &str,
-) -> Result<(Stream<H>, Hello), String> {
-    let mut stream = Stream::new(host.connect(address).await.map_err(|error| error.to_string())?);
-    let theirs = stream.greet(&peers.hello(class, peer), &peers.0.book.secret).await?;
-    Ok((stream, theirs))
 }
 
 /// Ends when the peer turns out to be of another cluster.

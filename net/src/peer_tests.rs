@@ -2,7 +2,8 @@
 
 use super::accepting::let_in;
 use super::*;
-use crate::handshake::tests::{Streams, ends};
+use crate::handshake::tests::{Streams, ends, together};
+use crate::topology::{PeerAuth, Unproven};
 use futures_util::FutureExt;
 use futures_util::future::pending;
 
@@ -48,7 +49,7 @@ fn no_two_hellos_are_the_same() {
 #[test]
 fn without_a_secret_only_addresses_of_voters_may_connect() {
     let peers = peers();
-    let said = |from: &str| let_in(&peers, &Streams, &mut ends().0, from).now_or_never();
+    let said = |from: &str| let_in(&peers, &Streams, &mut ends().0, from, PeerListener::Controller).now_or_never();
     assert!(said("10.0.0.2:40000").is_none(), "it may send its hello");
     let refused = said("10.0.0.3:40000").expect("at once").map(drop).expect_err("a stranger");
     assert!(refused.starts_with("its address is not in controller.quorum.voters"), "{refused}");
@@ -83,7 +84,8 @@ fn a_bootstrap_address_replaces_a_remembered_one_that_does_not_answer() {
 fn a_flood_from_elsewhere_does_not_close_a_brokers_connection() {
     let peers = &peers_with("cluster", Secret::new("correct horse battery").expect("long"));
     let connect = |from: &'static str| {
-        let mut waiting = Box::pin(async move { let_in(peers, &Streams, &mut ends().0, from).await.map(drop) });
+        let mut waiting =
+            Box::pin(async move { let_in(peers, &Streams, &mut ends().0, from, PeerListener::Controller).await.map(drop) });
         assert!(waiting.as_mut().now_or_never().is_none());
         waiting
     };
@@ -98,7 +100,61 @@ fn with_a_secret_too_only_admins_on_a_brokers_machine_may_connect() {
     let is_let_in = |from: &str| {
         let mut stream = ends().0;
         stream.frames.space().extend_from_slice(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff");
-        let_in(&peers, &Streams, &mut stream, from).now_or_never().expect("at once").is_ok()
+        let_in(&peers, &Streams, &mut stream, from, PeerListener::Controller).now_or_never().expect("at once").is_ok()
     };
     assert!(is_let_in("10.0.0.2:1") && !is_let_in("10.0.0.3:1"));
+}
+
+fn peers_in(controller: PeerAuth, needs_inter_broker: bool) -> Peers {
+    let topology = Topology { controller, needs_inter_broker, ..Topology::with_secret(&Secret::default()) };
+    Peers::in_topology(topology, peers().0.book.clone(), Inbox::new().0, Logger::root(slog::Discard, slog::o!()))
+}
+
+/// The hello of a broker without a controller listener.
+fn hello_of(id: i32) -> Hello {
+    Hello { inter_broker: "10.0.0.9:9092".into(), ..Hello::new(PeerClass::Control, BrokerId(id), BrokerId(1), "cluster".into()) }
+}
+
+fn admits(peers: &Peers, hello: Hello, key: &Secret, from: &str) -> bool {
+    let ((mut dialler, mut acceptor), hello) = (ends(), Hello { has_secret: !key.is_none(), ..hello });
+    let accepting = async {
+        let caller = let_in(peers, &Streams, &mut acceptor, from, PeerListener::Controller).await;
+        // A pipe can't be closed, so this ends the other side's wait.
+        acceptor.write(vec![Bytes::new()]).await.expect("a pipe takes all");
+        matches!(caller, Ok(accepting::Caller::Broker(..)))
+    };
+    together(dialler.greet(&hello, key), accepting).1
+}
+
+#[test]
+fn each_degree_of_openness_admits_its_nodes_and_no_others() {
+    let with_listener = |id| Hello { address: "10.0.0.9:9093".into(), ..hello_of(id) };
+    let (near, far) = ("10.0.0.2:1", "10.0.0.9:1");
+    for (count, unproven) in
+        [Unproven::Nobody, Unproven::Members, Unproven::Neighbours, Unproven::Brokers].into_iter().enumerate()
+    {
+        let callers =
+            [(with_listener(2), near), (with_listener(5), near), (hello_of(5), far), (hello_of(2), far), (with_listener(5), far)];
+        for (place, (hello, from)) in callers.into_iter().enumerate() {
+            let peers = peers_in(PeerAuth { unproven, ..PeerAuth::default() }, false);
+            assert_eq!(admits(&peers, hello, &Secret::default(), from), place < count, "{unproven:?}, caller {place}");
+        }
+    }
+}
+
+#[test]
+fn only_the_listed_logins_replace_the_secret() {
+    let [own, other, client] = ["one", "two", "alice"].map(|user| Secret::of_login(user, "same password"));
+    let peers = peers_in(PeerAuth { key: own.clone(), logins: vec![other.clone()], ..PeerAuth::default() }, false);
+    let admitted = [own, other, client, Secret::default()].map(|key| admits(&peers, hello_of(5), &key, "10.0.0.2:1"));
+    assert_eq!(admitted, [true, true, false, false]);
+}
+
+#[test]
+fn a_controller_listener_that_is_unfit_for_records_admits_no_broker() {
+    let peers = peers_in(PeerAuth { unproven: Unproven::Members, ..PeerAuth::default() }, true);
+    let with = |role| admits(&peers, Hello { role, ..hello_of(2) }, &Secret::default(), "10.0.0.2:1");
+    assert_eq!([Role::Broker, Role::GuardedBroker, Role::Controller].map(with), [false, false, true]);
+    peers.link(BrokerId(2)).expect("the book names it").is_broker.set(true);
+    assert!(!with(Role::Controller), "a broker can't pose as a controller");
 }

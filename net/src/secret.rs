@@ -5,6 +5,7 @@
 
 use core::fmt;
 use hmac::{Hmac, KeyInit, Mac};
+use ottla_core::security::ScramMechanism;
 use sha2::Sha256;
 
 /// Bytes of a secret at least. Shorter: the configuration is refused, because a stranger who records one handshake could guess it.
@@ -51,6 +52,13 @@ impl Secret {
             return Err(format!("is too short: the secret needs {SECRET_BYTES_MIN} characters or more"));
         }
         Ok(Secret(text.as_bytes().to_vec()))
+    }
+
+    /// The key of a SASL login between brokers. A guess of the password costs as much as with SCRAM.
+    #[must_use]
+    pub fn of_login(user: &str, password: &str) -> Secret {
+        let (salt, iterations) = (format!("ottla brokers {user}"), *ScramMechanism::ITERATIONS.start());
+        Secret(ScramMechanism::Sha256.salted_password(password.as_bytes(), salt.as_bytes(), iterations))
     }
 
     /// Whether the cluster has none.

@@ -312,6 +312,9 @@ impl Broker {
             ClusterChange::LostEpochMax { epoch } => self.local.replicas.lost_term_known(now, epoch.term()),
             ClusterChange::BrokerChanged { broker } => {
                 self.broker_changes += 1;
+                // The host reaches a broker without a controller listener at an address of its registration.
+                self.joining.has_news |=
+                    self.cluster().profile(broker).is_some_and(|own| own.address.is_empty() && !own.is_controller);
                 if broker == self.config.broker {
                     self.check_roles(out);
                 }

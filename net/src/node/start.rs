@@ -9,6 +9,7 @@ use crate::inbox::{Inbox, InboxReceiver};
 use crate::metrics::Watch;
 use crate::peer::{PeerBook, Peers};
 use crate::reception::{Reception, ReceptionSettings};
+use crate::topology::Topology;
 use ottla_core::Broker;
 use ottla_core::ids::ListenerId;
 use ottla_core::output::Outputs;
@@ -39,6 +40,18 @@ impl<H: Host> Node<H> {
     /// Starts the connections of a recovered broker; its first outputs go out in the first round. `disk` reports completions to `inbox`.
     pub fn start(
         host: H,
+        broker: (Broker, Outputs),
+        disk: H::Disk,
+        inbox: (Inbox, InboxReceiver),
+        settings: NodeSettings<H>,
+    ) -> Node<H> {
+        Node::start_in((Topology::with_secret(&settings.book.secret), None), host, broker, disk, inbox, settings)
+    }
+
+    /// The same in any topology. `inter_broker` gives the connections that other brokers open to the inter-broker listener.
+    pub fn start_in(
+        (topology, inter_broker): (Topology, Option<H::Listener>),
+        host: H,
         (broker, first): (Broker, Outputs),
         disk: H::Disk,
         (sender, inbox): (Inbox, InboxReceiver),
@@ -49,12 +62,13 @@ impl<H: Host> Node<H> {
         let reception = Arc::new(Reception::new(settings.reception, book.seed, log.clone(), settings.audit.clone()));
         let setup = Setup { inbox: sender.clone(), limits: settings.limits, log, reception: reception.clone() };
         let clients = Shards::start(&host, setup, settings.threads);
-        let peers = Peers::new(settings.book, sender, component("peers"));
+        let peers = Peers::in_topology(topology, settings.book, sender, component("peers"));
         let chronicle = Chronicle::new(&settings.log);
         peers.serve_admins(clients.home.clone(), settings.clients.len());
         let own = (0..).map(ListenerId).zip(settings.clients).filter_map(|(id, listener)| Some((id, listener?)));
         clients.home.serve(&host, own.collect());
         peers.serve(&host, settings.peers);
+        inter_broker.into_iter().for_each(|listener| peers.serve_inter_broker(&host, listener));
         let watch = Watch::default();
         Node {
             host,

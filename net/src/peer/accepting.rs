@@ -4,13 +4,16 @@
 //! cluster's secret, so the broker accepts it only from the IP address of a broker.
 
 use super::gateway::Entrance;
-use super::{Link, Peers, Process, silence, within};
+use super::route::{Greeted, NO_INTER_BROKER};
+use super::{Link, Peers, Process, Standing, silence, within};
 use crate::bell::yield_once;
 use crate::frame::FrameBuffer;
 use crate::handshake::{ANY_BROKER, Opening, Refusal, Stream, next_frame};
 use crate::hello::{Hello, encode_frame};
 use crate::host::{Host, Reader, Writer};
 use crate::limits::{HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MIN, PEER_UNREAD_BYTES_MAX};
+use crate::secret::Secret;
+use crate::topology::{PeerListener, Unproven};
 use crate::visit::Visit;
 use core::cell::Cell;
 use core::future::{Future, poll_fn};
@@ -20,10 +23,14 @@ use futures_util::future::select;
 use ottla_core::input::Input;
 use ottla_core::limits::PEER_FRAME_BYTES_MAX;
 use ottla_core::output::PeerClass;
+use ottla_core::raft::is_only_metadata;
 use ottla_core::time::Instant;
 use slog::{info, warn};
 use std::io::ErrorKind;
 use std::rc::Rc;
+
+const UNKNOWN_MACHINE: &str =
+    "its address is not in controller.quorum.voters; correct that, or set ottla.cluster.secret on all brokers";
 
 /// Who has connected.
 pub(super) enum Caller {
@@ -31,15 +38,15 @@ pub(super) enum Caller {
     Admin,
     /// The console of a broker.
     Console(Visit, Rc<Entrance>),
-    /// A new broker that has only asked who listens here.
+    /// A new broker that has only asked who listens here, or a broker that goes on to the inter-broker listener.
     Seeker,
 }
 
-pub(super) async fn accept<H: Host>(peers: Peers, host: H, mut listener: H::Listener) {
+pub(super) async fn accept<H: Host>(peers: Peers, host: H, mut listener: H::Listener, at: PeerListener) {
     loop {
         match host.accept(&mut listener).await {
             Ok((reader, writer, from)) => {
-                host.spawn(receive_from(peers.clone(), host.clone(), Stream::new((reader, writer)), from));
+                host.spawn(receive_from(peers.clone(), host.clone(), Stream::new((reader, writer)), from, at));
                 // A broker sends its hello before the next strangers can take its place.
                 yield_once().await;
             }
@@ -52,8 +59,8 @@ pub(super) async fn accept<H: Host>(peers: Peers, host: H, mut listener: H::List
 }
 
 /// One accepted stream from hello to end.
-async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, from: String) {
-    let hello = within(&host, HELLO_MS_MAX, let_in(&peers, &host, &mut stream, &from)).await;
+async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, from: String, at: PeerListener) {
+    let hello = within(&host, HELLO_MS_MAX, let_in(&peers, &host, &mut stream, &from, at)).await;
     let (hello, link) = match hello.unwrap_or_else(|| Err("it did not authenticate in time".to_string())) {
         Ok(Caller::Broker(hello, link)) => (hello, link),
         Ok(Caller::Seeker) => return,
@@ -72,13 +79,22 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
             return;
         }
     };
-    let Stream { reader, mut writer, mut frames } = stream;
+    let greeted = Greeted { stream, theirs: hello, listener: at };
+    if greeted.theirs.is_return {
+        return link.returns.offer(greeted);
+    }
+    receive_all(&peers, &host, &link, greeted).await;
+}
+
+/// Receives the peer's frames and answers with heartbeats, until the connection ends.
+pub(super) async fn receive_all<H: Host>(peers: &Peers, host: &H, link: &Link, greeted: Greeted<H>) {
+    let Greeted { stream: Stream { reader, mut writer, mut frames }, theirs: hello, listener } = greeted;
     frames.set_bytes_max(PEER_FRAME_BYTES_MAX);
     let incoming = link.incoming(hello.class);
     let generation = incoming.replace(Some(Process { boot: hello.boot, birth: hello.birth }));
     peers.met(hello.birth);
     let heard = Cell::new(host.now().monotonic);
-    let receiving = receive(&peers, &host, (&hello, &link), generation, reader, frames, &heard);
+    let receiving = receive(peers, host, (&hello, link, listener), generation, reader, frames, &heard);
     let signs = async {
         loop {
             host.sleep_until(host.now().monotonic.plus_ms(PEER_PING_MS)).await;
@@ -87,47 +103,67 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
             }
         }
     };
-    select(pin!(receiving), select(pin!(signs), pin!(silence(&host, &heard)))).await;
+    select(pin!(receiving), select(pin!(signs), pin!(silence(host, &heard)))).await;
 }
 
 /// Accepts a stream only from a broker of this cluster. A refused broker receives the reason.
-pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream<H>, from: &str) -> Result<Caller, String> {
-    let secret = &peers.0.book.secret;
+pub(super) async fn let_in<H: Host>(
+    peers: &Peers,
+    host: &H,
+    stream: &mut Stream<H>,
+    from: &str,
+    at: PeerListener,
+) -> Result<Caller, String> {
+    let topology = &peers.0.topology;
+    let (auth, mut identity) = (topology.auth(at)?, None);
     let addresses = peers.0.addresses.borrow().clone();
     let place = if addresses.has_now(host, from) { peers.0.neighbours.enter() } else { peers.0.strangers.enter() };
     let opening = place.hold(async {
-        if secret.is_none() && !addresses.has(host, from).await {
-            return Err(
-                "its address is not in controller.quorum.voters; correct that, or set ottla.cluster.secret on all brokers"
-                    .to_string(),
-            );
+        let expects_strangers = auth.has_proof() || auth.unproven == Unproven::Brokers || topology.is_only_for_metadata(at);
+        if !expects_strangers && !addresses.has(host, from).await {
+            return Err(UNKNOWN_MACHINE.to_string());
         }
-        if let Err(error) = stream.reader.handshake().await {
+        identity = stream.reader.handshake().await.map_err(|error| {
             peers.0.handshakes_failed.set(peers.0.handshakes_failed.get() + u64::from(error.kind() != ErrorKind::NotConnected));
-            return Err(error.to_string());
-        }
-        if stream.is_kafka_client().await {
+            error.to_string()
+        })?;
+        if at == PeerListener::Controller && stream.is_kafka_client().await {
             let reason = "a Kafka client may use this port only from a broker's machine; others use advertised.listeners";
             return if addresses.has(host, from).await { Ok(None) } else { Err(reason.to_string()) };
         }
         if matches!(stream.frames.space()[..], [0x16, 3, 1..=4, ..]) {
             return Err("it speaks TLS, but this listener has none; give it the same protocol on all brokers".to_string());
         }
-        stream.opening(secret, || peers.hello(PeerClass::Control, peers.0.book.broker)).await.map(Some)
+        stream.opening(&auth.key, || peers.hello(PeerClass::Control, peers.0.book.broker)).await.map(Some)
     });
-    let Some(opening) = opening.await? else { return Ok(Caller::Admin) };
+    let Some(mut opening) = opening.await? else { return Ok(Caller::Admin) };
+    let secret = opening.find_key(&auth.logins).unwrap_or(&auth.key);
     let theirs = &opening.theirs;
-    if theirs.is_gateway {
-        return place.hold(let_console_in(peers, stream, &opening)).await;
+    let is_gateway = theirs.is_gateway && peers.0.entrance.borrow().is_some();
+    let ours = Hello { has_secret: !secret.is_none(), is_gateway, ..peers.hello(theirs.class, theirs.from) };
+    let is_misplaced = at == PeerListener::Controller && ours.must_use_inter_broker(theirs);
+    if theirs.to == ANY_BROKER || is_misplaced || theirs.is_gateway && topology.is_only_for_metadata(at) {
+        stream.refuse(Some(&ours), Refusal::Unknown).await?;
+        if theirs.to != ANY_BROKER && ours.inter_broker.is_empty() {
+            return Err(NO_INTER_BROKER.to_string());
+        }
+        return Ok(Caller::Seeker);
     }
-    let ours = peers.hello(theirs.class, theirs.from);
+    if secret.is_none()
+        && let Err(reason) = auth.check_certificate(theirs.from, identity.as_deref())
+        && !place.hold(async { Ok(needs_no_proof(peers, host, auth.unproven, theirs, from).await) }).await?
+    {
+        stream.refuse(Some(&ours), Refusal::Unknown).await?;
+        return Err(if auth.unproven >= Unproven::Neighbours { UNKNOWN_MACHINE.to_string() } else { reason });
+    }
+    if theirs.is_gateway {
+        return place.hold(let_console_in(peers, stream, &opening, (&ours, secret))).await;
+    }
     let known = peers.link(theirs.from);
     let unknown = || format!("broker {} is not in controller.quorum.voters and can't join", theirs.from.0);
-    if theirs.to == ANY_BROKER || known.is_none() && !peers.has_room_for(theirs.from, &theirs.address) {
+    if known.is_none() && ![&theirs.address, &theirs.inter_broker].iter().any(|address| peers.has_room_for(theirs.from, address))
+    {
         stream.refuse(Some(&ours), Refusal::Unknown).await?;
-        if theirs.to == ANY_BROKER {
-            return Ok(Caller::Seeker);
-        }
         if theirs.from == peers.0.book.broker {
             return Err(format!("it has the node.id of this broker, {}; give each broker its own node.id", theirs.from.0));
         }
@@ -135,8 +171,9 @@ pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream
     }
     if let Some((refusal, reason)) = opening.fault(&ours) {
         stream.refuse(Some(&ours), refusal).await?;
-        return Err(reason);
+        return Err(auth.explain(reason));
     }
+    known.iter().try_for_each(|link| link.check_role(topology, theirs))?;
     // The connection of a known broker is no stranger any more.
     let place = known.as_ref().map_or(place, |link| link.incoming(theirs.class).strangers.enter());
     let answer = place.hold(stream.answer(&opening, &ours, secret)).await?;
@@ -147,20 +184,39 @@ pub(super) async fn let_in<H: Host>(peers: &Peers, host: &H, stream: &mut Stream
         return Err(format!("another process answers as broker {} at its address in controller.quorum.voters", theirs.from.0));
     }
     stream.welcome(&opening, &answer, secret).await?;
-    let link = peers.meet(host, theirs.from, &theirs.address).ok_or_else(unknown)?;
+    let link = peers.meet_at(host, theirs.from, &theirs.address, &theirs.inter_broker).ok_or_else(unknown)?;
+    if link.address.borrow().is_empty() {
+        link.source.replace(from.to_owned());
+        peers.list_addresses();
+    }
     Ok(Caller::Broker(opening.theirs, link))
 }
 
+/// Whether the sender of a hello is among the nodes that a listener admits without a key or a certificate.
+async fn needs_no_proof<H: Host>(peers: &Peers, host: &H, admitted: Unproven, theirs: &Hello, from: &str) -> bool {
+    let (link, addresses) = (peers.link(theirs.from), peers.0.addresses.borrow().clone());
+    let has_no_listener = theirs.address.is_empty() && link.as_ref().is_none_or(|link| link.address.borrow().is_empty());
+    match admitted {
+        Unproven::Nobody => false,
+        Unproven::Members if link.is_none_or(|link| link.standing.get() == Standing::Guest) => false,
+        Unproven::Brokers if has_no_listener && !theirs.is_gateway => true,
+        Unproven::Members | Unproven::Neighbours | Unproven::Brokers => addresses.has(host, from).await,
+    }
+}
+
 /// Accepts a gateway connection with the same proofs as a broker's other connections. It changes no link.
-async fn let_console_in<H: Host>(peers: &Peers, stream: &mut Stream<H>, opening: &Opening) -> Result<Caller, String> {
-    let (secret, entrance) = (&peers.0.book.secret, peers.0.entrance.borrow().clone());
-    let ours = Hello { is_gateway: entrance.is_some(), ..peers.hello(PeerClass::Control, opening.theirs.from) };
-    if let Some((refusal, reason)) = opening.fault(&ours) {
-        stream.refuse(Some(&ours), refusal).await?;
+async fn let_console_in<H: Host>(
+    peers: &Peers,
+    stream: &mut Stream<H>,
+    opening: &Opening,
+    (ours, secret): (&Hello, &Secret),
+) -> Result<Caller, String> {
+    if let Some((refusal, reason)) = opening.fault(ours) {
+        stream.refuse(Some(ours), refusal).await?;
         return Err(reason);
     }
-    let entrance = entrance.ok_or("this broker has no gateway")?;
-    let answer = stream.answer(opening, &ours, secret).await?;
+    let entrance = peers.0.entrance.borrow().clone().ok_or("this broker has no gateway")?;
+    let answer = stream.answer(opening, ours, secret).await?;
     stream.welcome(opening, &answer, secret).await?;
     Ok(Caller::Console(entrance.admit(stream).await?, entrance))
 }
@@ -169,7 +225,7 @@ async fn let_console_in<H: Host>(peers: &Peers, stream: &mut Stream<H>, opening:
 async fn receive<H: Host>(
     peers: &Peers,
     host: &H,
-    (hello, link): (&Hello, &Link),
+    (hello, link, listener): (&Hello, &Link, PeerListener),
     generation: u64,
     mut reader: H::Reader,
     mut frames: FrameBuffer,
@@ -199,7 +255,7 @@ async fn receive<H: Host>(
             }
         };
         heard.set(host.now().monotonic);
-        if !frame.is_empty() {
+        if !frame.is_empty() && (!peers.0.topology.is_only_for_metadata(listener) || is_only_metadata(&frame)) {
             link.unread.set(link.unread.get() + frame.len());
             peers.0.inbox.send(Input::Peer { from: hello.from, frame });
         }

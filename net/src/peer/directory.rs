@@ -9,6 +9,7 @@ use crate::handshake::Stream;
 use crate::host::Host;
 use crate::limits::{HELLO_MS_MAX, PEER_RETRY_MS_MAX};
 use crate::voter_addresses::VoterAddresses;
+use ottla_core::controller::ClusterState;
 use ottla_core::ids::BrokerId;
 use ottla_core::limits::BROKERS_MAX;
 use ottla_core::output::PeerNews;
@@ -43,16 +44,31 @@ pub(super) async fn seek<H: Host>(peers: Peers, host: H) {
 
 impl Peers {
     /// Takes the core's news about the cluster.
-    pub(crate) fn learn<H: Host>(&self, host: &H, news: &PeerNews) {
+    pub(crate) fn learn<H: Host>(&self, host: &H, news: &PeerNews, cluster: &ClusterState) {
         self.0.level.set(news.level);
         for link in news.gone.iter().filter_map(|peer| self.link(*peer)) {
             link.standing.set(Standing::Guest);
+            link.is_broker.set(false);
         }
-        for link in news.addresses.iter().filter_map(|(peer, address)| self.meet(host, *peer, address)) {
+        let without_listener = cluster.profiles().filter(|(_, profile)| profile.address.is_empty() && !profile.is_controller);
+        let brokers =
+            without_listener.filter_map(|(peer, _)| self.meet_at(host, peer, "", &self.inter_broker_of(cluster, peer)?));
+        for link in news.addresses.iter().filter_map(|(peer, address)| self.meet(host, *peer, address)).chain(brokers) {
             if link.standing.get() == Standing::Guest {
                 link.standing.set(Standing::Member);
             }
         }
+        for (peer, profile) in cluster.profiles() {
+            self.link(peer).inspect(|link| link.is_broker.set(profile.is_broker));
+        }
+    }
+
+    /// The address that a broker has registered for the inter-broker listener. A node that never connects there takes any
+    /// address of the broker, for its log.
+    fn inter_broker_of(&self, cluster: &ClusterState, peer: BrokerId) -> Option<String> {
+        let (endpoints, own) = (&cluster.broker(peer)?.registration.endpoints, self.0.topology.inter_broker.as_ref());
+        let at = endpoints.iter().find(|at| own.is_some_and(|own| own.name == at.name)).or(endpoints.first())?;
+        Some(if at.host.contains(':') { format!("[{}]:{}", at.host, at.port) } else { format!("{}:{}", at.host, at.port) })
     }
 
     /// Whether a broker without a link may get one.
@@ -63,14 +79,24 @@ impl Peers {
 
     /// The link to a peer that listens at this address; a new one is that of a guest. A link that works keeps its address.
     pub(super) fn meet<H: Host>(&self, host: &H, peer: BrokerId, address: &str) -> Option<Rc<Link>> {
+        self.meet_at(host, peer, address, "")
+    }
+
+    /// The same for a peer that may have only an inter-broker listener.
+    pub(super) fn meet_at<H: Host>(&self, host: &H, peer: BrokerId, address: &str, inter_broker: &str) -> Option<Rc<Link>> {
+        let (reachable, inter_broker) = if address.is_empty() { (inter_broker, inter_broker) } else { (address, "") };
         if let Some(link) = self.link(peer) {
-            let may_change = link.standing.get() != Standing::Configured && link.answering.get().is_none() && !address.is_empty();
-            if may_change && link.address.replace(address.to_owned()) != address {
+            let may_change =
+                link.standing.get() != Standing::Configured && link.answering.get().is_none() && !reachable.is_empty();
+            // The metadata names a new inter-broker address only once.
+            let has_moved = !inter_broker.is_empty() && link.inter_broker.replace(inter_broker.to_owned()) != inter_broker;
+            if (may_change && link.address.replace(address.to_owned()) != address) || has_moved {
                 self.list_addresses();
             }
             return Some(link);
         }
-        let link = self.has_room_for(peer, address).then(|| Link::new(address, Standing::Guest))?;
+        let link = self.has_room_for(peer, reachable).then(|| Link::new(address, Standing::Guest))?;
+        link.inter_broker.replace(inter_broker.to_owned());
         self.0.links.borrow_mut().insert(peer, link.clone());
         self.list_addresses();
         host.spawn(dial(self.clone(), host.clone(), peer, link.clone()));
@@ -87,8 +113,11 @@ impl Peers {
     }
 
     /// Renews the addresses from which this broker accepts connections without a secret.
-    fn list_addresses(&self) {
-        let linked: Vec<String> = self.0.links.borrow().values().map(|link| link.address.borrow().clone()).collect();
+    pub(super) fn list_addresses(&self) {
+        // The advertised address of a listener for clients may be that of a proxy, so it counts only if this node connects there.
+        let dialled = |link: &Link| Some(link.route()).filter(|route| !self.awaits_return(route)).map(|route| route.address);
+        let of_link = |link: &Rc<Link>| [dialled(link).unwrap_or_default(), link.source.borrow().clone()];
+        let linked: Vec<String> = self.0.links.borrow().values().flat_map(of_link).collect();
         let all = linked.iter().chain([&self.0.book.address]);
         self.0.addresses.replace(VoterAddresses::new(all));
     }

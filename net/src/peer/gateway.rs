@@ -9,14 +9,15 @@
 //! The gateway only carries the web console's queries between brokers: it knows neither their content nor HTTP. A broker that
 //! runs without a gateway, as in the simulator, refuses connections from the consoles of other brokers.
 
+use super::route::Route;
 use super::{Peers, Standing, within};
 use crate::client::Clients;
 use crate::handshake::Stream;
 use crate::hello::Hello;
 use crate::host::Host;
 use crate::limits::{HELLO_MS_MAX, QUESTION_BYTES_MAX, QUESTIONERS_MAX};
-use crate::secret::Secret;
 use crate::strangers::Strangers;
+use crate::topology::Topology;
 use crate::visit::{Errand, Visit};
 use bytes::Bytes;
 use core::net::SocketAddr;
@@ -67,9 +68,9 @@ pub(super) struct Entrance {
 /// The means to open one gateway connection, from any thread.
 #[derive(Debug)]
 pub struct Ticket {
-    address: String,
+    route: Route,
     hello: Hello,
-    secret: Secret,
+    topology: Topology,
 }
 
 impl Gateway {
@@ -93,9 +94,9 @@ impl Gateway {
     /// A ticket to another broker; `None` while this broker has no connection to it.
     #[must_use]
     pub fn ticket(&self, to: BrokerId) -> Option<Ticket> {
-        let address = self.peers.link(to).filter(|link| link.answering.get().is_some())?.address.borrow().clone();
+        let route = self.peers.link(to).filter(|link| link.answering.get().is_some())?.route();
         let hello = Hello { is_gateway: true, ..self.peers.hello(PeerClass::Control, to) };
-        Some(Ticket { address, hello, secret: self.peers.0.book.secret.clone() })
+        Some(Ticket { route, hello, topology: self.peers.0.topology.clone() })
     }
 }
 
@@ -106,8 +107,7 @@ impl Ticket {
     /// Why the other broker does not take it, as a sentence.
     pub async fn redeem<H: Host>(self, host: &H, visit: &Visit) -> Result<(H::Reader, H::Writer), String> {
         let visiting = async {
-            let mut stream = Stream::<H>::new(host.connect(&self.address).await.map_err(|error| error.to_string())?);
-            stream.greet(&self.hello, &self.secret).await?;
+            let mut stream = self.route.open(host, &self.topology, self.hello).await?.stream;
             stream.write(vec![visit.encode().ok_or("the user's name is too long")?]).await?;
             let refusal = stream.next_frame().await?;
             if refusal.is_empty() {
