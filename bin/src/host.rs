@@ -28,6 +28,8 @@ pub struct TokioHost {
     background: Background,
     /// Encrypts the connections to other brokers.
     tls: Option<PeerTls>,
+    /// The same for their inter-broker listeners.
+    inter_broker_tls: Option<PeerTls>,
 }
 
 impl TokioHost {
@@ -35,13 +37,19 @@ impl TokioHost {
     #[must_use]
     pub fn new() -> TokioHost {
         let workers = Arc::new(Semaphore::new(WORK_AT_ONCE_MAX));
-        TokioHost { start: tokio::time::Instant::now(), workers, background: Background::default(), tls: None }
+        TokioHost {
+            start: tokio::time::Instant::now(),
+            workers,
+            background: Background::default(),
+            tls: None,
+            inter_broker_tls: None,
+        }
     }
 
-    /// The same host, which connects to other brokers with this TLS.
+    /// The same host, which connects to controller listeners and inter-broker listeners with this TLS.
     #[must_use]
-    pub fn with_tls(self, tls: Option<PeerTls>) -> TokioHost {
-        TokioHost { tls, ..self }
+    pub fn with_tls(self, [tls, inter_broker_tls]: [Option<PeerTls>; 2]) -> TokioHost {
+        TokioHost { tls, inter_broker_tls, ..self }
     }
 }
 
@@ -93,6 +101,7 @@ impl Host for TokioHost {
 
     async fn accept(&self, listener: &mut Listener) -> io::Result<(SocketReader, SocketWriter, String)> {
         let ((reader, writer), from) = listener.accept().await?;
+        let from = crate::ports::canonical(from);
         if trouble::is_allowed() && listener.is_for_clients() {
             return Ok((TroubledReader::around(reader), TroubledWriter::around(writer, Link::ToClients), from.to_string()));
         }
@@ -100,11 +109,15 @@ impl Host for TokioHost {
     }
 
     async fn connect(&self, address: &str) -> io::Result<(SocketReader, SocketWriter)> {
-        let (reader, writer) = sockets::connect(address, self.tls.as_ref()).await?;
+        let (reader, writer) = sockets::connect(address, &[], self.tls.as_ref()).await?;
         match address.rsplit(':').next().and_then(|port| port.parse().ok()).filter(|_| trouble::is_allowed()) {
             Some(port) => Ok((reader, TroubledWriter::around(writer, Link::ToBroker(port)))),
             None => Ok((reader, writer)),
         }
+    }
+
+    async fn connect_inter_broker(&self, address: &str) -> io::Result<(SocketReader, SocketWriter)> {
+        sockets::connect(address, &[sockets::BROKER_MARK], self.inter_broker_tls.as_ref()).await
     }
 
     async fn resolve(&self, address: &str) -> io::Result<Vec<IpAddr>> {

@@ -125,7 +125,9 @@ fn bind_for_users(
 /// Binds the listener of a setting. A default address that is taken is only a warning.
 fn bind(place: &HttpPlace, setting: &str, pages: &str, log: &Logger) -> Result<Option<(TcpListener, SocketAddr)>, String> {
     let Some(address) = place.address() else { return Ok(None) };
-    let bound = TcpListener::bind(address.to_bind()).and_then(|listener| listener.local_addr().map(|bound| (listener, bound)));
+    // A listener for both families keeps the address that the setting gives it.
+    let shown = |bound: SocketAddr| SocketAddr::new(address.to_bind().parse().unwrap_or(bound).ip(), bound.port());
+    let bound = crate::ports::listen(address).and_then(|listener| listener.local_addr().map(|bound| (listener, shown(bound))));
     match bound {
         Ok(bound) => Ok(Some(bound)),
         Err(error) if matches!(place, HttpPlace::ByDefault(_)) => {

@@ -3,11 +3,17 @@
 //! For a listener that is assigned to the network threads, the first network thread accepts all connections. It distributes
 //! them round-robin over all network threads.
 
+mod inter_broker;
+mod wildcard;
+
+pub use wildcard::{canonical, listen};
+
 use crate::configuration::{Address, NodeConfiguration};
 use crate::host::TokioHost;
 use crate::sockets::{Arrival, Listener, PeerTls};
 use crate::threads::{NetworkThreads, Plan};
 use crate::tls::ListenerCredentials;
+use inter_broker::Sorter;
 use ottla_core::ids::ListenerId;
 use ottla_net::{Shard, ShardStarter};
 use std::time::Duration;
@@ -25,24 +31,37 @@ pub struct Ports {
     pub clients: Vec<Option<Listener>>,
     /// The listener for other brokers.
     pub peers: Option<Listener>,
+    /// The brokers that connect to the inter-broker listener, if this node expects them there.
+    pub inter_broker: Option<Listener>,
     /// One starter for each network thread.
     pub starters: Vec<ShardStarter>,
 }
 
 impl Ports {
     /// Binds all listeners. No connection is served before the node starts. The error is a sentence.
-    pub async fn bind(
+    pub fn bind(
         node: &NodeConfiguration,
         host: &TokioHost,
         credentials: &ListenerCredentials,
         (plan, threads): (Plan, &NetworkThreads),
     ) -> Result<Ports, String> {
-        let mut clients = Vec::new();
+        let (mut clients, mut inter_broker) = (Vec::new(), None);
         let mut shares: Vec<Vec<_>> = (0..threads.count()).map(|_| Vec::new()).collect();
         for ((id, listener), credentials) in (0..).map(ListenerId).zip(&node.clients).zip(&credentials.clients) {
-            let port = bind(&listener.address).await?;
+            let port = bind(node, &listener.address)?;
+            let sorter = (node.serves_inter_broker() && node.inter_broker() == Some(id.0.into())).then(|| {
+                let (sender, brokers) = mpsc::channel(ARRIVALS_MAX);
+                inter_broker = Some(Listener::Brokers(brokers, credentials.clone().map(|tls| PeerTls(tls, threads.clone()))));
+                Sorter::new(sender)
+            });
             if credentials.is_none() && !plan.serves_plain {
-                clients.push(Some(Listener::Plain(port)));
+                clients.push(Some(if sorter.is_some() {
+                    let (sender, arrivals) = mpsc::channel(ARRIVALS_MAX);
+                    tokio::task::spawn_local(deal(port, sorter, vec![sender]));
+                    Listener::Share(arrivals, None)
+                } else {
+                    Listener::Plain(port)
+                }));
                 continue;
             }
             let mut senders = Vec::new();
@@ -52,24 +71,30 @@ impl Ports {
                 senders.push(sender);
             }
             let port = port.into_std().map_err(|error| cannot_listen(&listener.address, &error))?;
-            threads.spawn(0, async move || deal(TcpListener::from_std(port).expect("the runtime takes a socket"), senders).await);
+            threads.spawn(0, async move || {
+                deal(TcpListener::from_std(port).expect("the runtime takes a socket"), sorter, senders).await
+            });
             clients.push(None);
         }
         let peers = match (&node.peers, &credentials.peers) {
-            (Some(address), Some(tls)) => Some(Listener::Pumped(bind(address).await?, PeerTls(tls.clone(), threads.clone()))),
-            (Some(address), None) => Some(Listener::Plain(bind(address).await?)),
+            (Some(address), Some(tls)) => Some(Listener::Pumped(bind(node, address)?, PeerTls(tls.clone(), threads.clone()))),
+            (Some(address), None) => Some(Listener::Plain(bind(node, address)?)),
             (None, _) => None,
         };
         let starter = |(thread, listeners)| -> ShardStarter {
             let (host, threads) = (host.clone(), threads.clone());
             Box::new(move |shard: Shard| threads.spawn(thread, async move || shard.serve(&host, listeners)))
         };
-        Ok(Ports { clients, peers, starters: shares.into_iter().enumerate().map(starter).collect() })
+        Ok(Ports { clients, peers, inter_broker, starters: shares.into_iter().enumerate().map(starter).collect() })
     }
 }
 
-async fn bind(address: &Address) -> Result<TcpListener, String> {
-    TcpListener::bind(address.to_bind()).await.map_err(|error| cannot_listen(address, &error))
+fn bind(node: &NodeConfiguration, address: &Address) -> Result<TcpListener, String> {
+    // Two listeners may share a port, one for IPv4 and one for IPv6 (KIP-797).
+    let on_port = node.clients.iter().map(|at| &at.address).chain(&node.peers).filter(|other| other.port == address.port);
+    let port = if on_port.count() > 1 { std::net::TcpListener::bind(address.to_bind()) } else { listen(address) };
+    let port = port.and_then(|port| port.set_nonblocking(true).and_then(|()| TcpListener::from_std(port)));
+    port.map_err(|error| cannot_listen(address, &error))
 }
 
 fn cannot_listen(address: &Address, error: &std::io::Error) -> String {
@@ -77,9 +102,13 @@ fn cannot_listen(address: &Address, error: &std::io::Error) -> String {
 }
 
 /// A thread hears of a failure, too: it logs it, and closes a stranger to free a file handle.
-async fn deal(port: TcpListener, threads: Vec<mpsc::Sender<Arrival>>) {
+async fn deal(port: TcpListener, mut sorter: Option<Sorter>, threads: Vec<mpsc::Sender<Arrival>>) {
     for thread in threads.iter().cycle() {
-        let arrival = port.accept().await.and_then(|(socket, from)| Ok((socket.into_std()?, from)));
+        let accepted = match &mut sorter {
+            Some(sorter) => sorter.accept(&port).await,
+            None => port.accept().await,
+        };
+        let arrival = accepted.and_then(|(socket, from)| Ok((socket.into_std()?, from)));
         let has_failed = arrival.is_err();
         if thread.send(arrival).await.is_err() {
             return;

@@ -32,7 +32,7 @@ use ottla_core::error::Fatal;
 use ottla_core::input::Input;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
-use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, identity_at};
+use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, Topology, Unproven, identity_at};
 use slog::{Logger, error, info, o, warn};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -233,7 +233,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let boot: [u64; 6] = entropy().map_err(|error| format!("The system gives no randomness: {error}."))?;
     let credentials = ListenerCredentials::load(&node)?;
     let (plan, threads) = start_threads(&node, credentials.has_tls())?;
-    let host = TokioHost::new().with_tls(credentials.peers.clone().map(|tls| PeerTls(tls, threads.clone())));
+    let host = TokioHost::new().with_tls(credentials.between_nodes(&node).map(|tls| Some(PeerTls(tls?, threads.clone()))));
     credentials.watch(log).map_err(|error| format!("The thread that watches certificates can't start: {error}."))?;
     let is_stranger = !node.voters.iter().any(|(id, _)| *id == node.broker) && cluster_id_of(&node.data[0]).is_none();
     let fresh_id = if is_stranger && node.cluster_id.is_none() {
@@ -248,7 +248,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let reception = crate::configuration::reception(&node, log)?;
     let (inbox, receiver) = Inbox::new();
     // Ports before recovery: if a port is taken, the broker fails at once.
-    let Ports { clients, peers, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads)).await?;
+    let Ports { clients, peers, inter_broker, starters } = Ports::bind(&node, &host, &credentials, (plan, &threads))?;
     let http = HttpPorts::bind(&node, &credentials, log)?;
     let mut config = broker_config(&node, &cluster_id, boot[1]);
     config.security.first_users.extend(crate::first_users::read(&node.data)?);
@@ -280,14 +280,8 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
             .filter_map(|(id, address)| Some((*id, address.as_ref()?.to_string())))
             .collect(),
     };
-    if book.secret.is_none() && node.peers.is_some() {
-        warn!(
-            log,
-            "this broker has no cluster secret: any program on a broker's machine can pose as a broker; set {} to a file \
-             with the same secret on all brokers",
-            SECRET_FILE
-        );
-    }
+    let topology = credentials.topology(&node);
+    tell_admission(&node, &topology, log);
     stop_on_signals(&inbox, shell.stop_with_parent, log)?;
     let limits = BrokerSettings::parse(&node.for_core()).map_err(|reason| format!("{reason}."))?;
     let limits = ClientLimits::new(&limits, handles / HANDLES_FOR_CLIENTS);
@@ -302,7 +296,8 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         audit: shell.audit.clone(),
     };
     let history = History { journal: journal.clone(), series: Series::default() };
-    let running = Node::start(host.clone(), broker, disk, (inbox, receiver), settings).with_timeline(journal.keeper());
+    let running = Node::start_in((topology, inter_broker), host.clone(), broker, disk, (inbox, receiver), settings)
+        .with_timeline(journal.keeper());
     let urls = [("metrics", http.metrics_url()), ("console", http.console_url()), ("registry", http.registry_url())];
     // Also without a console of its own: the console of another broker asks this one.
     let sampling = history.series.sample(lookout.clone(), http.runtime(), flushes.clone(), node.data.clone());
@@ -382,6 +377,26 @@ fn tell_start(node: &NodeConfiguration, cluster_id: &str, plan: Plan, log: &Logg
         "cluster" => cluster_id,
         "pid" => std::process::id(),
         "version" => env!("CARGO_PKG_VERSION"),
+    );
+}
+
+/// Logs if the node admits others without a proof, or none at all.
+fn tell_admission(node: &NodeConfiguration, topology: &Topology, log: &Logger) {
+    let inter_broker = topology.inter_broker.as_ref().filter(|_| node.serves_inter_broker()).map(|listener| &listener.auth);
+    let mut served = node.peers.iter().map(|_| &topology.controller).chain(inter_broker);
+    let danger = match served.clone().map(|auth| auth.unproven).max() {
+        Some(Unproven::Nobody) if !served.any(|auth| auth.has_proof()) => {
+            return info!(log, "this node admits no other node until you set {}", SECRET_FILE);
+        }
+        None | Some(Unproven::Nobody) => return,
+        Some(Unproven::Members) if topology.needs_inter_broker => "on a broker's machine can pose as a controller",
+        Some(Unproven::Members | Unproven::Neighbours) => "on a broker's machine can pose as a broker",
+        Some(Unproven::Brokers) => "that reaches it can join as a broker",
+    };
+    warn!(
+        log,
+        "this broker has no cluster secret: any program {danger}; set {} to a file with the same secret on all brokers",
+        SECRET_FILE
     );
 }
 
@@ -502,8 +517,6 @@ fn announce(node: &NodeConfiguration, cluster_id: &str, urls: &[(&str, Option<St
 fn handles_max() -> usize {
     const GUESS: usize = 1024;
     const USEFUL: usize = 20_000;
-    let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
-    let line = limits.lines().find(|line| line.starts_with("Max open files"));
-    let soft = line.and_then(|line| line.split_whitespace().nth(3)).and_then(|soft| soft.parse().ok());
+    let soft = crate::platform::open_files_max().and_then(|soft| usize::try_from(soft).ok());
     soft.unwrap_or(GUESS).min(USEFUL)
 }

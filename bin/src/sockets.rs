@@ -20,6 +20,9 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 
+/// The first byte of a broker on an inter-broker listener. No TLS record and no Kafka request begins with it.
+pub const BROKER_MARK: u8 = 0xB7;
+
 /// An accepted socket on its way to its thread, or the failure to accept one.
 pub type Arrival = io::Result<(std::net::TcpStream, SocketAddr)>;
 
@@ -31,11 +34,26 @@ pub enum Listener {
     Share(mpsc::Receiver<Arrival>, Option<Credentials>),
     /// The brokers' port with TLS.
     Pumped(TcpListener, PeerTls),
+    /// The brokers among the connections of the inter-broker listener.
+    Brokers(mpsc::Receiver<Arrival>, Option<PeerTls>),
 }
 
 /// TLS between brokers: the credentials, and the threads that encrypt.
 #[derive(Clone)]
 pub struct PeerTls(pub Credentials, pub NetworkThreads);
+
+impl PeerTls {
+    async fn accept(&self, socket: std::net::TcpStream) -> (SocketReader, SocketWriter) {
+        let ((arrived, arrival), credentials) = (oneshot::channel(), self.0.clone());
+        let (reader, writer) = pump::start(&self.1, async move || {
+            let _ = arrived.send(());
+            stream::accept_broker(TcpStream::from_std(socket)?, &credentials)
+        });
+        // In a flood, sockets wait in the kernel, where they take no file handle.
+        let _ = arrival.await;
+        (SocketReader::Pumped(reader), SocketWriter::Pumped(writer))
+    }
+}
 
 /// The reading half of a stream.
 pub enum SocketReader {
@@ -73,17 +91,14 @@ impl Listener {
                 let (reader, writer) = stream::accept(socket, credentials)?;
                 Ok(((SocketReader::Tls(reader), SocketWriter::Tls(writer)), from))
             }
-            Listener::Pumped(port, PeerTls(credentials, threads)) => {
+            Listener::Pumped(port, tls) => {
                 let (socket, from) = port.accept().await?;
-                let (socket, credentials) = (socket.into_std()?, credentials.clone());
-                let (arrived, arrival) = oneshot::channel();
-                let (reader, writer) = pump::start(threads, async move || {
-                    let _ = arrived.send(());
-                    stream::accept(TcpStream::from_std(socket)?, &credentials)
-                });
-                // In a flood, sockets wait in the kernel, where they take no file handle.
-                let _ = arrival.await;
-                Ok(((SocketReader::Pumped(reader), SocketWriter::Pumped(writer)), from))
+                Ok((tls.accept(socket.into_std()?).await, from))
+            }
+            Listener::Brokers(arrivals, tls) => {
+                let (socket, from) = arrivals.recv().await.ok_or(io::ErrorKind::NotConnected)??;
+                let Some(tls) = tls else { return Ok((plain(TcpStream::from_std(socket)?)?, from)) };
+                Ok((tls.accept(socket).await, from))
             }
         }
     }
@@ -93,7 +108,7 @@ impl Listener {
         match self {
             Listener::Plain(port) => port.local_addr().is_ok_and(|address| !trouble::is_peer_port(address.port())),
             Listener::Share(..) => true,
-            Listener::Pumped(..) => false,
+            Listener::Pumped(..) | Listener::Brokers(..) => false,
         }
     }
 
@@ -104,13 +119,20 @@ impl Listener {
     }
 }
 
-/// Connects to another broker, and completes the TLS handshake if there is one.
-pub async fn connect(address: &str, tls: Option<&PeerTls>) -> io::Result<(SocketReader, SocketWriter)> {
-    let Some(PeerTls(credentials, threads)) = tls else { return plain(TcpStream::connect(address).await?) };
+/// Connects to another broker, sends `mark`, and completes the TLS handshake if there is one.
+pub async fn connect(address: &str, mark: &'static [u8], tls: Option<&PeerTls>) -> io::Result<(SocketReader, SocketWriter)> {
+    let Some(PeerTls(credentials, threads)) = tls else { return plain(marked(address, mark).await?) };
     let (address, credentials) = (address.to_string(), credentials.clone());
-    let (mut reader, writer) = pump::start(threads, async move || stream::connect(&address, &credentials).await);
+    let (mut reader, writer) =
+        pump::start(threads, async move || stream::connect(marked(&address, mark).await?, &address, &credentials));
     reader.handshake().await?;
     Ok((SocketReader::Pumped(reader), SocketWriter::Pumped(writer)))
+}
+
+async fn marked(address: &str, mark: &[u8]) -> io::Result<TcpStream> {
+    let mut socket = TcpStream::connect(address).await?;
+    socket.write_all(mark).await?;
+    Ok(socket)
 }
 
 fn plain(socket: TcpStream) -> io::Result<(SocketReader, SocketWriter)> {

@@ -59,3 +59,20 @@ fn the_usual_compose_environment_starts_a_broker_for_inside_and_outside() {
         .expect("the program was built for this test");
     assert!(String::from_utf8_lossy(&lost.stderr).contains("broker:19092"), "{lost:?}");
 }
+
+#[test]
+fn a_listener_without_a_host_serves_both_families_and_acls_see_plain_addresses() {
+    let (port, other, metrics) = (free_port(), free_port(), free_port());
+    let text = format!(
+        "node.id=1\nlisteners=A://:{port},B://0.0.0.0:{other}\nadvertised.listeners=A://127.0.0.1:{port},B://127.0.0.1:{other}\n\
+         ottla.metrics.listener=:{metrics}\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\n\
+         allow.everyone.if.no.acl.found=true"
+    );
+    let broker = Broker::start_with("both-families", port, ("broker.properties", &text), &[]);
+    let has_ipv6 = std::net::TcpListener::bind("[::1]:0").is_ok();
+    assert_eq!([port, other, metrics].map(|port| std::net::TcpStream::connect(("::1", port)).is_ok()), [has_ipv6; 3]);
+    broker.print(&["topic", "create", "t"]);
+    let allow = "kafka-acls --add --allow-principal User:* --allow-host 127.0.0.1 --operation All --topic t --bootstrap-server";
+    assert!(ottla().args(allow.split(' ')).arg(&broker.address).output().unwrap().status.success());
+    broker.feed(&["produce", "t"], "only from 127.0.0.1\n");
+}

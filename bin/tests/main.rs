@@ -55,4 +55,5 @@ mod tls;
 mod tls_client;
 mod tool_input;
 mod tools;
+mod topologies;
 mod transactions;

@@ -38,15 +38,19 @@ impl Address {
         Address { host: host.to_string(), port: self.port }.to_string()
     }
 
+    /// Whether it stands for all interfaces.
+    #[must_use]
+    pub fn is_wildcard(&self) -> bool {
+        ["", "0.0.0.0", "::"].contains(&self.host.as_str())
+    }
+
     /// Clients can't connect to "all interfaces": Kafka tells them the machine's name then.
     #[must_use]
     pub fn with_host(self) -> Address {
-        if !self.host.is_empty() && self.host != "0.0.0.0" && self.host != "::" {
+        if !self.is_wildcard() {
             return self;
         }
-        let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        let name = name.trim();
-        Address { host: if name.is_empty() { "localhost" } else { name }.to_string(), port: self.port }
+        Address { host: crate::platform::host_name().unwrap_or_else(|| "localhost".to_string()), port: self.port }
     }
 }
 

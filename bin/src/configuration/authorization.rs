@@ -19,7 +19,9 @@ pub fn read_authorization(counting: &Counting<'_>) -> (SecuritySettings, Vec<(&'
     if !class.is_empty() && !KAFKAS.contains(&class) {
         faults.push((AUTHORIZER, format!("{AUTHORIZER}={class}: Ottla loads no Java classes; use {}.", KAFKAS[0])));
     }
-    if let Some(wrong) = list(SUPER_USERS, ';').find(|user| !user.starts_with("User:") || user.contains(",User:")) {
+    if let Some(wrong) = list(SUPER_USERS, ';').find(|user| !user.starts_with("User:") || user.contains(",User:"))
+        && !class.is_empty()
+    {
         faults.push((SUPER_USERS, format!("{SUPER_USERS}: {wrong} is not one user; write User:alice;User:bob.")));
     }
     let everyone = text(ALLOW_EVERYONE).to_ascii_lowercase();
@@ -49,7 +51,10 @@ mod tests {
     use base64::engine::general_purpose::STANDARD;
 
     fn read(name: &str, value: &str) -> Option<SecuritySettings> {
-        let layers = Sources { set: vec![(name.into(), value.into())], ..Sources::default() }.read().expect("there is no file");
+        let layers =
+            Sources { set: vec![(AUTHORIZER.into(), KAFKAS[0].into()), (name.into(), value.into())], ..Sources::default() }
+                .read()
+                .expect("there is no file");
         let (settings, faults) = read_authorization(&layers.counting());
         faults.is_empty().then_some(settings)
     }

@@ -123,6 +123,9 @@ impl Layers {
                 idle.push(entry.clone());
             }
             let listeners = counting.get("listeners").map_or("PLAINTEXT://:9092", |entry| &entry.value);
+            // A broker connects to the controllers with the settings of their listener, even if it has none itself.
+            let controllers = counting.get("controller.listener.names").map_or("CONTROLLER", |entry| &entry.value);
+            let listeners = &format!("{listeners},{}://:0", controllers.split(',').next().unwrap_or_default().trim());
             if let Some(why) = why_prefix_is_idle(&entry.name, listeners).filter(|_| counts) {
                 remarks.push(say(format!("{} has no effect: {why}.", entry.name)));
             }

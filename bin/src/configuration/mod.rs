@@ -39,6 +39,7 @@ mod sources;
 #[cfg(test)]
 mod syntax_tests;
 mod toml_file;
+mod topology;
 
 pub use address::Address;
 pub use client_entries::ClientEntries;

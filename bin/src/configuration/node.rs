@@ -11,9 +11,8 @@ use super::console::{ConsoleSettings, openness_fault};
 use super::http::{HttpPlace, HttpSettings};
 use super::layers::Counting;
 use super::log_settings::LogSettings;
-use super::own::AUDIT_FILE;
+use super::own::{AUDIT_FILE, OPEN};
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
-use super::protection::contradictions;
 use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
 use super::{Finding, ListenerSettings, Protocol, id_text};
@@ -76,8 +75,11 @@ pub struct NodeConfiguration {
     pub broker: BrokerId,
     /// The listeners for clients, from `listeners` and `advertised.listeners`. None for a process that is only a controller.
     pub clients: Vec<ClientListener>,
-    /// The listener for other brokers, from `listeners`. A cluster of one broker needs none.
+    /// The listener for other brokers, from `listeners`. A cluster of one broker needs none, nor does a node that is
+    /// only a broker.
     pub peers: Option<Address>,
+    /// The name of that listener, on this node or on the controllers.
+    pub peers_name: String,
     /// The protocol of that listener, and of this broker's connections to other brokers.
     pub peers_protocol: Protocol,
     /// The settings as that listener sees them.
@@ -96,6 +98,8 @@ pub struct NodeConfiguration {
     pub cluster_id: Option<String>,
     /// `ottla.cluster.secret`, or the content of `ottla.cluster.secret.file`.
     pub secret: Secret,
+    /// `ottla.cluster.open`.
+    pub is_open: bool,
     /// The authorizer and the first users.
     pub security: SecuritySettings,
     /// `ottla.audit.log.file`.
@@ -123,7 +127,8 @@ impl NodeConfiguration {
         OWN.contains(&name)
     }
 
-    /// Reads the effective values. Adds the first error of each setting to the faults. `None` if there is an error.
+    /// Reads the effective values. Adds the first error of each setting to the faults. A wrong setting gets a stand-in
+    /// value, so that the caller can look for further errors. `None` if the listeners are unreadable.
     #[must_use]
     pub fn read(counting: &Counting<'_>, faults: &mut Vec<Finding>) -> Option<NodeConfiguration> {
         let mut reader = Reader { counting, faults };
@@ -133,7 +138,7 @@ impl NodeConfiguration {
         wrong.into_iter().for_each(|(name, sentence)| reader.note(name, sentence));
         let audit_file = reader.filled(AUDIT_FILE).map(PathBuf::from);
         let listeners = reader.listeners();
-        let advertised = listeners.as_ref().and_then(|(clients, _)| reader.advertised(clients));
+        let advertised = listeners.as_ref().map(|(clients, _)| reader.advertised(clients));
         reader.inter_broker(listeners.as_ref().map(|(clients, _)| clients.as_slice()));
         let own = listeners
             .as_ref()
@@ -155,6 +160,8 @@ impl NodeConfiguration {
             reader.note(name, sentence);
         }
         let others = counting.values().filter(|entry| broker_setting(&entry.name).is_some() && !Self::reads(&entry.name));
+        let has_one_role = !reader.has_role("broker") || bound.is_none();
+        let is_open = reader.choice(OPEN, has_one_role, "true or false", |text| text.parse().ok());
         let (_, peers) = listeners?;
         let peers_name = reader.peers_name();
         let as_voter = voters.iter().flatten().find(|(id, _)| Some(*id) == broker);
@@ -166,29 +173,36 @@ impl NodeConfiguration {
             ..Profile::default()
         };
         let node = NodeConfiguration {
-            broker: broker?,
+            broker: broker.unwrap_or(BrokerId(0)),
             clients: advertised?,
             peers,
             peers_protocol: reader.protocol(&peers_name).unwrap_or_default(),
             peers_settings: reader.settings_of(&peers_name),
-            voters: voters?,
+            peers_name,
+            voters: voters.unwrap_or_default(),
             bootstrap,
             profile,
-            upkeep: upkeep?,
-            data: data?,
+            upkeep: upkeep.unwrap_or_default(),
+            data: data.unwrap_or_default(),
             cluster_id: cluster_id.map(str::to_string),
-            secret: secret.ok()?,
+            secret: secret.or_else(|()| Secret::new("stands in for a wrong secret")).ok()?,
+            is_open: is_open.unwrap_or_default(),
             security,
             audit_file,
             rack: rack.map(str::to_string),
-            metrics: metrics.ok()?,
-            registry: registry.ok()?,
-            console: console.ok()?,
-            http: http.ok()?,
-            disk_reserve: disk_reserve?,
+            metrics: metrics.unwrap_or(HttpPlace::Off),
+            registry: registry.unwrap_or(HttpPlace::Off),
+            console: console.unwrap_or(ConsoleSettings {
+                place: HttpPlace::Off,
+                anonymous: None,
+                hosts: Vec::new(),
+                assets: None,
+            }),
+            http: http.unwrap_or_default(),
+            disk_reserve: disk_reserve.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };
-        contradictions(&node).into_iter().chain(openness_fault(&node)).for_each(|(name, sentence)| reader.note(name, sentence));
+        node.topology_faults().into_iter().chain(openness_fault(&node)).for_each(|(name, sentence)| reader.note(name, sentence));
         login_faults(&node).into_iter().for_each(|(name, sentence)| reader.note(&name, sentence));
         Some(node)
     }
@@ -305,7 +319,16 @@ impl<'a> Reader<'a> {
     /// The name of the listener for other brokers.
     fn peers_name(&self) -> String {
         let all = Listener::parse_all(self.text("listeners").unwrap_or_default()).unwrap_or_default();
-        all.into_iter().map(|listener| listener.name).find(|name| self.is_controller(name)).unwrap_or_default()
+        let own = all.into_iter().map(|listener| listener.name).find(|name| self.is_controller(name));
+        let first =
+            self.filled("controller.listener.names").unwrap_or(CONTROLLER).split(',').next().filter(|_| self.only_joins());
+        own.or(first.map(|name| name.trim().to_ascii_uppercase())).unwrap_or_default()
+    }
+
+    /// Whether this node is only a broker, and other nodes are its controllers.
+    fn only_joins(&self) -> bool {
+        let quorum = self.filled("controller.quorum.voters").or(self.filled("controller.quorum.bootstrap.servers"));
+        quorum.is_some() && !self.has_role("controller")
     }
 
     fn settings_of(&self, listener: &str) -> ListenerSettings {
@@ -333,24 +356,25 @@ impl<'a> Reader<'a> {
             Ok(all) => all,
             Err(reason) => return self.fault(NAME, format!("{NAME}: {reason}")),
         };
-        self.check_protocols(&all);
+        let of_controllers = Listener { name: self.peers_name(), address: Address { host: String::new(), port: 0 } };
+        self.check_protocols(&all.iter().cloned().chain(self.only_joins().then_some(of_controllers)).collect::<Vec<_>>());
         let (mut clients, mut peers): (Vec<Listener>, Option<Listener>) = (Vec::new(), None);
         for listener in all {
             let name = listener.name.clone();
             let known = || clients.iter().chain(&peers);
             if known().any(|other| other.name == name) {
-                return self.fault(NAME, format!("{NAME} names {name} twice; each listener needs its own name."));
+                self.note(NAME, format!("{NAME} names {name} twice; each listener needs its own name."));
+                continue;
             }
             if let Some(other) = known().find(|other| other.address == listener.address && listener.address.port != 0) {
-                return self
-                    .fault(NAME, format!("{NAME}: {} and {name} have the same address; each needs its own port.", other.name));
+                self.note(NAME, format!("{NAME}: {} and {name} have the same address; each needs its own port.", other.name));
             }
             if !self.is_controller(&name) {
                 clients.push(listener);
             } else if let Some(other) = peers.replace(listener) {
                 let sentence =
                     format!("{NAME} names both {} and {name}; this version serves one listener for controllers.", other.name);
-                return self.fault(NAME, sentence);
+                self.note(NAME, sentence);
             }
         }
         if !self.has_role("broker") && self.has_role("controller") {
@@ -369,24 +393,23 @@ impl<'a> Reader<'a> {
         Some((clients, peers.map(|peers| peers.address)))
     }
 
-    fn advertised(&mut self, clients: &[Listener]) -> Option<Vec<ClientListener>> {
+    fn advertised(&mut self, clients: &[Listener]) -> Vec<ClientListener> {
         const NAME: &str = "advertised.listeners";
-        let told = match Listener::parse_all(self.filled(NAME).unwrap_or_default()) {
-            Ok(told) => told,
-            Err(reason) => return self.fault(NAME, format!("{NAME}: {reason}")),
-        };
+        let told = Listener::parse_all(self.filled(NAME).unwrap_or_default());
+        let told = told.map_err(|reason| self.note(NAME, format!("{NAME}: {reason}"))).unwrap_or_default();
         if let Some(stranger) =
             told.iter().find(|told| !self.is_controller(&told.name) && !clients.iter().any(|l| l.name == told.name))
         {
-            return self.fault(NAME, format!("{NAME} names {}, which listeners does not name.", stranger.name));
+            let (name, port, given) =
+                (&stranger.name, stranger.address.port, self.text("listeners").unwrap_or("PLAINTEXT://:9092"));
+            self.note(
+                NAME,
+                format!("{NAME} names {name}, which listeners does not name; write listeners={given},{name}://:{port}."),
+            );
         }
         let mut listeners = Vec::new();
         for Listener { name, address } in clients {
-            let advertised = match told.iter().find(|told| told.name == *name) {
-                Some(told) => told.address.clone(),
-                None if told.is_empty() => address.clone(),
-                None => return self.fault(NAME, format!("{NAME} names no address for the listener {name}.")),
-            };
+            let advertised = told.iter().find(|told| told.name == *name).map_or(address, |told| &told.address).clone();
             listeners.push(ClientListener {
                 name: name.clone(),
                 address: address.clone(),
@@ -395,10 +418,10 @@ impl<'a> Reader<'a> {
                 settings: self.settings_of(name),
             });
         }
-        Some(listeners)
+        listeners
     }
 
-    /// Brokers use the controllers' listener for each other. Still, the setting must name a listener for clients, as in Kafka.
+    /// The setting must name a listener for clients, as in Kafka.
     fn inter_broker(&mut self, clients: Option<&[Listener]>) {
         const NAME: &str = "inter.broker.listener.name";
         let Some((name, clients)) = self.filled(NAME).zip(clients).filter(|_| self.has_role("broker")) else { return };
@@ -424,8 +447,15 @@ impl<'a> Reader<'a> {
         if voters.is_empty() && !has_bootstrap {
             return Some(vec![(broker, None)]);
         }
-        if (has_bootstrap || voters.iter().any(|(id, _)| *id != broker)) && peers.is_none() {
-            let sentence = "listeners names no listener for the other brokers, such as CONTROLLER://localhost:9093.";
+        let is_voter = voters.iter().any(|(id, _)| *id == broker);
+        if (has_bootstrap || voters.iter().any(|(id, _)| *id != broker)) && peers.is_none() && (is_voter || !self.only_joins()) {
+            let given = self.text("listeners").unwrap_or("PLAINTEXT://:9092");
+            let port =
+                voters.iter().find_map(|(id, address)| address.as_ref().filter(|_| *id == broker)).map_or(9093, |at| at.port);
+            let name = self.filled("controller.listener.names").unwrap_or(CONTROLLER);
+            let other = if is_voter { "" } else { ", or process.roles=broker" };
+            let sentence =
+                format!("listeners names no listener for the other brokers; write listeners={given},{name}://:{port}{other}.");
             return self.fault("listeners", sentence);
         }
         Some(voters)

@@ -104,12 +104,8 @@ fn mistakes_are_named_in_a_sentence() {
         ("node.id=1\nlog.dirs=a\nauthorizer.class.name=a.B", "authorizer.class.name=a.B: Ottla loads no Java classes"),
         ("node.id=1\nlog.dirs=a\nsecurity.inter.broker.protocol=TLS", "=TLS is not PLAINTEXT, SSL,"),
         (
-            "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\nsecurity.inter.broker.protocol=SSL",
-            "asks for TLS between brokers",
-        ),
-        (
-            "node.id=1\nlog.dirs=a\nlisteners=SSL://h:1,CONTROLLER://h:2\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT\ninter.broker.listener.name=SSL",
-            "asks for TLS between brokers",
+            "node.id=1\nlog.dirs=a\nlisteners=A://h:1,CONTROLLER://h:2\ncontroller.quorum.voters=2@h:3\nsecurity.inter.broker.protocol=SSL",
+            "needs an inter-broker listener with that protocol",
         ),
         ("node.id=1\nlog.dirs=a\nottla.metrics.listener=9404", "\"9404\" is not of the form host:port; use host:port or off."),
         ("node.id=1\nlog.dirs=a\nadvertised.listeners=B://h:2", "names B, which listeners does not name"),
@@ -153,13 +149,14 @@ fn each_listener_has_its_own_advertised_address() {
     assert_eq!(settings.text("listeners").unwrap_or_default(), "HOST://:2,IN://:3,CONTROLLER://:1");
     for (change, to, part) in [
         ("HOST://localhost:9092", "X://h:1", "names X, which listeners does not name"),
-        (",HOST://localhost:9092", "", "names no address for the listener HOST"),
         ("name=in", "name=C", "inter.broker.listener.name=C is no listener for clients; there are HOST, IN."),
         ("IN://:3", "IN://:2", "HOST and IN have the same address"),
     ] {
         let refused = read(&text.replace(change, to)).expect_err(change);
         assert!(refused.contains(part), "{refused}");
     }
+    let unadvertised = parse(&text.replace(",HOST://localhost:9092", "").replace("HOST://:2", "HOST://h:2"));
+    assert_eq!(unadvertised.clients[0].advertised.to_string(), "h:2");
     let many: Vec<String> = (0..=LISTENERS_MAX).map(|n| format!("L{n}://h:{n}")).collect();
     let refused = read(&format!("node.id=1\nlog.dirs=a\nlisteners={}", many.join(","))).expect_err("too many");
     assert!(refused.contains("names 17 listeners for clients, at most 16"), "{refused}");
@@ -203,15 +200,28 @@ fn a_broker_that_checks_its_clients_checks_other_brokers_too() {
     for (clients, peers, more, is_legal) in [
         ("SASL_PLAINTEXT", "PLAINTEXT", "", false),
         ("PLAINTEXT", "SASL_SSL", "", false),
-        ("SSL", "PLAINTEXT", "ssl.client.auth=required", false),
-        ("SSL", "SSL", "ssl.client.auth=requested", false),
+        ("SSL", "PLAINTEXT", "ssl.client.auth=required", true),
+        ("SSL", "SSL", "ssl.client.auth=requested", true),
+        (
+            "PLAINTEXT",
+            "PLAINTEXT",
+            "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nallow.everyone.if.no.acl.found=true",
+            false,
+        ),
+        (
+            "PLAINTEXT",
+            "PLAINTEXT",
+            "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS",
+            true,
+        ),
+        ("PLAINTEXT", "SSL", "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:ANONYMOUS", false),
         ("SASL_SSL", "SASL_SSL", "ssl.client.auth=required", false),
         ("SSL", "SSL", "", true),
         ("SASL_SSL", "SSL", "ssl.client.auth=required", true),
         ("SASL_SSL", "SASL_SSL", "listener.name.controller.ssl.client.auth=REQUIRED", true),
         ("SASL_PLAINTEXT", "PLAINTEXT", "ottla.cluster.secret=the secret of this test", true),
     ] {
-        let head = "node.id=1\nlog.dirs=a\nlisteners=A://h:1,CONTROLLER://h:2";
+        let head = "node.id=1\nlog.dirs=a\nlisteners=A://h:1,CONTROLLER://h:2\ncontroller.quorum.voters=1@h:2,2@h:3";
         let refused = read(&format!("{head}\n{PROTOCOL_MAP}=A:{clients},CONTROLLER:{peers}\n{more}")).err();
         let lacks_secret = refused.as_ref().map(|why| why.contains("without a cluster secret"));
         assert_eq!(lacks_secret, (!is_legal).then_some(true), "{clients} {peers} {more}: {refused:?}");

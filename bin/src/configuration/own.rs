@@ -41,6 +41,9 @@ pub const SECRET: &str = "ottla.cluster.secret";
 /// A file with that secret.
 pub const SECRET_FILE: &str = "ottla.cluster.secret.file";
 
+/// Whether brokers from any machine may join a cluster that has no secret and no logins between its nodes.
+pub const OPEN: &str = "ottla.cluster.open";
+
 /// The claim of an OAuth token that lists the user's groups.
 pub const OAUTH_GROUPS_CLAIM: &str = "ottla.oauth.groups.claim";
 
@@ -66,7 +69,7 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 22] = [
+pub const OWN_SETTINGS: [OwnSetting; 23] = [
     setting(
         CLUSTER_ID,
         None,
@@ -104,11 +107,17 @@ pub const OWN_SETTINGS: [OwnSetting; 22] = [
         ..setting(
             SECRET,
             None,
-            "Secret with which the brokers authenticate each other, 16 characters or more. Set the same secret on all brokers. Without one, a \
-             broker accepts others only from the machines of the nodes that it knows.",
+            "Secret with which the brokers authenticate each other, 16 characters or more. Set the same secret on all brokers. Without one, \
+             brokers use their SASL logins or certificates, or else check each other's addresses.",
         )
     },
     setting(SECRET_FILE, None, "File with the secret, instead of ottla.cluster.secret."),
+    setting(
+        OPEN,
+        None,
+        "Lets brokers without a controller listener join from any machine, if the nodes have no secret and do not log in to each other. \
+         The default is true on such brokers and on nodes that are only controllers, and false on others.",
+    ),
     setting(
         SHRINK,
         Some("true"),

@@ -109,7 +109,7 @@ impl Server {
 async fn accept<S: Site>(listener: TcpListener, tls: Option<Credentials>, site: S) {
     let places = Arc::new(Semaphore::new(S::BOUNDS.connections_max));
     loop {
-        let Ok((stream, from)) = listener.accept().await else {
+        let Ok((stream, from)) = listener.accept().await.map(|(stream, from)| (stream, crate::ports::canonical(from))) else {
             sleep(ACCEPT_PAUSE).await;
             continue;
         };

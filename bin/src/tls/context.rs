@@ -75,6 +75,11 @@ impl Context {
         Ok(Context { server: Arc::new(server), client, name, expiry, doubt, rules: (!protocol.has_sasl()).then_some(rules) })
     }
 
+    /// The principal that this listener gives to the broker's own certificate.
+    pub fn own_principal(&self) -> Option<String> {
+        Some(Identity::user(&self.rules.as_ref()?.user(&self.name)?, Proof::Certificate).principal)
+    }
+
     /// The identity of a client with this verified certificate.
     pub fn identity(&self, certificate: Option<&CertificateDer<'_>>) -> Result<Option<Arc<Identity>>, String> {
         let Some((rules, der)) = self.rules.as_ref().zip(certificate) else { return Ok(None) };

@@ -9,6 +9,7 @@ use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};
 use crate::configuration::{HTTP_LISTENER, ListenerSettings, NodeConfiguration, Protocol};
 use crate::datetime;
+use ottla_net::Topology;
 use slog::{Logger, info, warn};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -103,19 +104,37 @@ fn day(context: &Context) -> String {
 }
 
 impl ListenerCredentials {
-    /// Reads the stores of all listeners with TLS. The error is a sentence.
+    /// Reads the stores of all listeners with TLS. The error has one sentence for each listener at fault, a line each.
     pub fn load(node: &NodeConfiguration) -> Result<ListenerCredentials, String> {
-        let clients = node.clients.iter().map(|at| Credentials::load(&at.name, at.protocol, &at.settings, false));
-        let clients = clients.collect::<Result<_, _>>()?;
+        let mut faults = Vec::new();
+        let mut keep = |loaded: Result<Option<Credentials>, String>| loaded.map_err(|why| faults.push(why)).ok().flatten();
+        let clients = node.clients.iter().enumerate().map(|(place, at)| {
+            let load = |dials| Credentials::load(&at.name, at.protocol, &at.settings, dials);
+            let dials = node.inter_broker() == Some(place) && (node.peers.is_some() || !node.is_sole());
+            // Without a trust store, the listener still serves clients.
+            let is_optional = dials && (node.is_sole() || !node.serves_inter_broker());
+            load(dials).or_else(|why| if is_optional { load(false) } else { Err(why) })
+        });
+        let clients = clients.map(&mut keep).collect();
         // As a listener with SASL, it obeys `ssl.client.auth` only with its own prefix. A certificate then names a user of the console.
         let protocol =
             |settings| if Protocol::SaslSsl.client_auth(settings) == "none" { Protocol::SaslSsl } else { Protocol::Ssl };
         let http = node.http.tls.as_ref().map(|settings| Credentials::load(HTTP_LISTENER, protocol(settings), settings, false));
-        Ok(ListenerCredentials {
-            http: http.transpose()?.flatten(),
-            clients,
-            peers: Credentials::load("CONTROLLER", node.peers_protocol, &node.peers_settings, true)?,
-        })
+        let http = http.and_then(&mut keep);
+        let peers = keep(Credentials::load("CONTROLLER", node.peers_protocol, &node.peers_settings, true));
+        if faults.is_empty() { Ok(ListenerCredentials { clients, peers, http }) } else { Err(faults.join("\n")) }
+    }
+
+    /// Those of the controller listener and of the inter-broker listener.
+    pub fn between_nodes(&self, node: &NodeConfiguration) -> [Option<Credentials>; 2] {
+        [self.peers.clone(), node.inter_broker().and_then(|place| self.clients[place].clone())]
+    }
+
+    /// The topology of a node with these certificates.
+    pub fn topology(&self, node: &NodeConfiguration) -> Topology {
+        let both = self.between_nodes(node);
+        let can_dial = both[1].as_ref().is_none_or(|inter_broker| inter_broker.0.dials);
+        node.topology(both.map(|credentials| credentials?.present().own_principal()), can_dial)
     }
 
     /// Whether a listener for clients or brokers has TLS.

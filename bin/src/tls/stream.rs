@@ -62,21 +62,25 @@ pub fn accept(socket: TcpStream, credentials: &Credentials) -> io::Result<(TlsRe
     halves(socket, tls.into(), context)
 }
 
-/// Connects to another broker at `host:port`, up to the handshake.
-pub async fn connect(address: &str, credentials: &Credentials) -> io::Result<(TlsReader, TlsWriter)> {
+/// The same for another broker, whose handshake does not wait for those of clients.
+pub fn accept_broker(socket: TcpStream, credentials: &Credentials) -> io::Result<(TlsReader, TlsWriter)> {
+    accept(socket, credentials).map(|(reader, writer)| (TlsReader { takes_turns: false, ..reader }, writer))
+}
+
+/// The halves of a socket that is connected to another broker at `host:port`, before the handshake.
+pub fn connect(socket: TcpStream, address: &str, credentials: &Credentials) -> io::Result<(TlsReader, TlsWriter)> {
     let context = credentials.present();
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     let host = ServerName::try_from(host.to_string()).map_err(|_| io::Error::other("TLS does not allow this host name"))?;
     let config = context.client.clone().ok_or_else(|| io::Error::other("this listener is not for brokers"))?;
-    let socket = TcpStream::connect(address).await?;
     halves(socket, ClientConnection::new(config, host).map_err(io::Error::other)?.into(), context)
 }
 
 fn halves(socket: TcpStream, mut tls: Connection, context: Arc<Context>) -> io::Result<(TlsReader, TlsWriter)> {
     socket.set_nodelay(true)?;
     tls.set_buffer_limit(Some(TLS_CHUNK_BYTES));
+    let takes_turns = matches!(tls, Connection::Server(_));
     let session = Rc::new(RefCell::new(Session { socket, tls }));
-    let takes_turns = context.client.is_none();
     Ok((TlsReader { session: session.clone(), context, takes_turns, sealed: Vec::new(), taken: 0 }, TlsWriter(session)))
 }
 
@@ -239,8 +243,9 @@ impl Reader for TlsReader {
             }
         }
         let session = self.session.borrow();
-        let certificate = session.tls.peer_certificates().and_then(<[_]>::first).filter(|_| is_server);
-        self.context.identity(certificate).map_err(io::Error::other)
+        let certificate = session.tls.peer_certificates().and_then(<[_]>::first);
+        // The rules for principals need not match the certificate of a server.
+        self.context.identity(certificate).or_else(|why| if is_server { Err(io::Error::other(why)) } else { Ok(None) })
     }
 }
 
@@ -289,7 +294,7 @@ fn explain(error: &Error) -> String {
     } else if matches!(why, CertificateError::NotValidYetContext { .. }) {
         "its certificate is not valid yet; check the clocks".to_string()
     } else if format!("{why:?}").contains("UnsupportedCertVersion") {
-        "its certificate is of X.509 version 1; sign it again with an extension such as subjectAltName".to_string()
+        "an authority in its chain is of X.509 version 1; add that authority to this broker's trust store".to_string()
     } else {
         format!("its certificate is refused: {}", why.to_string().replace(char::is_control, " "))
     }
