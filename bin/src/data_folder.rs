@@ -57,31 +57,36 @@ impl DataFolder {
         let shown = path.display();
         fs::create_dir_all(path).map_err(|error| format!("The broker can't create the data folder {shown}: {error}."))?;
         let lock = lock(path)?;
-        let identity = path.join(IDENTITY);
-        let cluster_id = match fs::read_to_string(&identity) {
-            Ok(text) => {
-                let cluster_id = check(&text, &shown.to_string(), broker, cluster_id)?;
-                upgrade(path, &text, FORMAT_VERSION_BEFORE, FORMAT_VERSION)
-                    .map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
-                cluster_id
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                if path.join("meta.properties").exists() && !path.join(META).exists() {
-                    return Err(format!("The data folder {shown} belongs to Apache Kafka; give Ottla an empty folder."));
-                }
-                if path.join(META).exists() {
-                    return Err(format!("The data folder {shown} contains data, but no {IDENTITY}; restore that file."));
-                }
+        let (prepared, cluster_id) = match inspect(path, broker, cluster_id)? {
+            Some((text, cluster_id)) => (upgrade(path, &text, FORMAT_VERSION_BEFORE, FORMAT_VERSION), cluster_id),
+            None => {
                 let cluster_id = cluster_id.unwrap_or(fresh_cluster_id);
-                claim(path, broker, cluster_id, directory_id, None)
-                    .map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
-                cluster_id.to_string()
+                (claim(path, broker, cluster_id, directory_id, None), cluster_id.to_string())
             }
-            Err(error) => return Err(format!("{} can't be read: {error}.", identity.display())),
         };
+        prepared.map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
         fs::create_dir_all(path.join(META)).map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
         write_for_kafka(path).map_err(|error| format!("The data folder {shown} can't be prepared: {error}."))?;
         Ok(DataFolder { cluster_id, lock })
+    }
+}
+
+/// The text of a first folder's identity, and its cluster id; `None` for a new folder. Changes nothing.
+///
+/// # Errors
+/// A sentence: this broker can't use the folder.
+pub fn inspect(path: &Path, broker: BrokerId, cluster_id: Option<&str>) -> Result<Option<(String, String)>, String> {
+    let (shown, identity) = (path.display(), path.join(IDENTITY));
+    match fs::read_to_string(&identity) {
+        Ok(text) => check(&text, &shown.to_string(), broker, cluster_id).map(|cluster_id| Some((text, cluster_id))),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(format!("{} can't be read: {error}.", identity.display())),
+        Err(_) if path.join(META).exists() => {
+            Err(format!("The data folder {shown} contains data, but no {IDENTITY}; restore that file."))
+        }
+        Err(_) if path.join("meta.properties").exists() => {
+            Err(format!("The data folder {shown} belongs to Apache Kafka; give Ottla an empty folder."))
+        }
+        Err(_) => Ok(None),
     }
 }
 

@@ -165,7 +165,7 @@ impl DataFolders {
 }
 
 /// Refuses folders that belong to another first folder, or that lie in each other. It runs before any folder is formatted.
-fn check_order(first: &Path, further: &[PathBuf]) -> Result<(), String> {
+pub fn check_order(first: &Path, further: &[PathBuf]) -> Result<(), String> {
     let shown = first.display();
     if identity_value(first, FIRST_ID).is_some() {
         return Err(format!(

@@ -50,6 +50,7 @@ mod shell_word;
 mod signals;
 mod slices;
 mod sockets;
+mod start_check;
 mod systemd;
 mod text_file;
 mod threads;

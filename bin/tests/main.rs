@@ -9,6 +9,7 @@ mod client;
 mod command_tree;
 mod commands;
 mod committed_records;
+mod config_check;
 mod console_api;
 mod console_cluster;
 mod console_events;

@@ -155,14 +155,14 @@ fn a_configuration_is_checked_and_printed_without_a_broker() {
     let (code, out, err) = run(ottla().args(["config", "check"]).arg(&right));
     let is_note = |line: &str| line.starts_with("note: ") && line.contains(" is known to Kafka, without effect here.");
     assert_eq!((code, out.as_str()), (Some(0), ""));
-    assert!(err.contains("num.io.threads") && err.lines().all(is_note), "{err}");
+    assert!(err.contains("num.io.threads") && err.lines().all(|line| is_note(line) || line.contains("can't listen on")), "{err}");
 
     let wrong = path("wrong.toml", "node.id = 1\n[log]\ndirs = \"x\"\nretention.mss = 1000\nsegment.bytes = true\n");
     let (code, out, err) = run(ottla().args(["config", "check"]).arg(&wrong));
     let shown = wrong.display();
     let expected = format!(
-        "error: {shown}:4: unknown setting log.retention.mss; did you mean log.retention.ms?\n\
-         error: {shown}:5: Invalid value true for configuration log.segment.bytes: Not a number of type INT.\n"
+        "error: {shown}:4: unknown setting log.retention.mss; did you mean log.retention.ms?\n  write: log.retention.ms=1000\n\
+         error: {shown}:5: Invalid value true for configuration log.segment.bytes: Not a number of type INT.\n  write: log.segment.bytes=1073741824\n"
     );
     assert_eq!((code, out.as_str(), err), (Some(1), "", expected));
 

@@ -4,7 +4,6 @@
 use super::output::{Cell, Format, Report, Section};
 use super::{Failed, Print};
 use crate::configuration::{Finding, Layers, OWN_SETTINGS, Origin, Sources, Thoroughness, own_setting, setting_behind_prefix};
-use crate::tls::ListenerCredentials;
 use clap::Args;
 use ottla_core::config::{BROKER_SETTINGS, Setting, broker_setting};
 use std::path::PathBuf;
@@ -18,6 +17,9 @@ pub const CHECK_HELP: &str = "\
 The command prints each error on standard error, with the file and line, or the environment variable, that caused it. An unknown
 setting counts as an error, although a broker only warns about it. For a Kafka setting that has no effect in Ottla, the command
 prints a note. With --output json, it prints all errors and notes as one object on standard output.
+
+Each error comes with the line to write instead. The command also opens the key stores and the other files that the settings name,
+looks at the data folders, and prints a note for each port that is not free. It changes nothing.
 
 Exit code: 0 no error, 1 errors, 2 unreadable file.
 
@@ -74,16 +76,11 @@ impl Check {
             Err(reason) => return Ok(unreadable(&reason)),
         };
         let mut judgement = layers.judge(Thoroughness::Everything);
-        let finding = |sentence| Finding { origin: None, sentence };
-        match judgement.node.as_ref().map(ListenerCredentials::load) {
-            Some(Ok(credentials)) => judgement.remarks.extend(credentials.doubts().into_iter().map(finding)),
-            Some(Err(sentence)) => judgement.faults.push(finding(sentence)),
-            None => {}
-        }
+        crate::start_check::complete(&layers, &mut judgement);
         let notes: Vec<Finding> = judgement.remarks.iter().cloned().chain(judgement.idle_findings()).collect();
         match self.print.output {
-            Format::Table => tell(&notes, &judgement.faults),
-            Format::Json => self.print.report(&findings(&notes, &judgement.faults))?,
+            Format::Table => tell(&layers, &notes, &judgement.faults),
+            Format::Json => self.print.report(&findings(&layers, &notes, &judgement.faults))?,
         }
         Ok(judgement.code())
     }
@@ -98,7 +95,7 @@ impl PrintFile {
         };
         self.print.report(&report(&layers, self.origin, self.all))?;
         let judgement = layers.judge(Thoroughness::Counting);
-        tell(&judgement.remarks, &judgement.faults);
+        tell(&layers, &judgement.remarks, &judgement.faults);
         Ok(judgement.code())
     }
 }
@@ -109,18 +106,19 @@ fn unreadable(reason: &str) -> ExitCode {
 }
 
 /// Prints notes and errors on standard error.
-fn tell(notes: &[Finding], faults: &[Finding]) {
+fn tell(layers: &Layers, notes: &[Finding], faults: &[Finding]) {
     for note in notes {
         eprintln!("note: {note}");
     }
     for fault in faults {
         eprintln!("error: {fault}");
+        layers.correction(fault).inspect(|line| eprintln!("  write: {line}"));
     }
 }
 
 /// Notes and errors for programs.
-fn findings(notes: &[Finding], faults: &[Finding]) -> Report {
-    let mut section = Section::new("findings", &["kind", "place", "line", "sentence"]);
+fn findings(layers: &Layers, notes: &[Finding], faults: &[Finding]) -> Report {
+    let mut section = Section::new("findings", &["kind", "place", "line", "sentence", "write"]);
     let kinds = [("note", notes), ("error", faults)];
     for (kind, finding) in kinds.into_iter().flat_map(|(kind, findings)| findings.iter().map(move |finding| (kind, finding))) {
         let (place, line) = match &finding.origin {
@@ -128,7 +126,8 @@ fn findings(notes: &[Finding], faults: &[Finding]) -> Report {
             Some(origin) => (Cell::Text(origin.to_string()), Cell::None),
             None => (Cell::None, Cell::None),
         };
-        section.row(vec![kind.into(), place, line, finding.sentence.as_str().into()]);
+        let correction = layers.correction(finding).filter(|_| kind == "error").map_or(Cell::None, Cell::Text);
+        section.row(vec![kind.into(), place, line, finding.sentence.as_str().into(), correction]);
     }
     let mut report = Report::default();
     report.add(section);
@@ -206,13 +205,13 @@ ssl.key.password      (hidden)  KAFKA_SSL_KEY_PASSWORD
         let notes = [at(&Origin::Line { file: "f".into(), line: 3 })];
         let faults = [at(&Origin::Environment("KAFKA_X".into())), Finding { origin: None, sentence: "none.".into() }];
         let expected = concat!(
-            r#"{"findings":[{"kind":"note","place":"f","line":3,"sentence":"no."},"#,
-            r#"{"kind":"error","place":"KAFKA_X","line":null,"sentence":"no."},"#,
-            r#"{"kind":"error","place":null,"line":null,"sentence":"none."}]}"#,
+            r#"{"findings":[{"kind":"note","place":"f","line":3,"sentence":"no.","write":null},"#,
+            r#"{"kind":"error","place":"KAFKA_X","line":null,"sentence":"no.","write":null},"#,
+            r#"{"kind":"error","place":null,"line":null,"sentence":"none.","write":null}]}"#,
             "\n"
         );
-        assert_eq!(findings(&notes, &faults).render(Format::Json), expected);
-        assert_eq!(findings(&[], &[]).render(Format::Json), "{\"findings\":[]}\n");
+        assert_eq!(findings(&Layers::default(), &notes, &faults).render(Format::Json), expected);
+        assert_eq!(findings(&Layers::default(), &[], &[]).render(Format::Json), "{\"findings\":[]}\n");
     }
 
     #[test]

@@ -111,6 +111,15 @@ pub fn reception(node: &NodeConfiguration, log: &Logger) -> Result<ReceptionSett
     Ok(reception)
 }
 
+/// The files of OAuth keys with which a broker would not start: the name of a setting, and a sentence.
+pub fn key_file_faults(node: &NodeConfiguration) -> BTreeSet<(String, String)> {
+    let faults = listeners(node).filter(|(_, protocol, _)| protocol.has_sasl()).filter_map(|(name, _, settings)| {
+        let (_, oauth, _) = SaslSettings::read(name, settings).ok()?.oauth?;
+        Some((Lookup::new(settings, Some(Mechanism::OAuthBearer)).fault(KEYS_URL, "").0, oauth.file_fault()?))
+    });
+    faults.collect()
+}
+
 /// The names and passwords of the users of PLAIN on the listeners for clients.
 pub fn plain_passwords(node: &NodeConfiguration) -> Vec<(String, String)> {
     let with_sasl = node.clients.iter().filter(|listener| listener.protocol.has_sasl());
@@ -124,9 +133,7 @@ pub fn plain_passwords(node: &NodeConfiguration) -> Vec<(String, String)> {
 /// All listeners in the order of their ids: the one for other brokers comes last.
 pub(super) fn listeners(node: &NodeConfiguration) -> impl Iterator<Item = (&str, Protocol, &ListenerSettings)> {
     let clients = node.clients.iter().map(|listener| (listener.name.as_str(), listener.protocol, &listener.settings));
-    let name =
-        node.peers_settings.get("controller.listener.names").and_then(|names| names.split(',').next()).unwrap_or("CONTROLLER");
-    clients.chain(node.peers.iter().map(move |_| (name, node.peers_protocol, &node.peers_settings)))
+    clients.chain(node.peers.iter().map(|_| (node.peers_name.as_str(), node.peers_protocol, &node.peers_settings)))
 }
 
 impl SaslSettings {

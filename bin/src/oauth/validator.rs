@@ -68,6 +68,20 @@ pub fn start(oauth: OAuthSettings, listener: &ListenerSettings, log: &Logger) ->
     Ok(Validator::start(oauth, tls, Duration::from_millis(JWKS_PAUSE_MS_MIN), log.clone())?)
 }
 
+impl OAuthSettings {
+    /// The sentence with which a broker would refuse the file of keys.
+    pub fn file_fault(&self) -> Option<String> {
+        keys_of_file(&self.source).err()
+    }
+}
+
+/// `None` if the keys come from a server.
+fn keys_of_file(source: &KeySource) -> Result<Option<Keys>, String> {
+    let usable = |keys: Keys| if keys.len() > 0 { Ok(keys) } else { Err("it has no RSA or EC key for signatures".to_string()) };
+    let keys = matches!(source, KeySource::File(_)).then(|| source.load(None).and_then(usable)).transpose();
+    keys.map_err(|why| format!("sasl.oauthbearer.jwks.endpoint.url: the broker can't use {source}: {why}."))
+}
+
 impl Validator {
     pub(super) fn start(
         oauth: OAuthSettings,
@@ -77,12 +91,7 @@ impl Validator {
     ) -> Result<Arc<Validator>, String> {
         let OAuthSettings { source, refresh_ms, rules } = oauth;
         let mut state = State { keys: Arc::default(), fetched: None };
-        if let KeySource::File(_) = source {
-            let usable =
-                |keys: Keys| if keys.len() > 0 { Ok(keys) } else { Err("it has no RSA or EC key for signatures".to_string()) };
-            let keys = source.load(None).and_then(usable);
-            let keys =
-                keys.map_err(|why| format!("sasl.oauthbearer.jwks.endpoint.url: the broker can't use {source}: {why}."))?;
+        if let Some(keys) = keys_of_file(&source)? {
             state = State { keys: Arc::new(keys), fetched: Some(Instant::now()) };
         }
         let validator = Arc::new(Validator { rules, pause, state: Mutex::new(state), demand: Condvar::new() });
