@@ -185,7 +185,7 @@ fn a_store_that_cannot_be_used_stops_the_start_and_fails_the_check() {
     for (settings, part) in [
         (String::new(), "Listener SSL: TLS needs a key and a certificate; set ssl.keystore.location."),
         (
-            format!("listeners=A://h:1,CONTROLLER://h:2\n{AUTHORIZER}"),
+            format!("listeners=A://h:1,CONTROLLER://h:2\ncontroller.quorum.voters=1@h:2,2@h:3\n{AUTHORIZER}"),
             "without a cluster secret a program could pose as a broker",
         ),
         (stores("java/trust.jceks"), "keytool -importkeystore"),
