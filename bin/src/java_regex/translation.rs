@@ -124,7 +124,10 @@ impl Parser<'_> {
         if has_kept_group && alternatives.len() > 1 {
             self.result.ambiguity = Some(KEPT_GROUP);
         }
-        let text = Vec::from_iter(alternatives.into_iter().map(|piece| piece.text)).join("|");
+        // The crate would match the common start of `.*a|.*b` only once, which changes the order of the tries. A further
+        // alternative, which never matches, prevents that.
+        let never = (alternatives.len() > 1 && alternatives.iter().any(|piece| piece.varies)).then(|| written(&any_of([])));
+        let text = Vec::from_iter(alternatives.into_iter().map(|piece| piece.text).chain(never)).join("|");
         Piece { text, shortest, varies, has_kept_group }
     }
 
