@@ -19,7 +19,8 @@ if wish["hostname"]:
 os.get_exec_path()
 os.chroot(wish["root"])
 os.chdir(wish["folder"])
-for capability in range(64):
+# An engine leaves root its rights over files: CAP_CHOWN, CAP_DAC_OVERRIDE and CAP_FOWNER.
+for capability in set(range(64)) - ({0, 1, 3} if wish["user"] == 0 else set()):
     prctl(PR_CAPBSET_DROP, capability, 0, 0, 0)
 prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
 os.setgroups([])

@@ -161,8 +161,9 @@ def copy(source, sink):
 class Container:
     """One container. `mounts` maps paths inside it to files and folders of the machine. `root` is "ro" or "rw"."""
 
-    def __init__(self, engine, name, environment, command=None, mounts=None, aliases=(), root="ro"):
+    def __init__(self, engine, name, environment, command=None, mounts=None, aliases=(), root="ro", is_root=False):
         self.engine, self.name, image = engine, name, engine.image
+        self.user, self.group = (0, 0) if is_root else (image.user, image.group)
         self.network = engine.attach([name, *aliases])
         self.address, own = engine.address(self.network), f"{name}-{self.network}"
         self.environment = {**image.environment, "HOSTNAME": name, **environment}
@@ -185,7 +186,7 @@ class Container:
 
     def confined(self, command, hostname=None):
         image = self.engine.image
-        return CONFINE + [json.dumps({"root": self.root, "hostname": hostname, "user": image.user, "group": image.group,
+        return CONFINE + [json.dumps({"root": self.root, "hostname": hostname, "user": self.user, "group": self.group,
                                       "folder": image.folder, "environment": self.environment, "command": command})]
 
     def entering(self, *command):
