@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Lane `packages`: runs what `bin/deploy/` makes, without a container engine.
 
-    packages.py [image] [compose] [chart] [debian]
+    packages.py [image] [compose] [kafka] [chart] [debian]
 
 Each part is a file `packages_PART.py`. The parts run side by side, each with its own network, mounts and process ids, so that
 they leave nothing behind. Needs root and Debian. Installs its tools with apt and from conda-forge; a part without its tools is
@@ -22,11 +22,12 @@ SECONDS_MAX = 600
 PARTS = {
     "image": ["busybox", "strip", "ip", "openssl"],
     "compose": ["busybox", "strip", "ip", "docker-compose"],
+    "kafka": ["busybox", "strip", "ip", "openssl", "docker-compose", "kcat", "keytool"],
     "chart": ["busybox", "strip", "ip", "openssl", "helm", "kube-apiserver", "etcd"],
     "debian": ["strip", "ip", "strace", "systemd-analyze", "man"],
 }
 FROM_DEBIAN = {"busybox": "busybox", "strip": "binutils", "ip": "iproute2", "openssl": "openssl", "strace": "strace",
-               "systemd-analyze": "systemd", "man": "man-db"}
+               "systemd-analyze": "systemd", "man": "man-db", "kcat": "kcat", "keytool": "default-jre-headless"}
 FROM_CONDA = {"docker-compose": "docker-compose", "helm": "kubernetes-helm", "kube-apiserver": "kubernetes-server", "etcd": "etcd"}
 ISOLATED = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 

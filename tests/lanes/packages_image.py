@@ -7,8 +7,8 @@ import json
 import os
 import signal
 
-from brokers import binary, say
-from containers import SERVING, Container, Engine, call, expect, wait_for, write
+from brokers import ROOT, binary, say
+from containers import SERVING, Container, Engine, call, expect, read, wait_for, write
 
 IMAGE_MB_MAX = 40
 MEMORY_MB_MAX = 256
@@ -62,7 +62,7 @@ def tutorial(engine):
         expect(answer in got, f"{line} printed {got!r}")
     expect("Read-only" in kafka.run("touch /tmp/file", fails=True), "the root is writable")
     listening = [line.split()[3] for line in kafka.run("netstat -ltn").splitlines()[2:]]
-    expect([at for at in listening if not at.startswith("127.")] == ["0.0.0.0:9092"], f"the broker listens on {listening}")
+    expect([at for at in listening if not at.startswith("127.")] in (["0.0.0.0:9092"], [":::9092"]), f"the broker listens on {listening}")
 
     call(binary(), *"kafka-producer-perf-test --topic user-events --num-records 300000 --record-size 1000 --throughput -1".split(),
          "--producer-props", "bootstrap.servers=localhost:9092", "acks=all")
@@ -153,6 +153,14 @@ def no_line_before_it_serves(engine):
     kafka.stop()
 
 
+def old_java_class(kafka: Container) -> None:
+    """The book names Java's newer package, because the broker refuses what the old class does."""
+    said = kafka.run("kafka-configs --bootstrap-server localhost:9093 --alter --entity-type brokers --entity-name 1"
+                     " --add-config 'advertised.listeners=[PLAINTEXT://localhost:1]'", fails=True)
+    expect("advertised.listeners" in said, f"the refusal does not name the setting: {said}")
+    expect("import org.testcontainers.kafka." in read(f"{ROOT}/bin/book/src/containers.md"), "the book does not name Java's package")
+
+
 def testcontainers(engine):
     shared = variables("""KAFKA_INTER_BROKER_LISTENER_NAME=BROKER KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1 KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=1
         KAFKA_TRANSACTION_STATE_LOG_MIN_ISR=1 KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=9223372036854775807 KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS=0""")
@@ -195,5 +203,7 @@ def testcontainers(engine):
         status = call(binary(), "cluster", "status", "--bootstrap-server", f"localhost:{mapped}")
         expect(environment.get("CLUSTER_ID", "") in status, f"{name}: the cluster has another id:\n{status}")
         round_trip(f"localhost:{mapped}")
+        if name == "java-confluent":
+            old_java_class(kafka)
         kafka.stop(signal.SIGKILL)
     say("image: starts as Testcontainers for Java, Go, Python and Node starts it")
