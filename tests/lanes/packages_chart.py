@@ -7,7 +7,7 @@ import re
 import subprocess
 import threading
 
-from brokers import binary, say
+from brokers import ROOT, binary, say
 from containers import DEPLOY, Engine, call, expect, read, wait_for, write
 from kubernetes import CORE, NAMESPACE, Kubernetes
 from networks import BRIDGE
@@ -21,7 +21,10 @@ def run(folder, files):
     cluster = Kubernetes(Engine(folder, files, 16))
     os.environ["KUBECONFIG"] = cluster.config
     check_files()
+    check_jobs()
+    check_certificate_names()
     client = install(cluster, folder)
+    check_ipv6(cluster)
     producer = Producer(client)
     scale(cluster)
     helm("upgrade", "--reuse-values", r"--set=settings.log\.retention\.ms=604800001")
@@ -63,6 +66,34 @@ def check_files():
     # The API server does not know the kinds of the Prometheus Operator.
     text = helm("template", IMAGE, "--set=monitoring.serviceMonitor=true", f"--set-file=monitoring.rules={DEPLOY}/monitoring/alerts.yml")
     expect("kind: ServiceMonitor" in text and '"alert":' in text, "the chart has no ServiceMonitor or no alerts")
+
+
+def check_jobs() -> None:
+    jobs = set()
+    for namespace, release in [("a", "events"), ("a", "logs"), ("b", "events")]:
+        text = call("helm", "template", release, CHART, IMAGE, "--namespace", namespace, "--set=monitoring.serviceMonitor=true")
+        jobs.update(re.findall(r'targetLabel: job, replacement: "(.*ottla.*)"', text))
+    expect(len(jobs) == 3, f"three clusters have the jobs {jobs} in Prometheus")
+
+
+def check_certificate_names() -> None:
+    """The book's certificate has the name that the chart's notes give to clients."""
+    notes = call("helm", "install", "events", CHART, IMAGE, "--namespace=kafka", "--dry-run=client")
+    [host] = re.findall(r"connect to (\S+):9092", notes)
+    lines = re.findall(r"^names=.*\n", read(f"{ROOT}/bin/book/src/kubernetes.md"), re.MULTILINE)
+    expect(host in call("sh", "-c", "".join(lines) + 'printf %s "$names"').split(","), f"the book's certificate lacks {host}")
+
+
+def check_ipv6(cluster: Kubernetes) -> None:
+    """Probes, clients and brokers reach a pod over IPv6, and a node's IPv6 address becomes a valid listener."""
+    pod = cluster.pod("plain-ottla-0").container
+    # The function stands in for the broker.
+    advertised = pod.run('ottla() { echo "$KAFKA_ADVERTISED_LISTENERS"; }; export -f ottla; OTTLA_EXTERNAL_HOST=fd00::7 /usr/lib/ottla/pod start')
+    expect("EXTERNAL://[fd00::7]:9094" in advertised, f"the broker would advertise {advertised}")
+    if "::1/128" not in pod.run("ip address show lo"):
+        say("chart: this kernel has no IPv6, so the pod's ports were not tried with it")
+        return
+    pod.run("set -e; wget -q -O - 'http://[::1]:9404/health/ready'; for port in 9092 9093 9094 8080 8081; do : > /dev/tcp/::1/$port; done")
 
 
 def install(cluster, folder):

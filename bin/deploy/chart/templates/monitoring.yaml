@@ -8,13 +8,14 @@ metadata:
   name: {{ $name }}
   labels: {{ toJson $labels }}
 spec:
-  # The dashboards and alerts expect "ottla" in the name of the job.
-  jobLabel: app.kubernetes.io/name
   selector:
     matchLabels: {{- include "ottla.brokers" . | nindent 6 }}
   endpoints:
     - port: metrics
       honorLabels: true
+      # The dashboards and alerts take each job for one cluster, and expect "ottla" in its name.
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: "ottla/{{ .Release.Namespace }}/{{ .Release.Name }}"}
       {{- if eq (get .Values.settings "ottla.http.tls.enable" | toString) "true" }}
       scheme: https
       tlsConfig:
