@@ -15,7 +15,7 @@ use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAU
 use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security};
 use crate::configuration::{
     CONSOLE_LISTENER, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, REGISTRY_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs,
-    property,
+    property, read_properties,
 };
 use crate::entropy::random_hex;
 use crate::private_file;
@@ -206,7 +206,7 @@ impl Dev {
             let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","), *http);
             let keys =
                 if self.secure { security.key_settings(id.into()) } else { format!("{SECRET_FILE}={}\n", secret.display()) };
-            let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared));
+            let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared))?;
             // The properties may have secrets. If the file is a link, the link stays.
             let file = fs::canonicalize(config(id)).unwrap_or_else(|_| config(id));
             private_file::replace(&file, &text).map_err(failed)?;
@@ -401,9 +401,10 @@ fn make_secret(path: &Path) -> io::Result<()> {
     private_file::replace(path, &(random_hex::<32>().map_err(io::Error::other)? + "\n"))
 }
 
-/// Adds the settings of the existing file that the new text does not set.
-fn keep_own_settings(config: &Path, text: String) -> String {
-    add_missing(text, &fs::read_to_string(config).unwrap_or_default())
+/// Adds the settings of the existing file that the new text does not set. Fails if that would lose a line.
+fn keep_own_settings(config: &Path, text: String) -> Result<String, String> {
+    let lines = if config.exists() { read_properties(config).map_err(|why| why + ".")? } else { Vec::new() };
+    Ok(add_missing(text, &lines.iter().map(|line| property(&line.name, &line.value)).collect::<String>()))
 }
 
 /// Adds the settings of `other` that the text does not set.
@@ -480,5 +481,15 @@ mod tests {
         assert_eq!(secret.trim().len(), 64);
         make_secret(&path).expect("readable");
         assert_eq!(fs::read_to_string(&path).expect("it stays"), secret);
+    }
+
+    #[test]
+    fn no_setting_of_an_edited_file_is_lost() {
+        let folder = crate::scratch::Scratch::new();
+        let path = folder.path().join("broker.properties");
+        fs::write(&path, b"# K\xf6ln\ra=old\rb=own").expect("writable");
+        assert_eq!(super::keep_own_settings(&path, "a=new\n".to_owned()).as_deref(), Ok("a=new\nb=own\n"));
+        fs::write(&path, "a=1\nb=C:\\users").expect("writable");
+        assert!(super::keep_own_settings(&path, String::new()).is_err_and(|why| why.contains("broker.properties:2: ")));
     }
 }
