@@ -96,7 +96,7 @@ impl Login {
                 last
             }
             Login::Bearer { file, extensions } => {
-                let token = std::fs::read_to_string(file);
+                let token = crate::text_file::read(file);
                 let token = token.map_err(|error| Mistake::no_token(format!("{} can't be read: {error}.", file.display())))?;
                 let extensions: String = extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
                 let answer = say(format!("n,,\x01auth=Bearer {}\x01{extensions}\x01", token.trim()).into_bytes())?;
