@@ -8,6 +8,7 @@
 //! <data folder>/identity.properties   format.version, cluster.id, node.id, directory.id; first.directory.id in a further folder
 //! <data folder>/meta.properties       the same ids in Kafka's form, which `kafka-metadata-quorum add-controller` reads
 //! <data folder>/first-users           only after `kafka-storage format --add-scram`: see `first_users`
+//! <data folder>/first-controllers     only after `kafka-storage format` for a dynamic quorum
 //! <data folder>/events.jsonl[.1]      the timeline: see `history`
 //! <data folder>/lock                  held by the process that uses the folder
 //! <data folder>/meta/                 see `disk`

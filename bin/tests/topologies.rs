@@ -249,3 +249,30 @@ fn a_sole_node_needs_no_secret_and_admits_no_other_without_one() {
         assert!(!sole.log().contains("connected to broker"));
     }
 }
+
+#[test]
+fn the_format_step_names_the_first_controllers_of_a_dynamic_quorum() {
+    for name in ["initial", "standalone"] {
+        let ports = [free_port(), free_port()].map(|port| format!("127.0.0.1:{port}"));
+        let both = format!("--initial-controllers=1@{}:JEXY6aqzQY-32P5TStzaFg,2@{}:MvDxzVmcRsaTz33bUuRU6A", ports[0], ports[1]);
+        let start = |id: usize, flag: &str| {
+            let (name, port) = (format!("{name}-{id}"), free_port());
+            let text = format!(
+                "node.id={id}\nlisteners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://{}\n\
+                 controller.quorum.bootstrap.servers={}\nlog.dirs=data\n{NO_HTTP}",
+                ports[id - 1],
+                ports.join(",")
+            );
+            std::fs::write(folder(&name).join("file"), &text).unwrap();
+            let format = ["kafka-storage", "format", "-t", "4L6g3nShT-eMCtK--X86sw", "-c", "file", flag];
+            assert!(ottla().args(format).current_dir(folder(&name)).output().unwrap().status.success());
+            Broker::start_with(&name, port, ("file", &text), &[])
+        };
+        let flags = if name == "initial" { [both.as_str(); 2] } else { ["--standalone", "--no-initial-controllers"] };
+        std::thread::scope(|scope| {
+            let (one, two) = (scope.spawn(|| start(1, flags[0])), start(2, flags[1]));
+            two.print(&["cluster", "wait", "--brokers", "2"]);
+            replicate(&one.join().unwrap(), &two, "t");
+        });
+    }
+}

@@ -18,6 +18,7 @@ mod correction;
 mod entry;
 mod environment;
 mod finding;
+pub mod first_controllers;
 pub mod first_user;
 mod http;
 mod jaas;

@@ -145,9 +145,9 @@ impl NodeConfiguration {
             .map(|(_, peers)| peers.as_ref().map(|peers| reader.advertised_to_brokers(peers, advertised.as_deref())));
         let bound = listeners.as_ref().and_then(|(_, peers)| peers.clone());
         let bootstrap = reader.bootstrap(own.clone().flatten().as_ref(), bound.clone().map(Address::with_host) != bound);
-        let voters = reader.voters(broker, own.as_ref().map(Option::as_ref), !bootstrap.is_empty());
-        let upkeep = reader.upkeep();
         let data = reader.data();
+        let voters = reader.voters(broker, data.iter().flatten().next(), own.as_ref().map(Option::as_ref), !bootstrap.is_empty());
+        let upkeep = reader.upkeep();
         let (cluster_id, rack) = (reader.filled(CLUSTER_ID), reader.filled("broker.rack"));
         let metrics = HttpPlace::read(counting, METRICS_LISTENER).map_err(|(name, sentence)| reader.note(name, sentence));
         let registry =
@@ -435,11 +435,16 @@ impl<'a> Reader<'a> {
     fn voters(
         &mut self,
         broker: Option<BrokerId>,
+        folder: Option<&PathBuf>,
         peers: Option<Option<&Address>>,
         has_bootstrap: bool,
     ) -> Option<Vec<(BrokerId, Option<Address>)>> {
         const NAME: &str = "controller.quorum.voters";
-        let voters = match parse_voters(self.text(NAME).unwrap_or_default()) {
+        let text = match (self.filled(NAME), folder) {
+            (None, Some(folder)) => super::first_controllers::read(folder),
+            (text, _) => Ok(text.unwrap_or_default().to_owned()),
+        };
+        let voters = match text.and_then(|text| parse_voters(&text)) {
             Ok(voters) => voters,
             Err(reason) => return self.fault(NAME, reason),
         };

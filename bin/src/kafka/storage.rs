@@ -5,7 +5,7 @@
 
 use super::KafkaTool;
 use crate::cli::{Failed, print};
-use crate::configuration::{Finding, NodeConfiguration, Sources, Thoroughness};
+use crate::configuration::{Finding, NodeConfiguration, Sources, Thoroughness, first_controllers};
 use crate::data_folder::identity_of;
 use crate::data_folders::{DataFolders, random_id};
 use crate::first_users;
@@ -59,6 +59,12 @@ struct Format {
     /// This node is the only first controller. Without it, controller.quorum.voters lists them.
     #[arg(long, short)]
     standalone: bool,
+    /// The first controllers of the cluster, with commas between them. Give the same list to each of them.
+    #[arg(long, short = 'I', value_name = "ID@HOST:PORT:DIRECTORY_ID", conflicts_with = "standalone")]
+    initial_controllers: Option<String>,
+    /// This node joins a cluster through controller.quorum.bootstrap.servers. It also does so without this option.
+    #[arg(long, short = 'N', conflicts_with_all = ["standalone", "initial_controllers"])]
+    no_initial_controllers: bool,
     #[arg(
         long,
         short = 'S',
@@ -88,8 +94,23 @@ impl KafkaTool for Storage {
 }
 
 impl Format {
+    /// The voters that the options name and the configuration does not.
+    fn first_controllers(&self, node: &NodeConfiguration) -> Result<Option<String>, Failed> {
+        let Some(voters) = self.initial_controllers.as_deref().map(first_controllers::as_voters) else {
+            let is_first = self.standalone && node.voters.is_empty() && node.profile.is_controller;
+            return Ok(is_first.then(|| format!("{}@{}", node.broker.0, node.profile.address)));
+        };
+        let named = configuration(self.config.clone(), vec![("controller.quorum.voters".to_owned(), voters.clone())]);
+        let named = named.map_err(|Failed(why)| Failed(why.replace("--set", "--initial-controllers")))?;
+        if node.voters.iter().any(|(_, address)| address.is_some()) && node.voters != named.voters {
+            return Err(Failed("--initial-controllers contradicts controller.quorum.voters; remove one of them".to_owned()));
+        }
+        Ok(Some(voters))
+    }
+
     fn run(self) -> Result<ExitCode, Failed> {
-        let node = configuration(self.config, vec![("cluster.id".to_owned(), self.cluster_id.clone())])?;
+        let node = configuration(self.config.clone(), vec![("cluster.id".to_owned(), self.cluster_id.clone())])?;
+        let voters = self.first_controllers(&node)?;
         if self.standalone && node.voters.len() > 1 {
             return Err(Failed(format!(
                 "--standalone is for one broker, but controller.quorum.voters has {}",
@@ -102,6 +123,9 @@ impl Format {
         // Existing folders must belong to this broker and cluster, too.
         let folders = DataFolders::open(&node.data, node.broker, Some(&self.cluster_id), &self.cluster_id).map_err(Failed)?;
         folders.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+        if let Some(voters) = voters.filter(|_| new.contains(&&node.data[0])) {
+            first_controllers::write(&node.data[0], &voters).map_err(Failed)?;
+        }
         for path in new.iter().filter(|path| identity_of(path).is_some()) {
             if !users.is_empty() {
                 first_users::write(path, &users).map_err(Failed)?;
