@@ -114,8 +114,9 @@ pub(super) fn check_reachable(state: &ClusterState, factor: usize) -> Result<(),
         ));
     }
     // Without a live majority the partition could not elect a leader. In Kafka one live broker is enough, because the controller
-    // names leaders.
-    if live < crate::log::majority(factor) {
+    // names leaders. Exactly half of the replicas can take a dead one's vote, if the topic's min.insync.replicas allows that.
+    let is_half = 2 * live == factor && state.level() > 0;
+    if live < crate::log::majority(factor) && !is_half {
         return bad_factor(format!(
             "Unable to replicate the partition {factor} time(s): a majority of the replicas must be on live brokers, but only \
              {live} of {registered} broker(s) are not fenced."

@@ -2,6 +2,7 @@
 
 use super::Cluster;
 use ottla_core::ids::BrokerId;
+use ottla_core::protocol::messages::create_topics;
 use ottla_sim::{Shape, story::World};
 
 fn shows(world: &World, node: usize, other: i32) -> bool {
@@ -60,4 +61,23 @@ fn a_stop_gives_up_on_a_node_that_does_not_answer() {
         assert!(cluster.0.stop(&[1]) < 2_000);
         assert_eq!(shows(&cluster.0, 2, 1), !is_fenced);
     }
+}
+
+#[test]
+fn a_new_topic_with_two_replicas_works_while_one_of_two_brokers_is_stopped() {
+    let mut world = World::with_shape(1, Shape { founders: 1, raft: Default::default(), ..Shape::calm(2, 1) });
+    world.advance(3_000);
+    world.stop(&[1]);
+    let topic = create_topics::request::Topics {
+        name: super::TOPIC.into(),
+        num_partitions: 1,
+        replication_factor: 2,
+        ..Default::default()
+    };
+    let created = world.request(0, 0, 7, &create_topics::Request { topics: vec![topic], ..Default::default() });
+    assert_eq!(created.expect("an answer").topics[0].error_code, 0);
+    let mut cluster = Cluster(world);
+    assert_eq!(cluster.write_after(3_000), Some(0));
+    cluster.0.restart(1);
+    assert_eq!((cluster.write_after(3_000), cluster.in_sync()), (Some(1), vec![0, 1]));
 }
