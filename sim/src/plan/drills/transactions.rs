@@ -85,7 +85,7 @@ pub(super) fn late_topic(drill: &mut Drill) {
         }
     }
     for at in drill.times(3_500, 600) {
-        drill.fault(at, format_args!("stop broker={} for=5ms", 3 - apart));
+        drill.fault(at, format_args!("crash broker={} how=kill for=5ms", 3 - apart));
     }
 }
 
