@@ -8,6 +8,8 @@
 
 mod groups;
 mod http;
+#[cfg(test)]
+mod invariants;
 mod keys;
 mod limits;
 mod source;

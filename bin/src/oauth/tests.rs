@@ -13,6 +13,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ottla_core::random::Random;
 use ottla_core::security::sasl::{BearerValidator, BearerVerdict};
 use ottla_core::time::WallTime;
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+use proptest::test_runner::RngSeed;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::{Value, json};
@@ -312,5 +316,46 @@ fn keys_come_in_either_media_type_and_with_a_byte_order_mark() {
             socket.write_all(if is_accepted { keys.as_bytes() } else { b"HTTP/1.1 406 Not Acceptable\r\n\r\n" })
         });
         assert_eq!(source.load(None).map(|keys| keys.len()), Ok(1), "{only}");
+    }
+}
+
+/// Any JSON, with names that mean something in a token.
+fn any_json() -> impl Strategy<Value = Value> {
+    let plain = prop_oneof![
+        any::<f64>().prop_map(Value::from),
+        any::<Option<bool>>().prop_map(Value::from),
+        "[a-c ,=\n]{0,4}".prop_map(Value::from)
+    ];
+    plain.prop_recursive(3, 12, 3, |inner| {
+        prop_oneof![vec(inner.clone(), 0..3).prop_map(Value::from), vec((select(NAMES), inner), 0..3).prop_map(Value::from_iter)]
+    })
+}
+
+const NAMES: &[&str] = &["sub", "exp", "nbf", "aud", "groups", "scope", "a", "b", "a.b", "_claim_names", "hasgroups", "keys"];
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn a_signed_token_gives_its_user_and_all_its_groups(user in "x\\PC{0,9}", groups in vec("x\\PC{0,9}", 0..5)) {
+        let issuer = Issuer::new();
+        let token = issuer.token(Value::Null, json!({"sub": user, "groups": groups}));
+        let (identity, _) = rules().check(&token, &keys(&[issuer.jwk("one")]), NOW).expect("valid");
+        prop_assert_eq!(identity.principal, format!("User:{user}"));
+        prop_assert_eq!(identity.groups, Vec::from_iter(groups.iter().map(|name| format!("Group:{name}"))));
+    }
+
+    #[test]
+    fn any_claims_keep_the_invariants(more in vec((select(NAMES), any_json()), 0..4)) {
+        let claims = Value::from_iter([("sub", json!("alice")), ("exp", json!(1))].into_iter().chain(more));
+        invariants::of_jwt(claims.to_string().as_bytes());
+    }
+
+    #[test]
+    fn edited_tokens_and_keys_keep_the_invariants(line: Index, place: Index, gone in 0..4_usize, new in "[.=A_\" é]{0,3}") {
+        let mut text = line.get(&Vec::from_iter(include_str!("tokens.txt").lines())).to_string();
+        let start = place.index(text.len() + 1);
+        text.replace_range(start..text.len().min(start + gone), &new);
+        invariants::of_jwt(text.as_bytes());
     }
 }

@@ -3,7 +3,6 @@
 //! Source: RFC 5280 for the layout; RFC 2253 and Java's `X500Principal.getName` for the text of a name.
 
 use super::der::{BITS, BOOLEAN, Der, INTEGER, OCTETS, SEQUENCE, SET, Value, WRAPPED};
-use crate::datetime::datetime;
 use std::fmt::Write;
 
 const COMMON_NAME: &str = "2.5.4.3";
@@ -106,7 +105,10 @@ pub fn key_bits(public_key: &[u8]) -> Option<&[u8]> {
 
 /// A time of the form `[YY]YYMMDDhhmmssZ`. Times before 1970 count as 0.
 fn seconds(time: Value<'_>) -> Option<u64> {
-    let digits = str::from_utf8(time.content).ok()?.strip_suffix('Z').filter(|digits| digits.is_ascii())?;
+    let digits = str::from_utf8(time.content)
+        .ok()?
+        .strip_suffix('Z')
+        .filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()))?;
     let century = match digits.len() {
         12 if digits < "50" => "20",
         12 => "19",
@@ -114,8 +116,9 @@ fn seconds(time: Value<'_>) -> Option<u64> {
         _ => return None,
     };
     let all = format!("{century}{digits}");
-    let written = format!("{}-{}-{}T{}:{}:{}.000", &all[..4], &all[4..6], &all[6..8], &all[8..10], &all[10..12], &all[12..]);
-    if all.as_str() < "1970" { Some(0) } else { u64::try_from(datetime(&written).ok()? / 1000).ok() }
+    let [month, day, hour, minute, second] = [4, 6, 8, 10, 12].map(|start| all[start..start + 2].parse::<u8>().ok());
+    let date = time::Date::from_calendar_date(all[..4].parse().ok()?, month?.try_into().ok()?, day?).ok()?;
+    Some(u64::try_from(date.with_hms(hour?, minute?, second?).ok()?.assume_utc().unix_timestamp()).unwrap_or(0))
 }
 
 /// The text of one of ASN.1's kinds of strings.

@@ -9,8 +9,12 @@ mod certificate;
 mod choice;
 pub mod context;
 mod der;
+#[cfg(test)]
+mod invariants;
 mod jks;
 mod limits;
+#[cfg(test)]
+mod parser_tests;
 mod password;
 mod pkcs12;
 mod principal;

@@ -1,0 +1,5 @@
+//! Gives the bytes of the fuzzer to [`ottla_fuzz_parsers::properties`].
+
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| ottla_fuzz_parsers::properties(bytes));
