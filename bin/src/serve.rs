@@ -297,6 +297,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     };
     let history = History { journal: journal.clone(), series: Series::default() };
     let running = Node::start_in((topology, inter_broker), host.clone(), broker, disk, (inbox, receiver), settings)
+        .with_stores(crate::tls::DynamicStores::new(&node, &credentials, log))
         .with_timeline(journal.keeper());
     let urls = [("metrics", http.metrics_url()), ("console", http.console_url()), ("registry", http.registry_url())];
     // Also without a console of its own: the console of another broker asks this one.

@@ -24,6 +24,7 @@ mod dev_plan;
 mod docs;
 mod doctor;
 mod doctor_security;
+mod dynamic_stores;
 mod earlier_cluster;
 mod examples;
 mod golden_folders;

@@ -202,7 +202,7 @@ fn a_store_that_cannot_be_used_stops_the_start_and_fails_the_check() {
 }
 
 /// The settings of a broker whose CONTROLLER listener has mutual TLS, and which finds its cluster at `first`.
-fn member(id: u8, (clients, peers): (u16, u16), first: u16, key: &str) -> String {
+pub fn member(id: u8, (clients, peers): (u16, u16), first: u16, key: &str) -> String {
     format!(
         "node.id={id}\nlisteners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{peers}\nssl.client.auth=required\n\
          listener.security.protocol.map=CONTROLLER:SSL\ncontroller.quorum.bootstrap.servers=127.0.0.1:{first}\n\

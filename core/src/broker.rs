@@ -62,6 +62,7 @@ pub(crate) mod rig;
 mod security;
 mod status;
 mod stopping;
+mod store_checks;
 #[cfg(any(test, feature = "mutants"))]
 mod tally;
 mod throttles;
@@ -85,6 +86,7 @@ pub use notices::Notices;
 pub use recovery::Recovery;
 pub use replica_news::{ReplicaChange, ReplicaNews};
 pub use status::{RefusedTopic, Status};
+pub use store_checks::{StoreChange, StoreCheck};
 pub use totals::ReplicaTotals;
 
 pub use crate::coordinator::{CoordinatorChange, MemberName, Why};
@@ -182,6 +184,8 @@ pub struct Broker {
     pub(crate) verification: Tracked<Verification>,
     verification_questions: VerificationQuestions,
     security_told: security::SecurityTold,
+    /// The shell empties it after each step.
+    store_checks: std::collections::VecDeque<StoreCheck>,
     throttling: quotas::Throttling,
     /// Batches seen by the canary mutant.
     canary: u64,

@@ -9,8 +9,10 @@ mod gateway;
 mod look;
 mod start;
 mod stop;
+mod stores;
 
 pub use start::NodeSettings;
+pub use stores::Stores;
 
 use crate::bell::yield_once;
 use crate::chronicle::Chronicle;
@@ -56,6 +58,7 @@ pub struct Node<H: Host> {
     chronicle: Chronicle,
     audit: Logger,
     timeline: Box<dyn FnMut(Recorded)>,
+    stores: Option<Box<dyn Stores>>,
 }
 
 impl<H: Host> Node<H> {
@@ -101,6 +104,7 @@ impl<H: Host> Node<H> {
                     self.chronicle.sees(&input, now);
                     self.watch.sees(&input, now.monotonic);
                     self.broker.step(now, input, &mut self.outputs);
+                    self.check_stores(now);
                 }
                 Fact::Look(sender) => self.watch.looks.push(sender),
                 Fact::Scrape(look) => self.scrape(now, look),
@@ -110,6 +114,10 @@ impl<H: Host> Node<H> {
             next = if taken < ROUND_INPUTS_MAX { self.inbox.0.try_recv().ok() } else { None };
         }
         self.broker.end_round(now, &mut self.outputs);
+        while self.check_stores(now) {
+            self.broker.end_round(now, &mut self.outputs);
+        }
+        self.tell_stores();
         if self.broker.needs_round_time() {
             let after = self.host.now();
             self.broker.round_took(after, after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));

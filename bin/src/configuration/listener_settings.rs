@@ -4,7 +4,9 @@
 //! listener's prefix, as in `listener.name.NAME.plain.sasl.jaas.config`.
 
 use super::address::Listener;
-use ottla_core::config::{Setting, broker_setting};
+use super::providers::{self, is_provider_setting};
+use super::{Entry, Origin, Sources};
+use ottla_core::config::{Setting, Values, broker_setting, store_setting};
 use ottla_core::security::sasl::Mechanism;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -35,13 +37,34 @@ impl ListenerSettings {
     }
 
     /// The name of the listener.
-    pub(super) fn listener(&self) -> &str {
+    pub fn listener(&self) -> &str {
         &self.listener
     }
 
     /// Settings without prefixes, such as those of a client.
     pub fn flat<'a>(all: impl IntoIterator<Item = (&'a str, &'a str)>) -> ListenerSettings {
         ListenerSettings::of("", all)
+    }
+
+    /// These settings, overridden by a broker's dynamic settings of stores. The error is a sentence without a full stop.
+    ///
+    /// Only passwords and PEM texts may have placeholders: an error about a path would show the client what its placeholder hides.
+    pub fn with_stores(&self, dynamic: &Values) -> Result<ListenerSettings, String> {
+        let own = ListenerSettings::of(&self.listener, dynamic.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let mut all = self.clone();
+        if own.values.is_empty() {
+            return Ok(all);
+        }
+        let pairs = self.values.values().filter(|(name, _)| is_provider_setting(name)).chain(own.values.values());
+        let mut entries = pairs.cloned().map(|(name, value)| Entry { name, value, origin: Origin::CommandLine }).collect();
+        let is_secret = |name: &str| store_setting(name).is_some_and(|(_, setting)| setting.is_sensitive());
+        let environment = Sources::of_process(None, Vec::new()).environment;
+        if let Some((_, fault)) = providers::resolve(&mut entries, &environment, is_secret).first() {
+            return Err(fault.sentence.trim_end_matches('.').to_owned());
+        }
+        let resolved = entries.iter().map(|entry| (entry.name.as_str(), entry.value.as_str()));
+        all.values.extend(ListenerSettings::of(&self.listener, resolved).values);
+        Ok(all)
     }
 
     /// The value without surrounding blanks; `None` if it is not set or empty.

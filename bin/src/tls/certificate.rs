@@ -37,6 +37,8 @@ pub struct Certificate<'a> {
     pub is_authority: bool,
     /// Whether it names a host in `subjectAltName`.
     pub has_dns_name: bool,
+    /// All encoded names in `subjectAltName`.
+    pub alternative_names: Vec<&'a [u8]>,
 }
 
 impl<'a> Certificate<'a> {
@@ -52,7 +54,8 @@ impl<'a> Certificate<'a> {
         let subject = fields.take(SEQUENCE)?;
         let key = key_bits(fields.any()?.whole)?;
         let is_authority = is_version_1 && issuer == subject;
-        let mut certificate = Certificate { issuer, subject, valid, key, is_authority, has_dns_name: false };
+        let mut certificate =
+            Certificate { issuer, subject, valid, key, is_authority, has_dns_name: false, alternative_names: Vec::new() };
         let extensions = std::iter::from_fn(|| fields.any()).find(|field| field.tag == EXTENSIONS);
         let mut extensions = extensions.map_or(Some(Der(&[])), |field| Der(field.content).enter(SEQUENCE))?;
         while !extensions.is_empty() {
@@ -63,7 +66,8 @@ impl<'a> Certificate<'a> {
                 certificate.is_authority = value.enter(SEQUENCE)?.take(BOOLEAN).is_some_and(|flag| flag != [0]);
             } else if kind == ALTERNATIVE_NAMES {
                 let mut names = value.enter(SEQUENCE)?;
-                certificate.has_dns_name = std::iter::from_fn(|| names.any()).any(|name| name.tag == DNS_NAME);
+                certificate.alternative_names = std::iter::from_fn(|| names.any()).map(|name| name.whole).collect();
+                certificate.has_dns_name = certificate.alternative_names.iter().any(|name| name.starts_with(&[DNS_NAME]));
             }
         }
         Some(certificate)

@@ -23,6 +23,7 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 const RULES: &str = "ssl.principal.mapping.rules";
 
@@ -34,6 +35,10 @@ pub struct Context {
     pub client: Option<Arc<ClientConfig>>,
     /// The name in the broker's certificate.
     pub name: String,
+    /// The encoded alternative names in that certificate.
+    pub hosts: Vec<Vec<u8>>,
+    /// Set when a starting broker learns that a dynamic setting had replaced this trust store. Its connections then end.
+    pub is_void: AtomicBool,
     /// The last second in which that certificate is valid, since 1970.
     pub expiry: u64,
     /// Why brokers with these settings would refuse this one's certificate; `None` on a listener for clients.
@@ -48,6 +53,7 @@ impl Context {
         let keys = key_store(settings)?;
         let key = keys.first().cloned().ok_or(format!("TLS needs a key and a certificate; set {KEY_STORE}"))?;
         let own = key.cert.first().and_then(|der| Certificate::parse(der));
+        let hosts = own.iter().flat_map(|own| &own.alternative_names).map(|name| name.to_vec()).collect();
         let (name, expiry) = own.map(|own| (own.name().unwrap_or_default(), own.valid.1)).unwrap_or_default();
         let (provider, versions) = algorithms(settings)?;
         let trust = trust_store(settings)?.map(|known| Trust::new(known, &provider));
@@ -72,7 +78,16 @@ impl Context {
         let doubt = trust.filter(|_| dials).and_then(|trust| doubt(trust, &key, protocol.client_auth(settings) != "none"));
         let rules = PrincipalRules::parse(settings.get(RULES).unwrap_or("DEFAULT"));
         let rules = rules.map_err(|why| format!("{}: {why}", settings.name_of(RULES)))?;
-        Ok(Context { server: Arc::new(server), client, name, expiry, doubt, rules: (!protocol.has_sasl()).then_some(rules) })
+        Ok(Context {
+            hosts,
+            is_void: AtomicBool::new(false),
+            server: Arc::new(server),
+            client,
+            name,
+            expiry,
+            doubt,
+            rules: (!protocol.has_sasl()).then_some(rules),
+        })
     }
 
     /// The principal that this listener gives to the broker's own certificate.

@@ -27,4 +27,4 @@ pub mod system;
 pub mod trust;
 mod version_1;
 
-pub use reload::{Credentials, ListenerCredentials};
+pub use reload::{Credentials, DynamicStores, ListenerCredentials};

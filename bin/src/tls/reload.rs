@@ -5,6 +5,10 @@
 //! the old configuration. It does not warn at once, because another program may still be writing the file. It logs one warning
 //! if the file is unchanged at the next poll.
 
+mod dynamic;
+
+pub use dynamic::DynamicStores;
+
 use super::context::Context;
 use super::stores::{KEY_STORE, TRUST_STORE};
 use crate::configuration::{HTTP_LISTENER, ListenerSettings, NodeConfiguration, Protocol};
@@ -12,7 +16,7 @@ use crate::datetime;
 use ottla_net::Topology;
 use slog::{Logger, info, warn};
 use std::os::unix::fs::MetadataExt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Time between two looks at the files.
@@ -24,7 +28,10 @@ pub struct Credentials(Arc<Source>);
 
 struct Source {
     listener: String,
+    /// Those of the file.
     settings: ListenerSettings,
+    /// With the dynamic ones. Whoever loads the stores holds this lock, so that an older load never replaces a newer one.
+    in_force: Mutex<ListenerSettings>,
     protocol: Protocol,
     dials: bool,
     /// The files just before the first load.
@@ -67,7 +74,15 @@ impl Credentials {
         let first = stamps(settings);
         let context = Context::load(settings, protocol, dials).map_err(|why| format!("Listener {listener}: {why}."))?;
         let (listener, settings, present) = (listener.to_string(), settings.clone(), Mutex::new(Arc::new(context)));
-        Ok(Some(Credentials(Arc::new(Source { listener, settings, protocol, dials, first, present }))))
+        Ok(Some(Credentials(Arc::new(Source {
+            in_force: Mutex::new(settings.clone()),
+            listener,
+            settings,
+            protocol,
+            dials,
+            first,
+            present,
+        }))))
     }
 
     /// The configuration for a new connection.
@@ -75,13 +90,27 @@ impl Credentials {
         self.0.present.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    fn in_force(&self) -> MutexGuard<'_, ListenerSettings> {
+        self.0.in_force.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn reload(&self) -> Result<(), String> {
-        let context = Context::load(&self.0.settings, self.0.protocol, self.0.dials)?;
+        let settings = self.in_force();
+        self.replace(self.read(&settings)?);
+        Ok(())
+    }
+
+    fn read(&self, settings: &ListenerSettings) -> Result<Context, String> {
+        let context = Context::load(settings, self.0.protocol, self.0.dials)?;
         if has_expired(&context) && !has_expired(&self.present()) {
             return Err(format!("the new certificate expired on {}", day(&context)));
         }
-        *self.0.present.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(context);
-        Ok(())
+        Ok(context)
+    }
+
+    /// Returns the previous configuration.
+    fn replace(&self, context: Context) -> Arc<Context> {
+        std::mem::replace(&mut self.0.present.lock().unwrap_or_else(PoisonError::into_inner), Arc::new(context))
     }
 
     fn tell(&self, what: &str, log: &Logger) {
@@ -186,7 +215,7 @@ struct Watched {
 impl Watched {
     /// Tries again at each look, because the cause of a failure may pass: a lack of file handles does.
     fn look(&mut self, log: &Logger) {
-        let seen = stamps(&self.credentials.0.settings);
+        let seen = stamps(&self.credentials.in_force());
         if seen == self.settled {
             return;
         }

@@ -178,6 +178,9 @@ impl Reader for TlsReader {
     fn poll_read(&mut self, cx: &mut task::Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
         let session = self.session.clone();
         let Session { socket, tls } = &mut *session.borrow_mut();
+        if self.context.is_void.load(std::sync::atomic::Ordering::Relaxed) && tls.peer_certificates().is_some() {
+            return Poll::Ready(Err(io::Error::other("the broker has checked its certificate before it knew its trust store")));
+        }
         let start = buffer.len();
         while buffer.len() < buffer.capacity() {
             let mut plain = tls.reader();

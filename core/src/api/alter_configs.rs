@@ -35,6 +35,18 @@ pub fn respond(view: &View<'_>, request: &AlterConfigsRequest, response: Control
     answer(replace(view, request).settle(response))
 }
 
+/// The broker that each resource of a request names. Empty for a request that changes no settings.
+pub(crate) fn brokers_of(job: &super::ControllerJob) -> Vec<Option<BrokerId>> {
+    let broker = |kind: i8, name: &Text| name.parse().ok().filter(|_| kind == BROKER).map(BrokerId);
+    if let super::ControllerJob::AlterConfigs(request) = job {
+        request.resources.iter().map(|one| broker(one.resource_type, &one.resource_name)).collect()
+    } else if let super::ControllerJob::IncrementalAlterConfigs(request) = job {
+        request.resources.iter().map(|one| broker(one.resource_type, &one.resource_name)).collect()
+    } else {
+        Vec::new()
+    }
+}
+
 fn replace(view: &View<'_>, request: &AlterConfigsRequest) -> AlterJob {
     let asked = request.resources.iter().map(|resource| {
         let configs = resource.configs.iter();

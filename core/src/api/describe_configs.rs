@@ -10,7 +10,7 @@
 use super::View;
 use crate::config::{
     BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym,
-    THROTTLE_SETTINGS, Values, broker_setting, broker_value, cluster_values, described_settings, resource_value,
+    THROTTLE_SETTINGS, Values, broker_setting, broker_value, cluster_values, described_settings, resource_value, store_setting,
 };
 use crate::controller::Refusal;
 use crate::controller::{ConfigResource, check_topic_name};
@@ -93,7 +93,7 @@ fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resour
     };
     let unknown_of = |values: &Values, source: Source| -> Vec<Configs> {
         let unknown = values.iter().filter(|(name, _)| broker_setting(name).is_none() && is_asked(name));
-        unknown.map(|(name, value)| unlisted_entry(request, name, value, source)).collect()
+        unknown.map(|(name, value)| unlisted_entry(request, name, value, source, layers)).collect()
     };
     match resource.resource_type {
         TOPIC => {
@@ -178,8 +178,20 @@ fn owned((name, value): (&String, &String)) -> (String, String) {
     (name.clone(), value.clone())
 }
 
-/// A throttle, or a setting that no table has. As in Kafka, the latter has type 0 and is sensitive.
-fn unlisted_entry(request: &DescribeConfigsRequest, name: &str, value: &str, source: Source) -> Configs {
+/// A throttle, a listener's store, or a setting that no table has. As in Kafka, the last has type 0 and is sensitive.
+fn unlisted_entry(
+    request: &DescribeConfigsRequest,
+    name: &str,
+    value: &str,
+    source: Source,
+    layers: BrokerLayers<'_>,
+) -> Configs {
+    if let Some((_, setting)) = store_setting(name) {
+        let mut synonyms = vec![Synonym { name: name.into(), value: value.into(), source }];
+        synonyms.extend(broker_value(setting.name, layers).into_iter().flat_map(|general| general.synonyms));
+        let effective = Effective { value: (!setting.is_sensitive()).then(|| value.into()), source, synonyms };
+        return Configs { name: name.into(), read_only: true, ..entry(request, setting, effective) };
+    }
     if let Some(setting) = THROTTLE_SETTINGS.iter().find(|setting| setting.name == name) {
         let synonyms = vec![Synonym { name: name.into(), value: value.into(), source }];
         return entry(request, setting, Effective { value: Some(value.into()), source, synonyms });

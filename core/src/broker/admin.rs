@@ -1,11 +1,11 @@
 //! Forwards admin requests to the controller, and asks the controller to auto-create topics that a client needs.
 
-use super::Broker;
 use super::changes::Open;
 use super::parking::Parked;
 use super::work::Work;
+use super::{Broker, StoreCheck};
 use crate::api::View;
-use crate::api::{ControllerJob, ReplyTo, find_coordinator, metadata};
+use crate::api::{ControllerJob, Notes, ReplyTo, find_coordinator, metadata};
 use crate::controller::{ControllerRequest, auto_created_topic};
 use crate::controller::{ControllerResponse, Refusal};
 use crate::output::Outputs;
@@ -25,12 +25,30 @@ impl Broker {
     pub(super) fn ask_controller(
         &mut self,
         now: Now,
-        mut reply: ReplyTo,
+        reply: ReplyTo,
         address: Option<IpAddr>,
         job: ControllerJob,
         out: &mut Outputs,
     ) {
         let Some((asked, notes)) = job.plan(&self.local.view_for(now, reply), reply, out) else { return };
+        let changes = self.store_changes(&self.local.view_of(now, reply), &asked);
+        if changes.is_empty() {
+            self.submit_job(now, reply, address, job, (asked, notes), out);
+        } else {
+            self.store_checks.push_back(StoreCheck { changes, reply, address, job, notes });
+        }
+    }
+
+    /// The rest of [`Broker::ask_controller`], for a request that has passed this broker's checks.
+    pub(super) fn submit_job(
+        &mut self,
+        now: Now,
+        mut reply: ReplyTo,
+        address: Option<IpAddr>,
+        job: ControllerJob,
+        (asked, notes): (ControllerRequest, Notes),
+        out: &mut Outputs,
+    ) {
         let is_audited = |view: View<'_>| {
             let ControllerRequest::EditAccess(change) = &asked else { return true };
             change.edits.iter().all(|edit| view.audit(|| Audited::Change(edit.to_string())))

@@ -12,9 +12,11 @@
 
 use super::Broker;
 use crate::api::{Ask, ClientRequest};
+use crate::config::is_of_trust_store;
 use crate::ids::{ConnectionId, RequestNumber};
 use crate::limits::HELD_REQUESTS_MAX;
 use crate::output::{Output, Outputs};
+use crate::security::Proof;
 use crate::time::Now;
 use std::collections::VecDeque;
 
@@ -78,8 +80,17 @@ impl Broker {
             return;
         }
         self.before_registration.is_open = true;
+        let has_other_trust = self.dynamic_settings().is_some_and(|own| own.keys().any(|name| is_of_trust_store(name)));
         for (connection, number, request) in std::mem::take(&mut self.before_registration.requests) {
-            self.request(now, connection, number, request, out);
+            if has_other_trust && request.identity.as_ref().is_some_and(|identity| identity.proof == Proof::Certificate) {
+                out.push(Output::Close {
+                    connection,
+                    number,
+                    reason: "the broker has checked its certificate before it knew its trust store",
+                });
+            } else {
+                self.request(now, connection, number, request, out);
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use super::Broker;
 use super::notices::listed;
 use crate::api::questions::Answer;
 use crate::api::{CoordinatorJob, View};
-use crate::config::{Change, Edit, Setting, Values, broker_setting};
+use crate::config::{Change, Edit, Setting, Values, broker_setting, store_setting};
 use crate::controller::{ClusterState, ConfigChange, ConfigResource, ConfigTarget, ControllerRequest, ControllerResponse};
 use crate::coordinator::group::{self, Groups};
 use crate::ids::ConnectionId;
@@ -293,7 +293,8 @@ fn settings(cluster: &ClusterState, ConfigChange { target, change }: &ConfigChan
     let is_of_broker = matches!(target, ConfigTarget::Other(ConfigResource::Broker(_) | ConfigResource::AllBrokers));
     let changed = after.into_iter().filter(|(name, new)| before.get(*name) != new.as_ref()).map(|(name, new)| {
         // As in DescribeConfigs, an unknown setting of a broker may be a secret.
-        let is_hidden = is_of_broker && broker_setting(name).is_none_or(Setting::is_sensitive);
+        let setting = broker_setting(name).or_else(|| Some(store_setting(name)?.1));
+        let is_hidden = is_of_broker && setting.is_none_or(Setting::is_sensitive);
         let shown = |value: Option<String>| value.map(|value| if is_hidden { HIDDEN.to_owned() } else { value });
         Changed::Setting { target: target.clone(), name: name.clone(), old: shown(before.get(name).cloned()), new: shown(new) }
     });

@@ -192,6 +192,7 @@ impl Recovery {
             changes: Default::default(),
             refused_topic: None,
             coordinator_news: super::CoordinatorNews::default(),
+            store_checks: Default::default(),
             security_told: Default::default(),
             throttling: Default::default(),
             canary: 0,

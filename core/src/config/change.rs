@@ -4,8 +4,8 @@
 //! If one key of a change is invalid, the broker refuses the whole change. Values are stored in the form that [`Setting::check`]
 //! returns. This code does not check the client's ACLs or whether the topic exists, and does not put the values into effect.
 //!
-//! Kafka can change listeners and their security at run time. Ottla can't, so it refuses such changes; otherwise it would store
-//! secrets, such as keystore passwords, that it never uses. It also refuses changes of settings that it reads at startup only.
+//! Kafka can change listeners and their security at run time. Ottla can change only their key stores and trust stores,
+//! and refuses the rest. It also refuses changes of settings that it reads at startup only.
 //! In the `match` setting of a client metrics subscription, such as `client_id=a.*`, it validates the key but not the regular
 //! expression.
 //!
@@ -193,7 +193,8 @@ fn check_broker(kind: ConfigKind, values: Values) -> Result<Values, ChangeFault>
         let sentence = "Cannot update these configs at default cluster level, broker id must be specified";
         refuse_all(sentence, &is_about_listeners)?;
     }
-    refuse_all(dynamically, &|name| is_about_listeners(name) || READ_AT_START.contains(&name) || name.starts_with("ottla."))?;
+    let is_fixed = |name: &str| is_about_listeners(name) && super::store_setting(name).is_none();
+    refuse_all(dynamically, &|name| is_fixed(name) || READ_AT_START.contains(&name) || name.starts_with("ottla."))?;
     // Unknown names are stored, as in Kafka, where a plug-in might know them.
     let kept = values.into_iter().map(|(name, value)| match broker_setting(&name).or(named(&super::THROTTLE_SETTINGS, &name)) {
         Some(setting) => Ok((name, setting.check(&value)?)),

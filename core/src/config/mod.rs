@@ -15,6 +15,7 @@ pub(crate) mod cordon;
 mod effective;
 mod other_tables;
 mod setting;
+mod stores;
 mod topic_settings;
 mod topic_table;
 
@@ -27,6 +28,7 @@ pub use effective::{
 };
 pub use other_tables::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, THROTTLE_SETTINGS};
 pub use setting::{Kind, Setting};
+pub use stores::{is_of_trust_store, store_setting, store_values};
 pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
 pub use topic_table::{SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 

@@ -84,6 +84,7 @@ impl<H: Host> Node<H> {
             watch,
             chronicle,
             audit: settings.audit,
+            stores: None,
             timeline: Box::new(|_| ()),
         }
     }
