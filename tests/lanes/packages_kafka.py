@@ -61,9 +61,16 @@ def sole_node(protocol: str, more: str) -> dict[str, str]:
 def run(folder: str, files: str) -> None:
     project = Project(network(folder, files, 24))
     for check in (saved_files, wrong_variables, appended_format, only_an_authorizer, dash_in_a_variable,
-                  further_broker, separate_controller, jaas_file, bitnami):
+                  two_cluster_ids, further_broker, separate_controller, jaas_file, bitnami):
         check(project)
     say("kafka: separate controllers, JKS, JAAS files and Bitnami's users work without a cluster secret; kcat produces and consumes")
+
+
+def two_cluster_ids(project: Project) -> None:
+    node = Container(project.engine, "ids", sole_node("PLAINTEXT", f"CLUSTER_ID={CLUSTER_ID} KAFKA_CLUSTER_ID=other"))
+    node.wait_log()
+    expect(f"cluster {CLUSTER_ID}" in node.log() and "KAFKA_CLUSTER_ID has no effect" in node.log(), node.log())
+    node.stop(signal.SIGKILL)
 
 
 def further_broker(project: Project) -> None:
