@@ -19,4 +19,3 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 2
       KAFKA_PROCESS_ROLES: broker
-      KAFKA_LISTENERS: PLAINTEXT://:9092
