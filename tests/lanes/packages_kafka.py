@@ -59,9 +59,9 @@ def sole_node(protocol: str, more: str) -> dict[str, str]:
 
 
 def run(folder: str, files: str) -> None:
-    project = Project(network(folder, files, 24))
+    project = Project(network(folder, files, 28))
     for check in (saved_files, wrong_variables, appended_format, only_an_authorizer, dash_in_a_variable,
-                  two_cluster_ids, further_broker, separate_controller, jaas_file, bitnami):
+                  two_cluster_ids, further_broker, separate_controller, jaas_file, bitnami, debezium):
         check(project)
     say("kafka: separate controllers, JKS, JAAS files and Bitnami's users work without a cluster secret; kcat produces and consumes")
 
@@ -96,6 +96,11 @@ def bitnami(project: Project) -> None:
             project.refuses("east:9092", login(mechanism, "user", "bitnami", "SASL_SSL") + project.trust, "Authentication failed")
         project.admits("east:9094", project.certificate)
         project.refuses("east:9094", "security.protocol=SSL\n" + project.trust, "certificate")
+
+
+def debezium(project: Project) -> None:
+    with project.running("debezium.yaml", "security.protocol=PLAINTEXT\n") as nodes:
+        expect("data: /kafka/data/4" in nodes[0].log(), f"the data is not in the volume:\n{nodes[0].log()}")
 
 
 def dash_in_a_variable(project: Project) -> None:
