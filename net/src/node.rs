@@ -24,9 +24,6 @@ use crate::limits::ROUND_INPUTS_MAX;
 use crate::metrics::Watch;
 use crate::peer::Peers;
 use crate::reception::Reception;
-use core::pin::pin;
-use futures_util::StreamExt;
-use futures_util::future::{Either, select};
 use ottla_core::output::{Output, Outputs};
 use ottla_core::security::SecurityNews;
 use ottla_core::{Broker, disk::DiskOp, error::Fatal, input::Input};
@@ -166,14 +163,5 @@ impl<H: Host> Node<H> {
             self.watch.waits_for_room(self.disk.is_waiting(), now);
         }
         ended
-    }
-
-    /// Waits for the next fact or the next deadline.
-    async fn wait(&mut self) -> Option<Fact> {
-        let Some(deadline) = self.broker.next_deadline() else { return self.inbox.0.next().await };
-        match select(self.inbox.0.next(), pin!(self.alarm.ring_at(&self.host, deadline.at))).await {
-            Either::Left((fact, _)) => fact,
-            Either::Right(_) => None,
-        }
     }
 }

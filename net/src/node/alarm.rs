@@ -2,8 +2,12 @@
 //!
 //! The alarm keeps its timer from one round to the next. A new timer for each round would cost the runtime two system calls.
 
+use super::Node;
 use crate::host::Host;
-use core::pin::Pin;
+use crate::inbox::Fact;
+use core::pin::{Pin, pin};
+use futures_util::StreamExt;
+use futures_util::future::{Either, select};
 use ottla_core::time::Instant;
 
 type Timer = Pin<Box<dyn Future<Output = ()>>>;
@@ -25,6 +29,17 @@ impl Alarm {
             if is_due {
                 return;
             }
+        }
+    }
+}
+
+impl<H: Host> Node<H> {
+    /// Waits for the next fact or the next deadline.
+    pub(super) async fn wait(&mut self) -> Option<Fact> {
+        let Some(deadline) = self.broker.next_deadline() else { return self.inbox.0.next().await };
+        match select(self.inbox.0.next(), pin!(self.alarm.ring_at(&self.host, deadline.at))).await {
+            Either::Left((fact, _)) => fact,
+            Either::Right(_) => None,
         }
     }
 }
