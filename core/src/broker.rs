@@ -22,6 +22,7 @@ mod balancer;
 pub(crate) mod before_registration;
 mod catching_up;
 mod changes;
+mod commit_wait;
 mod compaction;
 mod config;
 #[cfg(test)]

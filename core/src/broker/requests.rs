@@ -2,10 +2,10 @@
 //! Kafka's purgatory.
 
 use super::Broker;
+use super::commit_wait::AboutEnds;
 use super::markers::error_of;
 use super::parking::Parked;
 use super::told::Told;
-use super::uncommitted::AboutEnds;
 use super::verification::Writes;
 use super::work::Work;
 use crate::api::fetch::Patience;

@@ -1,7 +1,7 @@
 //! [`Work`] describes why a request is *parked*, that is, waiting as in Kafka's purgatory.
 
+use super::commit_wait::CommitWait;
 use super::coordinator_work::CoordinatorWork;
-use super::uncommitted::CommitWait;
 use crate::api::delete_records::DeleteRecordsJob;
 use crate::api::elect_leaders::Election;
 use crate::api::fetch::FetchJob;
