@@ -158,6 +158,10 @@ fn logs(broker: &Broker, part: &str) {
     eventually(|| format!("no {part:?} in {}", broker.log()), || broker.log().contains(part));
 }
 
+fn with_controller_listener(settings: &str) -> String {
+    settings.replace("\nlisteners=", &format!("\nlisteners=CONTROLLER://127.0.0.1:{},", free_port()))
+}
+
 fn certificate(key: &str) -> String {
     stores(key) + "ssl.client.auth=required\nssl.endpoint.identification.algorithm=\n"
 }
@@ -274,5 +278,21 @@ fn the_format_step_names_the_first_controllers_of_a_dynamic_quorum() {
             two.print(&["cluster", "wait", "--brokers", "2"]);
             replicate(&one.join().unwrap(), &two, "t");
         });
+    }
+}
+
+#[test]
+fn a_broker_that_admits_only_members_admits_the_controller_at_its_bootstrap_address() {
+    for (name, protocols, of_controller, of_broker) in [
+        ("seeking-login", ["PLAINTEXT", "SASL_PLAINTEXT"], String::new(), login("one", "User:one")),
+        ("seeking-tls", ["SSL", "SSL"], certificate("broker.pem") + "super.users=User:CN=renewed", certificate("renewed.pem")),
+    ] {
+        let (cluster, out) = (Cluster::new(name, protocols), free_port());
+        let _controller = cluster.controller(&of_controller);
+        // The controller calls itself by another address, that of the tap.
+        let seeking =
+            format!("controller.quorum.voters=\ncontroller.quorum.bootstrap.servers=127.0.0.1:{}", cluster.controller.target);
+        let text = with_controller_listener(&cluster.settings(2, (out, &Tap::new()), &(of_broker + &seeking)));
+        Broker::start_with(&format!("{name}-2"), out, ("file", &text), &[]).print(&["topic", "create", "t"]);
     }
 }

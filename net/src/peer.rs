@@ -128,6 +128,8 @@ struct Link {
     /// Its inter-broker listener, and the address from which it has connected, if it has no controller listener.
     inter_broker: RefCell<String>,
     source: RefCell<String>,
+    /// The address that the peer gave as its own when it answered at a bootstrap address.
+    bootstrap_alias: RefCell<Option<String>>,
     /// The cluster's metadata lists the peer as a broker.
     is_broker: Cell<bool>,
     /// The present connections to the peer must carry no records.
@@ -330,6 +332,7 @@ impl Link {
             address: RefCell::new(address.to_owned()),
             inter_broker: RefCell::default(),
             source: RefCell::default(),
+            bootstrap_alias: RefCell::default(),
             is_broker: Cell::new(false),
             is_only_for_metadata: Cell::new(false),
             returns: Returns::default(),

@@ -198,7 +198,8 @@ async fn needs_no_proof<H: Host>(peers: &Peers, host: &H, admitted: Unproven, th
     let has_no_listener = theirs.address.is_empty() && link.as_ref().is_none_or(|link| link.address.borrow().is_empty());
     match admitted {
         Unproven::Nobody => false,
-        Unproven::Members if link.is_none_or(|link| link.standing.get() == Standing::Guest) => false,
+        // A node that starts learns the members only from the controller that it has found.
+        Unproven::Members if link.is_none_or(|link| link.standing.get() == Standing::Guest && !peers.names(&link)) => false,
         Unproven::Brokers if has_no_listener && !theirs.is_gateway => true,
         Unproven::Members | Unproven::Neighbours | Unproven::Brokers => addresses.has(host, from).await,
     }

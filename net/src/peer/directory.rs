@@ -6,6 +6,7 @@
 
 use super::{Link, Peers, Standing, dial, within};
 use crate::handshake::Stream;
+use crate::hello::Hello;
 use crate::host::Host;
 use crate::limits::{HELLO_MS_MAX, PEER_RETRY_MS_MAX};
 use crate::voter_addresses::VoterAddresses;
@@ -20,10 +21,13 @@ use std::rc::Rc;
 /// # Errors
 /// Why no broker answers, as a sentence.
 pub async fn identity_at<H: Host>(host: &H, me: BrokerId, address: &str) -> Result<(BrokerId, String), String> {
+    hello_at(host, me, address).await.map(|hello| (hello.from, hello.cluster_id))
+}
+
+async fn hello_at<H: Host>(host: &H, me: BrokerId, address: &str) -> Result<Hello, String> {
     let asking =
         async { Stream::<H>::new(host.connect(address).await.map_err(|error| error.to_string())?).ask_identity(me).await };
-    let hello = within(host, HELLO_MS_MAX, asking).await.ok_or_else(|| format!("no answer within {HELLO_MS_MAX} ms"))??;
-    Ok((hello.from, hello.cluster_id))
+    within(host, HELLO_MS_MAX, asking).await.ok_or_else(|| format!("no answer within {HELLO_MS_MAX} ms"))?
 }
 
 /// Connects to the bootstrap addresses whenever this broker has no connection at all. They replace those that it remembers, because
@@ -32,11 +36,12 @@ pub(super) async fn seek<H: Host>(peers: Peers, host: H) {
     let book = &peers.0.book;
     for address in book.bootstrap.iter().cycle() {
         if peers.metrics().connected == 0
-            && let Ok((peer, cluster_id)) = identity_at(&host, book.broker, address).await
+            && let Ok(Hello { from: peer, cluster_id, address: alias, .. }) = hello_at(&host, book.broker, address).await
             // A node of another cluster replaces no address. A new link to it reports the other cluster id in the log.
             && (cluster_id == book.cluster_id || peers.link(peer).is_none())
+            && let Some(link) = peers.meet(&host, peer, address)
         {
-            peers.meet(&host, peer, address);
+            link.bootstrap_alias.replace(Some(alias));
         }
         host.sleep_until(host.now().monotonic.plus_ms(PEER_RETRY_MS_MAX)).await;
     }
@@ -69,6 +74,13 @@ impl Peers {
         let (endpoints, own) = (&cluster.broker(peer)?.registration.endpoints, self.0.topology.inter_broker.as_ref());
         let at = endpoints.iter().find(|at| own.is_some_and(|own| own.name == at.name)).or(endpoints.first())?;
         Some(if at.host.contains(':') { format!("[{}]:{}", at.host, at.port) } else { format!("{}:{}", at.host, at.port) })
+    }
+
+    /// Whether this node's own settings name the peer, as a voter or by a bootstrap address.
+    pub(super) fn names(&self, link: &Link) -> bool {
+        let address = &*link.address.borrow();
+        link.standing.get() == Standing::Configured
+            || self.0.book.bootstrap.iter().chain(&*link.bootstrap_alias.borrow()).any(|named| named == address)
     }
 
     /// Whether a broker without a link may get one.
