@@ -296,3 +296,15 @@ fn a_broker_that_admits_only_members_admits_the_controller_at_its_bootstrap_addr
         Broker::start_with(&format!("{name}-2"), out, ("file", &text), &[]).print(&["topic", "create", "t"]);
     }
 }
+
+#[test]
+fn a_client_certificate_on_a_controller_listener_does_not_replace_the_brokers_login() {
+    let cluster = Cluster::new("doubtful", ["SSL", "SASL_SSL"]);
+    let tls = |key| stores(key) + "ssl.endpoint.identification.algorithm=\n";
+    let _controller = cluster.controller(&tls("broker.pem"));
+    let (two, _) = cluster.broker(2, &(tls("broker.pem") + &login("two", "User:two")));
+    let settings = cluster.settings(9, (free_port(), &Tap::new()), &tls("alice.pem")).replace("IN:SASL_SSL", "IN:PLAINTEXT");
+    let _alice = Node::start("doubtful-outsider", &with_controller_listener(&settings));
+    logs(&two, "broker 9 can't be reached: nothing proves");
+    assert!(!two.log().contains("connected to broker 9"));
+}

@@ -430,7 +430,7 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, link: Rc<Link>) {
     let mut retry_ms = PEER_RETRY_MS_MIN;
     let mut told = String::new();
     loop {
-        let route = link.route();
+        let route = peers.route(link);
         let (address, awaits_return) = (route.address.clone(), peers.awaits_return(&route));
         let broken = match within(&host, HELLO_MS_MAX, peers.connect(&host, peer, link)).await {
             None if awaits_return => "it does not connect to this node's controller listener".to_string(),
@@ -442,8 +442,7 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, link: Rc<Link>) {
             Some(Ok(Connections { control, data, returns })) => {
                 info!(log, "connected to broker {}", peer.0; "address" => &address);
                 link.answers(&peers, &host, peer, &control.theirs);
-                link.is_only_for_metadata
-                    .set([&control, &data].iter().any(|it| peers.0.topology.is_only_for_metadata(it.listener)));
+                link.is_only_for_metadata.set(control.is_only_for_metadata || data.is_only_for_metadata);
                 link.control.open();
                 link.data.open();
                 inbox.send(Input::PeerUp { peer });

@@ -79,7 +79,7 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
             return;
         }
     };
-    let greeted = Greeted { stream, theirs: hello, listener: at };
+    let greeted = Greeted { stream, theirs: hello, is_only_for_metadata: peers.0.topology.is_only_for_metadata(at) };
     if greeted.theirs.is_return {
         return link.returns.offer(greeted);
     }
@@ -88,13 +88,13 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
 
 /// Receives the peer's frames and answers with heartbeats, until the connection ends.
 pub(super) async fn receive_all<H: Host>(peers: &Peers, host: &H, link: &Link, greeted: Greeted<H>) {
-    let Greeted { stream: Stream { reader, mut writer, mut frames }, theirs: hello, listener } = greeted;
+    let Greeted { stream: Stream { reader, mut writer, mut frames }, theirs: hello, is_only_for_metadata } = greeted;
     frames.set_bytes_max(PEER_FRAME_BYTES_MAX);
     let incoming = link.incoming(hello.class);
     let generation = incoming.replace(Some(Process { boot: hello.boot, birth: hello.birth }));
     peers.met(hello.birth);
     let heard = Cell::new(host.now().monotonic);
-    let receiving = receive(peers, host, (&hello, link, listener), generation, reader, frames, &heard);
+    let receiving = receive(peers, host, (&hello, link, is_only_for_metadata), generation, reader, frames, &heard);
     let signs = async {
         loop {
             host.sleep_until(host.now().monotonic.plus_ms(PEER_PING_MS)).await;
@@ -226,7 +226,7 @@ async fn let_console_in<H: Host>(
 async fn receive<H: Host>(
     peers: &Peers,
     host: &H,
-    (hello, link, listener): (&Hello, &Link, PeerListener),
+    (hello, link, is_only_for_metadata): (&Hello, &Link, bool),
     generation: u64,
     mut reader: H::Reader,
     mut frames: FrameBuffer,
@@ -256,7 +256,7 @@ async fn receive<H: Host>(
             }
         };
         heard.set(host.now().monotonic);
-        if !frame.is_empty() && (!peers.0.topology.is_only_for_metadata(listener) || is_only_metadata(&frame)) {
+        if !frame.is_empty() && (!is_only_for_metadata || is_only_metadata(&frame)) {
             link.unread.set(link.unread.get() + frame.len());
             peers.0.inbox.send(Input::Peer { from: hello.from, frame });
         }

@@ -127,7 +127,7 @@ impl Peers {
     /// Renews the addresses from which this broker accepts connections without a secret.
     pub(super) fn list_addresses(&self) {
         // The advertised address of a listener for clients may be that of a proxy, so it counts only if this node connects there.
-        let dialled = |link: &Link| Some(link.route()).filter(|route| !self.awaits_return(route)).map(|route| route.address);
+        let dialled = |link: &Link| Some(self.route(link)).filter(|route| !self.awaits_return(route)).map(|route| route.address);
         let of_link = |link: &Rc<Link>| [dialled(link).unwrap_or_default(), link.source.borrow().clone()];
         let linked: Vec<String> = self.0.links.borrow().values().flat_map(of_link).collect();
         let all = linked.iter().chain([&self.0.book.address]);

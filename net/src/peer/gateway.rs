@@ -94,7 +94,8 @@ impl Gateway {
     /// A ticket to another broker; `None` while this broker has no connection to it.
     #[must_use]
     pub fn ticket(&self, to: BrokerId) -> Option<Ticket> {
-        let route = self.peers.link(to).filter(|link| link.answering.get().is_some())?.route();
+        let link = self.peers.link(to).filter(|link| link.answering.get().is_some())?;
+        let route = self.peers.route(&link);
         let hello = Hello { is_gateway: true, ..self.peers.hello(PeerClass::Control, to) };
         Some(Ticket { route, hello, topology: self.peers.0.topology.clone() })
     }

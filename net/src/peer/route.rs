@@ -22,13 +22,17 @@ use ottla_core::output::PeerClass;
 pub(super) struct Route {
     pub(super) listener: PeerListener,
     pub(super) address: String,
+    /// Only the metadata names this controller listener, and no key protects it. A controller may be open to all, so the peer
+    /// gets records only with the certificate of a node.
+    pub(super) is_doubtful: bool,
 }
 
 /// A connection after its handshake.
 pub(super) struct Greeted<H: Host> {
     pub(super) stream: Stream<H>,
     pub(super) theirs: Hello,
-    pub(super) listener: PeerListener,
+    /// It must carry no records.
+    pub(super) is_only_for_metadata: bool,
 }
 
 /// The connections to one peer.
@@ -69,15 +73,22 @@ impl Route {
                 if theirs.inter_broker.is_empty() {
                     return Err(NO_INTER_BROKER.to_string());
                 }
-                self = Route { listener: PeerListener::InterBroker, address: theirs.inter_broker };
+                self = Route { listener: PeerListener::InterBroker, address: theirs.inter_broker, is_doubtful: false };
                 continue;
             }
             // A node without a controller listener trusts the controllers that its configuration names, as in Kafka.
             if auth.admits_nobody() && !ours.address.is_empty() {
                 auth.check_certificate(ours.to, None)?;
             }
+            let mut is_only_for_metadata = topology.is_only_for_metadata(listener);
+            if self.is_doubtful && theirs.role == Role::Controller {
+                is_only_for_metadata = true;
+            } else if self.is_doubtful {
+                let identity = stream.reader.handshake().await.map_err(|error| error.to_string())?;
+                auth.check_certificate(ours.to, identity.as_deref())?;
+            }
             stream.prove(&ours, (&theirs, &answer), &auth.key).await.map_err(|reason| auth.explain(reason))?;
-            return Ok(Greeted { stream, theirs, listener });
+            return Ok(Greeted { stream, theirs, is_only_for_metadata });
         }
     }
 }
@@ -87,14 +98,6 @@ pub(super) const NO_INTER_BROKER: &str = "the two brokers have no listener in co
                                           nodes the same ottla.cluster.secret, listener protocols and release";
 
 impl Link {
-    /// The listener at which the peer takes connections.
-    pub(super) fn route(&self) -> Route {
-        match self.address.borrow().as_str() {
-            "" => Route { listener: PeerListener::InterBroker, address: self.inter_broker.borrow().clone() },
-            address => Route { listener: PeerListener::Controller, address: address.to_owned() },
-        }
-    }
-
     /// Refuses a program that poses as a controller under the id of a broker, to get around the inter-broker listener.
     pub(super) fn check_role(&self, topology: &Topology, theirs: &Hello) -> Result<(), String> {
         if topology.needs_inter_broker && theirs.role == Role::Controller && self.is_broker.get() {
@@ -105,6 +108,22 @@ impl Link {
 }
 
 impl Peers {
+    /// The listener at which the peer takes connections.
+    pub(super) fn route(&self, link: &Link) -> Route {
+        let (topology, address) = (&self.0.topology, link.address.borrow().clone());
+        if address.is_empty() {
+            return Route {
+                listener: PeerListener::InterBroker,
+                address: link.inter_broker.borrow().clone(),
+                is_doubtful: false,
+            };
+        }
+        let demands_proof = topology.inter_broker.as_ref().is_some_and(|own| own.auth.has_proof());
+        // With a controller listener, this node checks the peer when that one connects back.
+        let is_unchecked = !self.has_controller_listener() && topology.controller.key.is_none();
+        Route { listener: PeerListener::Controller, address, is_doubtful: demands_proof && is_unchecked && !self.names(link) }
+    }
+
     /// Whether this node waits for the peer's return connections, and opens none.
     pub(super) fn awaits_return(&self, route: &Route) -> bool {
         route.listener == PeerListener::InterBroker && self.0.topology.needs_return() && self.has_controller_listener()
@@ -112,7 +131,7 @@ impl Peers {
 
     /// Connects both classes. Has no timeout.
     pub(super) async fn connect<H: Host>(&self, host: &H, peer: BrokerId, link: &Link) -> Result<Connections<H>, String> {
-        let (route, topology) = (link.route(), &self.0.topology);
+        let (route, topology) = (self.route(link), &self.0.topology);
         if self.awaits_return(&route) {
             return Ok(link.returns.take().await);
         }
