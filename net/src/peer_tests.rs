@@ -1,6 +1,6 @@
 //! Tests the connections between brokers, without a real network.
 
-use super::accepting::let_in;
+use super::accepting::{Caller, let_in};
 use super::*;
 use crate::handshake::tests::{Streams, ends, together};
 use crate::topology::{PeerAuth, Unproven};
@@ -116,12 +116,16 @@ fn hello_of(id: i32) -> Hello {
 }
 
 fn admits(peers: &Peers, hello: Hello, key: &Secret, from: &str) -> bool {
+    matches!(verdict(peers, hello, key, from), Ok(Caller::Broker(..)))
+}
+
+fn verdict(peers: &Peers, hello: Hello, key: &Secret, from: &str) -> Result<Caller, String> {
     let ((mut dialler, mut acceptor), hello) = (ends(), Hello { has_secret: !key.is_none(), ..hello });
     let accepting = async {
         let caller = let_in(peers, &Streams, &mut acceptor, from, PeerListener::Controller).await;
         // A pipe can't be closed, so this ends the other side's wait.
         acceptor.write(vec![Bytes::new()]).await.expect("a pipe takes all");
-        matches!(caller, Ok(accepting::Caller::Broker(..)))
+        caller
     };
     together(dialler.greet(&hello, key), accepting).1
 }
@@ -157,4 +161,39 @@ fn a_controller_listener_that_is_unfit_for_records_admits_no_broker() {
     assert_eq!([Role::Broker, Role::GuardedBroker, Role::Controller].map(with), [false, false, true]);
     peers.link(BrokerId(2)).expect("the book names it").is_broker.set(true);
     assert!(!with(Role::Controller), "a broker can't pose as a controller");
+}
+
+#[test]
+fn a_console_needs_a_listener_that_is_fit_for_records_and_the_machine_of_a_node() {
+    let visit = |unproven, is_guarded, hello, from| {
+        let peers = peers_in(PeerAuth { unproven, ..PeerAuth::default() }, is_guarded);
+        let hello = Hello { is_gateway: true, role: Role::Controller, ..hello };
+        verdict(&peers, hello, &Secret::default(), from).map(drop).expect_err("refused")
+    };
+    assert_eq!(visit(Unproven::Members, true, hello_of(2), "10.0.0.2:1"), route::NO_INTER_BROKER);
+    assert!(visit(Unproven::Brokers, false, hello_of(5), "10.0.0.9:1").starts_with("its address is not in"));
+}
+
+#[test]
+fn a_connection_for_metadata_drops_other_frames_in_both_directions() {
+    for is_only_for_metadata in [false, true] {
+        let (peers, frame, (mut theirs, stream)) = (peers(), Bytes::from_static(b"no metadata"), ends());
+        let link = peers.link(BrokerId(2)).expect("the book names it");
+        link.is_only_for_metadata.set(is_only_for_metadata);
+        link.data.open();
+        peers.send(BrokerId(2), PeerClass::Data, vec![frame.clone()]);
+        assert_eq!(peers.metrics().bytes_out == 0, is_only_for_metadata);
+        theirs.write(vec![frame]).now_or_never().expect("at once").expect("a pipe takes all");
+        receive_all(&peers, &Streams, &link, route::Greeted { stream, theirs: hello_of(2), is_only_for_metadata }).now_or_never();
+        assert_eq!(link.unread.get() == 0, is_only_for_metadata);
+    }
+}
+
+#[test]
+fn a_link_follows_an_inter_broker_listener_that_moves() {
+    let peers = peers();
+    let link = peers.meet_at(&Streams, BrokerId(5), "", "old:9092").expect("there is room");
+    link.answers(&peers, &Streams, BrokerId(5), &hello_of(5));
+    peers.meet_at(&Streams, BrokerId(5), "", "new:9092");
+    assert_eq!(peers.route(&link).address, "new:9092");
 }

@@ -227,3 +227,37 @@ fn a_broker_that_checks_its_clients_checks_other_brokers_too() {
         assert_eq!(lacks_secret, (!is_legal).then_some(true), "{clients} {peers} {more}: {refused:?}");
     }
 }
+
+/// A broker of three with these protocols on its controller listener and its inter-broker listener.
+fn with_protocols(controller: &str, inter_broker: &str, more: &str) -> Result<NodeConfiguration, String> {
+    let map = format!("listener.security.protocol.map=CONTROLLER:{controller},IN:{inter_broker}");
+    read(&format!("{}{map}\ninter.broker.listener.name=IN\n{more}", THREE.replace("PLAINTEXT", "IN")))
+}
+
+const PLAIN_LOGIN: &str = "sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.inter.broker.protocol=PLAIN\nsuper.users=User:b;User:c
+    sasl.jaas.config=PlainLoginModule required username=a password=x user_b=y user_c=\"\";";
+
+#[test]
+fn with_acls_a_certificate_proves_a_node_only_by_its_principal() {
+    let admitted = |more: &str| {
+        let node = with_protocols("SSL", "SSL", &format!("ssl.client.auth=required\n{more}")).expect("legal");
+        let auth = node.topology([None, None], true).controller;
+        (auth.unproven, auth.common_names.len())
+    };
+    assert_eq!(admitted(""), (ottla_net::Unproven::Members, 3));
+    let acls = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    assert_eq!(admitted(acls), (ottla_net::Unproven::Nobody, 0));
+}
+
+#[test]
+fn voters_do_not_move_the_metadata_log_to_a_listener_without_tls() {
+    assert!(with_protocols("SSL", "SASL_SSL", PLAIN_LOGIN).is_ok());
+    let refused = with_protocols("SSL", "SASL_PLAINTEXT", PLAIN_LOGIN);
+    assert!(refused.is_err_and(|why| why.contains("listener.name.controller.ssl.client.auth=required")));
+}
+
+#[test]
+fn an_empty_password_proves_no_node() {
+    let topology = with_protocols("PLAINTEXT", "SASL_PLAINTEXT", PLAIN_LOGIN).expect("legal").topology([None, None], true);
+    assert_eq!(topology.inter_broker.expect("usable").auth.logins, [Secret::of_login("a", "x"), Secret::of_login("b", "y")]);
+}

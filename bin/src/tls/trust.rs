@@ -199,4 +199,10 @@ mod tests {
         assert!(is_for("broker.pem", "broker") && !is_for("broker.pem", "other"));
         assert!(is_for("elsewhere.pem", "elsewhere.example") && !is_for("elsewhere.pem", "elsewhere"));
     }
+
+    #[test]
+    fn a_star_stands_for_one_label_before_at_least_two() {
+        assert!(names_host("*.shop.example", "a.Shop.example"));
+        assert!(!names_host("*.shop.example", "a.b.shop.example") && !names_host("*.example", "shop.example"));
+    }
 }
