@@ -65,7 +65,7 @@ impl Refusal {
             2 => "its cluster secret differs; set the same ottla.cluster.secret or ottla.cluster.secret.file on all brokers",
             3 => "it does not let this broker join; see its log",
             4 => {
-                "another process with this node.id answers at this broker's address in controller.quorum.voters; give each broker its own \
+                "another process with this node.id answers at this broker's address; give each broker its own \
                  node.id, or stop the other process"
             }
             _ => "it refuses this broker; see its log",

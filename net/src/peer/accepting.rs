@@ -29,8 +29,8 @@ use slog::{info, warn};
 use std::io::ErrorKind;
 use std::rc::Rc;
 
-const UNKNOWN_MACHINE: &str =
-    "its address is not in controller.quorum.voters; correct that, or set ottla.cluster.secret on all brokers";
+const UNKNOWN_MACHINE: &str = "its address is not in controller.quorum.voters; correct that, or set ottla.cluster.secret on all \
+     brokers; ottla.cluster.open=true lets a broker without a controller listener join from any machine";
 
 /// Who has connected.
 pub(super) enum Caller {
@@ -181,7 +181,7 @@ pub(super) async fn let_in<H: Host>(
         && link.is_other_alive(host, theirs.boot).await
     {
         stream.refuse(None, Refusal::Twin).await?;
-        return Err(format!("another process answers as broker {} at its address in controller.quorum.voters", theirs.from.0));
+        return Err(format!("another process answers as broker {} at its address", theirs.from.0));
     }
     stream.welcome(&opening, &answer, secret).await?;
     let link = peers.meet_at(host, theirs.from, &theirs.address, &theirs.inter_broker).ok_or_else(unknown)?;
