@@ -3,6 +3,7 @@
 
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::{hello, to};
+use crate::broker::RaftSettings;
 use crate::broker::rig::{Rig, START_MS};
 use crate::protocol::Text;
 use crate::protocol::messages::delete_records::{DeleteRecordsRequest, request as deletion};
@@ -219,4 +220,21 @@ fn a_transaction_that_no_coordinator_ends_is_in_the_metrics() {
     assert_eq!(late(&rig), 1);
     end(&mut rig, PRODUCER, false);
     assert_eq!(late(&rig), 0);
+}
+
+#[test]
+fn an_aborted_transaction_outlives_the_last_producer_and_a_restart() {
+    let settings = [("transaction.partition.verification.enable", "false"), ("producer.id.expiration.ms", "1000")];
+    let mut rig = Rig::with_raft(&settings, RaftSettings { recovery_point_bytes: 64, ..RaftSettings::default() });
+    rig.topic("tt", 1, &[]);
+    write(&mut rig, PRODUCER, 0);
+    end(&mut rig, PRODUCER, false);
+    // Each record brings a recovery point, which stores the producer state.
+    for _ in 0..4 {
+        rig.advance(4_000);
+        rig.ask(&to("tt", -1, &[(0, Some(hello()))]), 9);
+    }
+    let mut rig = rig.restart();
+    assert_eq!(producers(&mut rig), []);
+    assert_eq!(fetch(&mut rig, 0, 1).aborted, Some(vec![(PRODUCER, 0)]));
 }

@@ -14,6 +14,9 @@
 //! aborted:   producer i64, first offset i64, offset of the marker i64, last stable offset i64
 //! ```
 //!
+//! Earlier releases drop a state without producers, and with it the aborted transactions. So if only those are left, the list of
+//! producers has a placeholder without batches or a marker. The decoder leaves it out.
+//!
 //! Version 1 of the encoded producer state had no transactions and no length fields. The producers directly followed the log's
 //! greatest timestamp. Each had its id, its epoch, the time of its last entry, the number of its batches, and the batches.
 
@@ -29,6 +32,12 @@ use std::collections::VecDeque;
 const VERSION: u32 = 2;
 const WITHOUT_TRANSACTIONS: u32 = 1;
 const HEADER_BYTES: usize = 8;
+/// The controller never gives out this producer id.
+const PLACEHOLDER_ID: i64 = i64::MAX;
+
+fn placeholder() -> ProducerWindow {
+    ProducerWindow::new(ProducerStatus::new(0), 0)
+}
 
 /// Encodes the table.
 pub(crate) fn encode_producers(table: &ProducerTable) -> Bytes {
@@ -36,7 +45,9 @@ pub(crate) fn encode_producers(table: &ProducerTable) -> Bytes {
     out.put_u32_le(VERSION);
     out.put_u32_le(0);
     out.put_i64_le(table.time_ms());
-    put_list(&mut out, table.iter(), |out, (id, window)| put_producer(out, id, window));
+    let placeholder = (table.iter().next().is_none() && !table.is_empty()).then(placeholder);
+    let producers = table.iter().chain(placeholder.iter().map(|window| (PLACEHOLDER_ID, window)));
+    put_list(&mut out, producers, |out, (id, window)| put_producer(out, id, window));
     put_list(&mut out, table.aborted(), |out, aborted| {
         out.put_i64_le(aborted.producer_id);
         for offset in [aborted.first, aborted.marker, aborted.stable] {
@@ -109,7 +120,9 @@ pub(crate) fn decode_producers(mut bytes: Bytes, rules: ProducerRules) -> Option
             while !list.is_empty() {
                 let mut item = take_part(&mut list, |list| list.try_get_u16_le().ok().map(u32::from))?;
                 let (id, window) = take_producer(&mut item, version)?;
-                producers.insert(id, window);
+                if id != PLACEHOLDER_ID || window != placeholder() {
+                    producers.insert(id, window);
+                }
             }
             let mut list = take_part(input, |input| input.try_get_u32_le().ok())?;
             while !list.is_empty() {
@@ -205,6 +218,20 @@ mod tests {
             bad[at] ^= 1;
             assert_eq!(decode_producers(bad.freeze(), RULES), None, "flipped byte {at}");
             assert_eq!(decode_producers(bytes.slice(..at), RULES), None, "cut to {at}");
+        }
+    }
+
+    #[test]
+    fn aborted_transactions_are_never_stored_without_a_producer() {
+        for is_commit in [false, true] {
+            let mut table = ProducerTable::new(RULES);
+            table.apply(&entry(6, 0, EntryKind::Transactional));
+            table.apply(&entry(6, 1, EntryKind::End { coordinator_epoch: 2, is_commit }));
+            table.expire(|_, _| true);
+            let bytes = encode_producers(&table);
+            let has_no_producer = bytes[16..20] == [0; 4];
+            assert_eq!((table.is_empty(), has_no_producer), (is_commit, is_commit));
+            assert_eq!(decode_producers(bytes, RULES), Some(table));
         }
     }
 

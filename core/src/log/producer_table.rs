@@ -102,10 +102,10 @@ impl ProducerTable {
         self.producers.iter().map(|(id, window)| (*id, window))
     }
 
-    /// Whether there are no producers.
+    /// Whether there are neither producers nor aborted transactions, which outlive their producers.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.producers.is_empty()
+        self.producers.is_empty() && self.aborted.is_empty()
     }
 
     /// The first offset of the oldest open transaction.
