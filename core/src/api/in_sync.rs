@@ -33,3 +33,22 @@ impl View<'_> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::broker::rig::Rig;
+    use crate::controller::Command;
+    use crate::controller::testing::{registration, state_of};
+
+    #[test]
+    fn a_fenced_leader_still_counts_itself() {
+        let mut rig = Rig::new();
+        rig.topic("orders", 1, &[]);
+        let id = rig.view().broker;
+        let cluster = state_of(&[Command::RegisterBroker(registration(id.0)), Command::FenceBroker { id, incarnation: 1 }]);
+        let view = rig.view();
+        let (_, raft) = view.replica(LogId(1)).expect("the only partition");
+        assert_eq!(in_sync(&cluster, raft, rig.now, 1_000), [id]);
+    }
+}

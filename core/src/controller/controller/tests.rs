@@ -10,6 +10,7 @@ use crate::limits::GROUP_LABEL_BYTES_MAX;
 use crate::sorted::SortedMap;
 use crate::time::WallTime;
 
+mod fencing;
 mod snapshots;
 
 struct Cluster {
@@ -325,19 +326,6 @@ fn requests_that_wait_for_the_controller_have_a_bound() {
     assert_eq!(code(cluster.answers.get(&bound)), Some(7), "REQUEST_TIMED_OUT");
     assert_eq!(code(cluster.answers.get(&(bound + 1))), Some(7));
     assert_eq!(cluster.answers.len(), 2);
-}
-
-#[test]
-fn a_silent_broker_is_fenced_and_comes_back() {
-    let mut cluster = Cluster::new(3);
-    cluster.cut.push(BrokerId(3));
-    cluster.pass_ms(8_000);
-    assert_eq!(cluster.node(1).state().live_brokers().count(), 3, "not before broker.session.timeout.ms");
-    cluster.pass_ms(2_000);
-    assert!(cluster.node(1).state().broker(BrokerId(3)).expect("registered").is_fenced);
-    cluster.cut.clear();
-    cluster.pass_ms(1_000);
-    assert_eq!(cluster.node(1).state().live_brokers().count(), 3);
 }
 
 #[test]

@@ -102,4 +102,13 @@ mod tests {
             assert_eq!(unknown.ids.is_empty(), is_sure, "{quorum:?}");
         }
     }
+
+    #[test]
+    fn the_topic_of_a_loaded_offset_in_an_open_transaction_may_be_new() {
+        let (mut groups, cluster) = (Groups::default(), ClusterState::default());
+        let value = OffsetCommitValue { topic_id: crate::protocol::Uuid(7), ..Default::default() };
+        assert!(UnknownTopics::of(&groups, &cluster).is_deleted(&cluster, "new", &value));
+        groups.groups.entry("g".into()).or_default().offsets.pending.add(1, "new".into(), 0, value.clone());
+        assert!(!UnknownTopics::of(&groups, &cluster).is_deleted(&cluster, "new", &value));
+    }
 }
