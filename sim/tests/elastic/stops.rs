@@ -2,7 +2,7 @@
 
 use super::Cluster;
 use ottla_core::ids::BrokerId;
-use ottla_core::protocol::messages::create_topics;
+use ottla_core::protocol::messages::{create_topics, describe_cluster, describe_topic_partitions, metadata};
 use ottla_sim::{Shape, story::World};
 
 fn shows(world: &World, node: usize, other: i32) -> bool {
@@ -80,4 +80,22 @@ fn a_new_topic_with_two_replicas_works_while_one_of_two_brokers_is_stopped() {
     assert_eq!(cluster.write_after(3_000), Some(0));
     cluster.0.restart(1);
     assert_eq!((cluster.write_after(3_000), cluster.in_sync()), (Some(1), vec![0, 1]));
+}
+
+/// Kafka's tools for reassignments and groups call each broker and leader in these answers, and wait for one that is gone.
+#[test]
+fn right_after_a_stop_no_answer_sends_a_tool_to_that_broker() {
+    let Cluster(mut world) = Cluster::new(&[1], &[]);
+    world.stop(&[1]);
+    for node in [0, 2, 3] {
+        let described = world.request(0, node, 1, &describe_cluster::Request::default()).expect("an answer");
+        assert_eq!(described.brokers.iter().map(|broker| broker.broker_id).collect::<Vec<_>>(), [0, 2, 3]);
+        let all = world.request(0, node, 12, &metadata::Request { topics: None, ..Default::default() }).expect("an answer");
+        assert!(all.controller_id != 1 && all.brokers.iter().all(|broker| broker.node_id != 1), "{all:?}");
+        let partition = &all.topics[0].partitions[0];
+        assert_eq!((partition.error_code, partition.leader_id), (5, -1));
+        let page = world.request(0, node, 0, &describe_topic_partitions::Request::default()).expect("an answer");
+        let partition = &page.topics[0].partitions[0];
+        assert_eq!((partition.error_code, partition.leader_id), (0, -1));
+    }
 }
