@@ -12,8 +12,8 @@
 mod translation;
 
 use crate::limits::{COMPILED_PATTERN_BYTES_MAX, PATTERN_BYTES_MAX};
+use crate::sorted::SortedSet;
 use regex::bytes::{Regex, RegexBuilder};
-use std::collections::BTreeSet;
 use translation::translated;
 
 /// The different characters beyond ASCII that a pattern can name: [`byte`] has 128 values for them and their gaps.
@@ -42,7 +42,7 @@ impl Pattern {
             builder.unicode(false).size_limit(COMPILED_PATTERN_BYTES_MAX).dfa_size_limit(COMPILED_PATTERN_BYTES_MAX);
             builder.build().map_err(|error| reason(&error))
         };
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         translated(text, &mut |letter| {
             named.insert(letter);
             0
