@@ -68,7 +68,7 @@ const FAMILIES: [(&str, &str); 8] = [
     ("streams.", NO_STREAMS_GROUPS),
     ("log.cleaner.", "The broker compacts one partition at a time."),
     ("remote.", "There is no tiered storage."),
-    ("sasl.", "Ottla has no Kerberos, and its brokers prove themselves to each other with ottla.cluster.secret."),
+    ("sasl.", "Ottla has no Kerberos, and its brokers fetch no OAuth tokens."),
     ("ssl.", "It tunes Java's TLS, which Ottla does not use."),
 ];
 const NO_SHARE_GROUPS: &str = "There are no share groups yet.";
