@@ -4,8 +4,8 @@
 //! its broker runs, or on another machine.
 
 use crate::configuration::{
-    AUDIT_FILE, CONSOLE_LISTENER, Finding, HTTP_USERS_FILE, HttpPlace, Judgement, Layers, METRICS_LISTENER, NodeConfiguration,
-    REGISTRY_LISTENER, key_file_faults,
+    AUDIT_FILE, Address, CONSOLE_LISTENER, Finding, HTTP_USERS_FILE, HttpPlace, Judgement, Layers, METRICS_LISTENER,
+    NodeConfiguration, REGISTRY_LISTENER, key_file_faults,
 };
 use crate::metrics::Guard;
 use crate::tls::ListenerCredentials;
@@ -39,6 +39,7 @@ pub fn complete(layers: &Layers, judgement: &mut Judgement) {
         faults.push(at(AUDIT_FILE, format!("{AUDIT_FILE}={} can't be written: {why}; write {AUDIT_FILE}=FILE.", path.display())));
     }
     faults.extend(folder_faults(&node, has_id).into_iter().map(|sentence| at("log.dirs", sentence)));
+    faults.extend(shared_ports(&node).into_iter().map(|(name, sentence)| at(name, sentence)));
     remarks.extend(port_notes(&node).into_iter().map(|(name, sentence)| at(name, sentence)));
 }
 
@@ -81,16 +82,34 @@ fn port_notes(node: &NodeConfiguration) -> Vec<(&'static str, String)> {
     if lock.is_some_and(|lock| lock.try_lock_shared().is_err()) {
         return vec![("log.dirs", "A broker runs on this data folder, so the ports are not checked.".to_owned())];
     }
+    let notes = addresses(node).into_iter().filter_map(|(name, address)| {
+        let error = ports::listen(address).err()?;
+        Some((name, format!("{name}: a broker on this machine can't listen on {address} now: {error}; choose another address.")))
+    });
+    notes.collect()
+}
+
+/// The listeners that could not start beside an earlier one on any machine.
+fn shared_ports(node: &NodeConfiguration) -> Vec<(&'static str, String)> {
+    let all = addresses(node);
+    let faults = all.iter().enumerate().filter_map(|(place, &(name, own))| {
+        let is_same_family = |other: &Address| own.host.contains(':') == other.host.contains(':');
+        let overlaps =
+            |other: &Address| own.host == other.host || (own.is_wildcard() || other.is_wildcard()) && is_same_family(other);
+        let &(earlier, other) =
+            all[..place].iter().find(|(_, other)| own.port == other.port && own.port != 0 && overlaps(other))?;
+        // The check of `listeners` has reported two equal addresses in it.
+        ((earlier, other) != (name, own)).then(|| (name, format!("{name}: {own} has the port of {other} in {earlier}.")))
+    });
+    faults.collect()
+}
+
+/// The addresses without which the broker does not start, each with its setting.
+fn addresses(node: &NodeConfiguration) -> Vec<(&'static str, &Address)> {
     let of_kafka = node.clients.iter().map(|at| &at.address).chain(&node.peers).map(|address| ("listeners", address));
     let of_http =
         [(METRICS_LISTENER, &node.metrics), (CONSOLE_LISTENER, &node.console.place), (REGISTRY_LISTENER, &node.registry)];
     let of_http =
         of_http.into_iter().filter_map(|(name, place)| if let HttpPlace::At(at) = place { Some((name, at)) } else { None });
-    // All stay bound until the end, so that two listeners with one port meet.
-    let bound: Vec<_> = of_kafka.chain(of_http).map(|(name, address)| (name, address, ports::listen(address))).collect();
-    let notes = bound.iter().filter_map(|(name, address, bound)| {
-        let error = bound.as_ref().err()?;
-        Some((*name, format!("{name}: a broker on this machine can't listen on {address} now: {error}; choose another address.")))
-    });
-    notes.collect()
+    of_kafka.chain(of_http).collect()
 }

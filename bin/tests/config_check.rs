@@ -11,6 +11,7 @@ fn one_run_finds_wrong_settings_stores_files_and_folders_and_changes_nothing() {
     std::fs::write(folder.join("kafka/meta.properties"), "version=1").unwrap();
     let listeners = format!("listeners=A://127.0.0.1:{port},B://127.0.0.1:0,C://127.0.0.1:0");
     let store = format!("listener.name.b.ssl.keystore.location={}", fixture("openssl.p12"));
+    let console = format!("ottla.console.listener=127.0.0.1:{port}");
     let lines = [
         ("node.id=1", ""),
         (&listeners, ",CONTROLLER://:9093"),
@@ -18,11 +19,14 @@ fn one_run_finds_wrong_settings_stores_files_and_folders_and_changes_nothing() {
         ("controller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.1:9094", ""),
         ("advertised.listeners=D://localhost:1", ",D://:1"),
         ("log.dirs=kafka", "write: log.dirs=FOLDER"),
-        ("num.partitions=many", "write: num.partitions=1"),
+        ("num.partitions=many", "write: num.partitions=NUMBER"),
         ("log.retention.mss=5", "write: log.retention.ms=5"),
         ("ssl.key.pasword=hunter2", "write: ssl.key.password=..."),
         ("ssl.keystore.location=missing.p12", "write: ssl.keystore.location="),
         (&store, "password=PASSWORD"),
+        ("ssl.truststore.location=missing.jks", "write: ssl.truststore.location="),
+        ("ssl.principal.mapping.rules=RULE:(/x/", "write: ssl.principal.mapping.rules="),
+        (&console, "write: ottla.console.listener=127.0.0.1:8080"),
         ("sasl.enabled.mechanisms=OAUTHBEARER", ""),
         ("sasl.oauthbearer.jwks.endpoint.url=file:missing.json", "write: sasl.oauthbearer.jwks.endpoint.url=URL"),
         ("ottla.cluster.secret=hunter2", "write: ottla.cluster.secret=SECRET"),

@@ -162,7 +162,7 @@ fn a_configuration_is_checked_and_printed_without_a_broker() {
     let shown = wrong.display();
     let expected = format!(
         "error: {shown}:4: unknown setting log.retention.mss; did you mean log.retention.ms?\n  write: log.retention.ms=1000\n\
-         error: {shown}:5: Invalid value true for configuration log.segment.bytes: Not a number of type INT.\n  write: log.segment.bytes=1073741824\n"
+         error: {shown}:5: Invalid value true for configuration log.segment.bytes: Not a number of type INT.\n  write: log.segment.bytes=NUMBER\n"
     );
     assert_eq!((code, out.as_str(), err), (Some(1), "", expected));
 

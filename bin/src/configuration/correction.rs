@@ -6,7 +6,7 @@ use super::{Finding, Layers, own_setting, setting_behind_prefix};
 use ottla_core::config::{Setting, broker_setting};
 
 /// Values for the settings whose default is missing, or is not what somebody who sets them wants.
-const EXAMPLES: [(&str, &str); 20] = [
+const EXAMPLES: [(&str, &str); 19] = [
     ("node.id", "1"),
     ("broker.id", "1"),
     ("log.dirs", "FOLDER"),
@@ -20,11 +20,10 @@ const EXAMPLES: [(&str, &str); 20] = [
     ("controller.quorum.bootstrap.servers", "HOST:PORT,..."),
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("security.inter.broker.protocol", "SSL"),
-    ("sasl.enabled.mechanisms", "SCRAM-SHA-512"),
+    ("sasl.enabled.mechanisms", "MECHANISM,..."),
     ("sasl.jaas.config", "CLASS required NAME=\"VALUE\";"),
     ("ssl.client.auth", "required"),
     ("ssl.principal.mapping.rules", "RULE:PATTERN/REPLACEMENT/,DEFAULT"),
-    ("min.insync.replicas", "2"),
     ("ottla.console.anonymous", "read"),
     ("ottla.http.tls.enable", "true"),
 ];
@@ -32,7 +31,7 @@ const EXAMPLES: [(&str, &str); 20] = [
 impl Layers {
     /// The line to write for an error; `None` if its sentence says what to write or to remove, or if it is about no setting.
     pub fn correction(&self, Finding { origin, sentence }: &Finding) -> Option<String> {
-        if ["write ", "Write ", "remove ", "Remove "].iter().any(|verb| sentence.contains(verb)) {
+        if ["write ", "Write ", "remove ", "Remove ", "; set listener.name."].iter().any(|verb| sentence.contains(verb)) {
             return None;
         }
         let entry = self.entries.iter().find(|entry| Some(&entry.origin) == origin.as_ref());
@@ -46,7 +45,9 @@ impl Layers {
         let is_setting = |word: &&str| word.contains('.') && (of_kafka(word).is_some() || own_setting(word).is_some());
         let mut named = sentence.split([' ', '=', ':', ';', ',']).map(|word| word.trim_end_matches('.')).filter(is_setting);
         let password = named.clone().find(|name| name.ends_with(".password"));
-        let name = password.or(entry.map(|entry| entry.name.as_str())).or_else(|| named.next())?;
+        let name = password.or_else(|| named.next()).or(entry.map(|entry| entry.name.as_str()))?;
+        // The sentence may name a setting without the prefix of its listener.
+        let name = entry.map(|entry| entry.name.as_str()).filter(|own| own.ends_with(name)).unwrap_or(name);
         Some(format!("{name}={}", example(name)))
     }
 }
@@ -59,6 +60,10 @@ fn example(name: &str) -> String {
     let setting = of_kafka(name);
     let listed = EXAMPLES.iter().find(|(known, _)| *known == setting.map_or(name, |it| it.name)).map(|(_, value)| *value);
     let value = listed.or_else(|| setting?.default).or_else(|| own_setting(name)?.default).filter(|value| !value.is_empty());
+    // A default is no guess at what was meant: that of a retention could delete records.
+    if listed.is_none() && value.is_some_and(|value| value.parse::<f64>().is_ok()) {
+        return "NUMBER".to_owned();
+    }
     // The last word of a name says what the value is: PASSWORD, FILE, MS.
     value.map_or_else(|| name.rsplit('.').next().unwrap_or(name).to_ascii_uppercase(), str::to_owned)
 }

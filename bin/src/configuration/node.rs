@@ -138,7 +138,7 @@ impl NodeConfiguration {
         wrong.into_iter().for_each(|(name, sentence)| reader.note(name, sentence));
         let audit_file = reader.filled(AUDIT_FILE).map(PathBuf::from);
         let listeners = reader.listeners();
-        let advertised = listeners.as_ref().map(|(clients, _)| reader.advertised(clients));
+        let advertised = reader.advertised(listeners.as_ref().map(|(clients, _)| clients.as_slice()));
         reader.inter_broker(listeners.as_ref().map(|(clients, _)| clients.as_slice()));
         let own = listeners
             .as_ref()
@@ -393,10 +393,11 @@ impl<'a> Reader<'a> {
         Some((clients, peers.map(|peers| peers.address)))
     }
 
-    fn advertised(&mut self, clients: &[Listener]) -> Vec<ClientListener> {
+    fn advertised(&mut self, clients: Option<&[Listener]>) -> Option<Vec<ClientListener>> {
         const NAME: &str = "advertised.listeners";
         let told = Listener::parse_all(self.filled(NAME).unwrap_or_default());
         let told = told.map_err(|reason| self.note(NAME, format!("{NAME}: {reason}"))).unwrap_or_default();
+        let clients = clients?;
         if let Some(stranger) =
             told.iter().find(|told| !self.is_controller(&told.name) && !clients.iter().any(|l| l.name == told.name))
         {
@@ -418,7 +419,7 @@ impl<'a> Reader<'a> {
                 settings: self.settings_of(name),
             });
         }
-        listeners
+        Some(listeners)
     }
 
     /// The setting must name a listener for clients, as in Kafka.

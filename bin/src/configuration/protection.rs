@@ -34,7 +34,8 @@ pub fn ignored_client_auth(node: &NodeConfiguration) -> impl Iterator<Item = Str
     listeners(node).filter_map(|(name, protocol, settings)| {
         let wish = settings.get(CLIENT_AUTH).filter(|_| protocol == Protocol::SaslSsl)?;
         let own = format!("listener.name.{}.{CLIENT_AUTH}", name.to_ascii_lowercase());
-        let sentence = format!("{CLIENT_AUTH} has no effect on the SASL_SSL listener {name}, as in Kafka; set {own}={wish}.");
+        let meant = if wish.eq_ignore_ascii_case("true") { "required" } else { wish };
+        let sentence = format!("{CLIENT_AUTH} has no effect on the SASL_SSL listener {name}, as in Kafka; set {own}={meant}.");
         (!wish.eq_ignore_ascii_case(&protocol.client_auth(settings))).then_some(sentence)
     })
 }

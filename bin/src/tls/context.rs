@@ -61,14 +61,13 @@ impl Context {
             |who: &str| trust.clone().ok_or(format!("the broker can't check the certificates of {who}; set {TRUST_STORE}"));
         let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&versions);
         let builder = builder.map_err(|error| error.to_string())?;
-        let builder = match protocol.client_auth(settings).as_str() {
-            "none" => builder.with_no_client_auth(),
-            wish @ ("requested" | "required") => {
+        let builder = match client_auth(settings, protocol)? {
+            None => builder.with_no_client_auth(),
+            Some(is_mandatory) => {
                 let mut trust = trust_for("clients")?;
-                trust.is_mandatory = wish == "required";
+                trust.is_mandatory = is_mandatory;
                 builder.with_client_cert_verifier(Arc::new(trust))
             }
-            other => return Err(format!("{}={other} is not none, requested or required", settings.name_of(CLIENT_AUTH))),
         };
         let mut server = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key.clone())));
         server.ignore_client_order = true;
@@ -76,8 +75,7 @@ impl Context {
         server.send_tls13_tickets = 0;
         let client = dials.then(|| client_config(settings, trust_for("other brokers")?, keys)).transpose()?;
         let doubt = trust.filter(|_| dials).and_then(|trust| doubt(trust, &key, protocol.client_auth(settings) != "none"));
-        let rules = PrincipalRules::parse(settings.get(RULES).unwrap_or("DEFAULT"));
-        let rules = rules.map_err(|why| format!("{}: {why}", settings.name_of(RULES)))?;
+        let rules = rules(settings)?;
         Ok(Context {
             hosts,
             is_void: AtomicBool::new(false),
@@ -88,6 +86,17 @@ impl Context {
             doubt,
             rules: (!protocol.has_sasl()).then_some(rules),
         })
+    }
+
+    /// The errors of the parts that [`Context::load`] reads, which stops at the first one.
+    pub fn faults(settings: &ListenerSettings, protocol: Protocol) -> impl Iterator<Item = String> {
+        let parts = [
+            algorithms(settings).err(),
+            trust_store(settings).err(),
+            client_auth(settings, protocol).err(),
+            rules(settings).err(),
+        ];
+        parts.into_iter().flatten()
     }
 
     /// The principal that this listener gives to the broker's own certificate.
@@ -102,6 +111,19 @@ impl Context {
         let user = rules.user(&name).ok_or_else(|| format!("no rule in {RULES} matches its certificate, {name:?}"))?;
         Ok(Some(Arc::new(Identity::user(&user, Proof::Certificate))))
     }
+}
+
+/// Whether a client must have a certificate; `None` if the listener asks for none.
+fn client_auth(settings: &ListenerSettings, protocol: Protocol) -> Result<Option<bool>, String> {
+    match protocol.client_auth(settings).as_str() {
+        "none" => Ok(None),
+        wish @ ("requested" | "required") => Ok(Some(wish == "required")),
+        other => Err(format!("{}={other} is not none, requested or required", settings.name_of(CLIENT_AUTH))),
+    }
+}
+
+fn rules(settings: &ListenerSettings) -> Result<PrincipalRules, String> {
+    PrincipalRules::parse(settings.get(RULES).unwrap_or("DEFAULT")).map_err(|why| format!("{}: {why}", settings.name_of(RULES)))
 }
 
 /// Checks a broker's own certificate as another broker would, except for the host.

@@ -72,7 +72,10 @@ impl Credentials {
             return Ok(None);
         }
         let first = stamps(settings);
-        let context = Context::load(settings, protocol, dials).map_err(|why| format!("Listener {listener}: {why}."))?;
+        let context = Context::load(settings, protocol, dials).map_err(|first| {
+            let all = [first.clone()].into_iter().chain(Context::faults(settings, protocol).filter(|why| *why != first));
+            all.map(|why| format!("Listener {listener}: {why}.")).collect::<Vec<_>>().join("\n")
+        })?;
         let (listener, settings, present) = (listener.to_string(), settings.clone(), Mutex::new(Arc::new(context)));
         Ok(Some(Credentials(Arc::new(Source {
             in_force: Mutex::new(settings.clone()),
@@ -133,7 +136,7 @@ fn day(context: &Context) -> String {
 }
 
 impl ListenerCredentials {
-    /// Reads the stores of all listeners with TLS. The error has one sentence for each listener at fault, a line each.
+    /// Reads the stores of all listeners with TLS. The error has a line for each fault.
     pub fn load(node: &NodeConfiguration) -> Result<ListenerCredentials, String> {
         let mut faults = Vec::new();
         let mut keep = |loaded: Result<Option<Credentials>, String>| loaded.map_err(|why| faults.push(why)).ok().flatten();
