@@ -147,7 +147,7 @@ class Broker:
             self.process.terminate()
             self.process.send_signal(signal.SIGCONT)
             try:
-                self.process.wait(10)
+                self.process.wait(30)
             except subprocess.TimeoutExpired:
                 self.kill()
 
