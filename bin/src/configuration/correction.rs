@@ -29,9 +29,12 @@ const EXAMPLES: [(&str, &str); 19] = [
 ];
 
 impl Layers {
-    /// The line to write for an error; `None` if its sentence says what to write or to remove, or if it is about no setting.
+    /// The line to write for an error; `None` if its sentence says what to do, or if it is about no setting.
     pub fn correction(&self, Finding { origin, sentence }: &Finding) -> Option<String> {
-        if ["write ", "Write ", "remove ", "Remove ", "; set listener.name."].iter().any(|verb| sentence.contains(verb)) {
+        if ["write ", "Write ", "remove ", "Remove ", "; set listener.name.", "the placeholder "]
+            .iter()
+            .any(|verb| sentence.contains(verb))
+        {
             return None;
         }
         let entry = self.entries.iter().find(|entry| Some(&entry.origin) == origin.as_ref());
