@@ -62,15 +62,18 @@ pub(super) fn misreads(drill: &mut Drill) {
     }
 }
 
-/// A client searches by time right after each of its writes, so the log ends with records that consumers can't read yet.
+/// A client searches by time right after its own writes and during those of another client, so the log ends with records that
+/// consumers can't read yet.
 pub(super) fn searches(drill: &mut Drill) {
     drill.quick_elections();
     drill.set(Setting::DiskSyncMax, 20_000, 60_000);
-    drill.line(format_args!("topic t0 partitions=6 replicas=3\nclient 0 plain"));
-    for at in drill.times(READY_MS, 80) {
+    drill.line(format_args!("topic t0 partitions=6 replicas=3\nclient 0 plain\nclient 1 plain"));
+    for at in drill.times(READY_MS, 120) {
         let (partition, which) = (drill.dice.below(6), *drill.dice.pick(&["max-timestamp", "by-time", "latest"]));
-        drill.operation(at, 0, format_args!("produce topic=t0 partition={partition} acks=1"));
-        drill.operation(at + 1, 0, format_args!("list-offsets topic=t0 partition={partition} which={which}"));
+        // A search waits for records that are acknowledged with acks=1, but not for those that wait with acks=all.
+        let (writer, acks) = *drill.dice.pick(&[(0, "1"), (1, "all")]);
+        drill.operation(at, writer, format_args!("produce topic=t0 partition={partition} acks={acks}"));
+        drill.operation(at + 3, 0, format_args!("list-offsets topic=t0 partition={partition} which={which}"));
     }
     let at = drill.dice.between(2_000, 2_500);
     drill.fault(at, format_args!("crash-all how=kill for=10ms"));
