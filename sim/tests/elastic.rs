@@ -5,6 +5,7 @@
 //! These tests kill and move the replicas of one topic. Broker 0 is the only controller and has no replica of that topic, so the
 //! controller stays available.
 
+mod catching_up;
 mod folders;
 mod stops;
 
@@ -45,7 +46,7 @@ impl Cluster {
     /// The offset of a record with acks=all, if the partition takes it at once.
     fn write(&mut self, bytes: usize) -> Option<i64> {
         let mut batch = BatchBuilder::new();
-        batch.push(0, None, Some(&vec![b'x'; bytes]));
+        batch.push(0, Some(&self.0.now_us().to_le_bytes()), Some(&vec![b'x'; bytes]));
         let partition_data = vec![produce::request::PartitionData { index: 0, records: Some(batch.build().freeze().into()) }];
         let topic_data = vec![produce::request::TopicData { name: TOPIC.into(), partition_data, ..Default::default() }];
         let request = produce::Request { acks: -1, timeout_ms: 100, topic_data, transactional_id: None };

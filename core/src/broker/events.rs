@@ -28,9 +28,13 @@ impl Broker {
             // An earlier event of this pass has removed the replica.
             _ if self.local.replicas.is_removing(log_id) => {}
             LogEvent::Leadership { term, leader } => {
+                let is_ours = leader == Some(self.config.broker);
+                if is_ours && log_id != LogId::CONTROLLER {
+                    let before = self.local.leaders.get(log_id).map_or(&[][..], |known| &known.in_sync);
+                    self.local.replicas.inherit_in_sync(log_id, before);
+                }
                 self.observe_leadership(now, log_id);
                 self.tell_controller(now, log_id);
-                let is_ours = leader == Some(self.config.broker);
                 if log_id != LogId::CONTROLLER {
                     self.local.controller.leader_epoch_seen(term.leader_epoch());
                 }

@@ -35,7 +35,7 @@ pub(crate) struct Lag {
 }
 
 impl Lag {
-    /// Starts a leadership. Every follower counts as caught up at first.
+    /// Starts a leadership. Every follower counts as caught up, until the broker names those that were not.
     pub(crate) fn begin(&mut self, followers: impl Iterator<Item = BrokerId>, last: Index, now: Instant) {
         self.followers.clear();
         self.followers.extend(followers.map(|broker| Follower {
@@ -93,7 +93,7 @@ impl Lag {
         follower.mark.get_or_insert((last, now));
     }
 
-    /// A follower lost records that it had acknowledged.
+    /// A follower lost records that it had acknowledged, or was out of sync under the previous leader.
     pub(crate) fn forget(&mut self, broker: BrokerId) {
         if let Some(follower) = self.follower(broker) {
             follower.is_behind = true;

@@ -297,6 +297,13 @@ impl Replicas {
         self.group(log_id).and_then(RaftGroup::next_place).ok_or(ProposeError::NotLeader)
     }
 
+    /// Tells a group that has just won an election which replicas were in sync before.
+    pub(crate) fn inherit_in_sync(&mut self, log_id: LogId, in_sync: &[BrokerId]) {
+        if let Some(group) = self.groups.get_mut(&log_id) {
+            group.inherit_in_sync(in_sync);
+        }
+    }
+
     /// Transfers the leadership of a group that this broker leads to `to`.
     pub fn transfer_leadership(&mut self, log_id: LogId, to: BrokerId) {
         if let Some(replica) = self.groups.get_mut(&log_id) {

@@ -42,6 +42,14 @@ impl RaftGroup {
         }
     }
 
+    /// A new leader takes over the in-sync replicas of the previous one; the list is empty if this broker does not know them. Each
+    /// other voter is out of sync until it has caught up. Nobody lags behind a log that never had a record.
+    pub(crate) fn inherit_in_sync(&mut self, in_sync: &[BrokerId]) {
+        if !in_sync.is_empty() || self.log().log_end().0 > 0 {
+            self.members.voters().filter(|voter| !in_sync.contains(voter)).for_each(|voter| self.lag.forget(voter));
+        }
+    }
+
     /// The last entry that a follower acknowledged.
     pub(super) fn matched(&self, follower: BrokerId) -> Index {
         Index(self.node.progress(follower.peer()).map_or(0, |progress| progress.matched))
