@@ -13,6 +13,9 @@
 //! first appends an entry that only marks the current end of the log. When that mark is old enough and all transactions before it
 //! have ended, the leader orders a compaction up to the mark.
 //!
+//! A compaction replaces the files that a new replica copies, so its copy begins again. The leader therefore starts none while
+//! such a replica catches up, unless the new records grow beyond a bound.
+//!
 //! A leader starts a compaction by appending a special log entry, which older releases of Ottla can't replicate. While such
 //! brokers may be in the cluster (`ottla.version` is 0), the leader first asks the other replicas whether they support that
 //! entry. It sends the single byte 0. A replica that supports the entry answers with the byte 1 and a version byte (now 1). The
@@ -34,6 +37,10 @@ use bytes::Bytes;
 const NEVER: Instant = Instant(u64::MAX);
 /// The log of a coordinator may have so many bytes of new records before it is compacted.
 const COORDINATOR_BYTES: u64 = 256 * 1024;
+/// A compaction waits for a new replica only until the new records have this size, and this many times that of the archive.
+const HELD_BYTES: u64 = 1 << 30;
+const HELD_ARCHIVES: u64 = 4;
+
 const QUESTION: &[u8] = &[0];
 const ANSWER: &[u8] = &[1, 1];
 
@@ -122,7 +129,19 @@ fn due(settings: &TopicSettings, raft: &RaftGroup, stable: Offset, cleanable: u6
     (is_border_due && (lag_ms > 0 || is_due(cleanable))).then_some(Until::Nothing)
 }
 
+/// Whether a log with so many bytes of new and of compacted records can wait for its compaction.
+fn can_wait(live: u64, archived: u64) -> bool {
+    live < HELD_BYTES.max(archived.saturating_mul(HELD_ARCHIVES))
+}
+
 impl Broker {
+    /// Whether a compaction would disturb a replica that a reassignment adds, and can wait for it.
+    fn waits_for_move(&self, raft: &RaftGroup) -> bool {
+        let Some(assignment) = self.cluster().changed_assignment(raft.id()) else { return false };
+        let is_added = |broker: BrokerId| !assignment.origin.contains(&broker) && self.peers_up.contains(&broker);
+        raft.members().learners().any(is_added) && can_wait(raft.log().live_bytes(), raft.log().archived_bytes())
+    }
+
     /// Looks at every log that this broker leads, if it is time.
     pub(super) fn run_compaction(&mut self, now: Now) {
         if self.compactions.look_at > now.monotonic {
@@ -132,7 +151,8 @@ impl Broker {
         self.local.replicas.set_cleaner_limits(limits(&self.settings));
         let mut decided = Vec::new();
         let look = |partition: &Partition| -> Option<(LogId, CompactCommand, Vec<BrokerId>)> {
-            let raft = self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving())?;
+            let raft =
+                self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving() && !self.waits_for_move(raft))?;
             let settings = partition.settings();
             let topic = self.local.controller.state().topic_by_id(partition.topic)?;
             let cleanable = cleanable_bytes(&topic.name, raft.log(), now.wall.0);

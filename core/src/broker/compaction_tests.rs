@@ -242,3 +242,10 @@ fn a_compaction_ends_when_the_disk_is_full() {
     rig.advance(4 * LOOK_MS);
     assert_eq!(offsets(&mut rig), [1, 2]);
 }
+
+#[test]
+fn a_move_that_never_ends_does_not_hold_compaction_for_ever() {
+    const GIB: u64 = 1 << 30;
+    let sizes = [(GIB - 1, 0), (GIB, 0), (7 * GIB, 2 * GIB), (8 * GIB, 2 * GIB)];
+    assert_eq!(sizes.map(|(live, archived)| super::can_wait(live, archived)), [true, false, true, false]);
+}
