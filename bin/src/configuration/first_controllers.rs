@@ -19,7 +19,8 @@ pub fn as_voters(controllers: &str) -> String {
 /// Writes the file. The error is a sentence.
 pub fn write(folder: &Path, voters: &str) -> Result<(), String> {
     let path = folder.join(FILE);
-    crate::private_file::create(&path, voters).map_err(|error| format!("{} can't be written: {error}.", path.display()))
+    let written = fs::create_dir_all(folder).and_then(|()| crate::private_file::replace(&path, voters));
+    written.map_err(|error| format!("{} can't be written: {error}.", path.display()))
 }
 
 /// The line; empty if there is no file. The error is a sentence.

@@ -165,6 +165,8 @@ impl NodeConfiguration {
         let (_, peers) = listeners?;
         let peers_name = reader.peers_name();
         let as_voter = voters.iter().flatten().find(|(id, _)| Some(*id) == broker);
+        // A first controller of a dynamic quorum may have another address or role by now.
+        let as_voter = as_voter.filter(|(_, address)| address.is_none() || reader.filled("controller.quorum.voters").is_some());
         let address = as_voter.and_then(|(_, address)| address.clone()).or(own?).filter(|_| peers.is_some());
         let profile = Profile {
             address: address.map(|address| address.to_string()).unwrap_or_default(),

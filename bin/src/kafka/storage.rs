@@ -6,7 +6,7 @@
 use super::KafkaTool;
 use crate::cli::{Failed, print};
 use crate::configuration::{Finding, NodeConfiguration, Sources, Thoroughness, first_controllers};
-use crate::data_folder::identity_of;
+use crate::data_folder::{identity_of, inspect};
 use crate::data_folders::{DataFolders, random_id};
 use crate::first_users;
 use clap::{Args, Parser, Subcommand};
@@ -96,6 +96,9 @@ impl KafkaTool for Storage {
 impl Format {
     /// The voters that the options name and the configuration does not.
     fn first_controllers(&self, node: &NodeConfiguration) -> Result<Option<String>, Failed> {
+        if self.no_initial_controllers && node.voters == [(node.broker, None)] {
+            return Err(Failed("--no-initial-controllers needs another node in controller.quorum.bootstrap.servers".to_owned()));
+        }
         let Some(voters) = self.initial_controllers.as_deref().map(first_controllers::as_voters) else {
             let is_first = self.standalone && node.voters.is_empty() && node.profile.is_controller;
             return Ok(is_first.then(|| format!("{}@{}", node.broker.0, node.profile.address)));
@@ -120,12 +123,14 @@ impl Format {
         let users: Result<Vec<_>, _> = self.add_scram.iter().map(|user| first_users::parse(user)).collect();
         let users = users.map_err(|why| Failed(format!("--add-scram: {why}")))?;
         let (formatted, new): (Vec<&PathBuf>, Vec<&PathBuf>) = node.data.iter().partition(|path| identity_of(path).is_some());
+        // Before the identity, after which a second run would leave the folder alone.
+        if let Some(voters) = voters.filter(|_| new.contains(&&node.data[0])) {
+            inspect(&node.data[0], node.broker, None).map_err(Failed)?;
+            first_controllers::write(&node.data[0], &voters).map_err(Failed)?;
+        }
         // Existing folders must belong to this broker and cluster, too.
         let folders = DataFolders::open(&node.data, node.broker, Some(&self.cluster_id), &self.cluster_id).map_err(Failed)?;
         folders.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
-        if let Some(voters) = voters.filter(|_| new.contains(&&node.data[0])) {
-            first_controllers::write(&node.data[0], &voters).map_err(Failed)?;
-        }
         for path in new.iter().filter(|path| identity_of(path).is_some()) {
             if !users.is_empty() {
                 first_users::write(path, &users).map_err(Failed)?;
