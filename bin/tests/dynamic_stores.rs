@@ -77,8 +77,8 @@ fn a_new_key_store_serves_new_connections_and_survives_a_restart() {
 
 #[test]
 fn an_unusable_store_is_refused_and_no_password_shows() {
-    let providers =
-        "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider";
+    let providers = "config.providers=env,file\nconfig.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
+         config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider";
     let (broker, port) = start("stores-refused", providers);
     for (name, value, part) in [
         (KEYS, fixture("missing.pem"), "is no file"),
@@ -87,6 +87,9 @@ fn an_unusable_store_is_refused_and_no_password_shows() {
         (KEYS, fixture("expired.pem"), "expired"),
         (KEYS, fixture("elsewhere.pem"), "ssl.allow.san.changes"),
         (KEYS, "${env:WORD}".into(), "is no file"),
+        ("listener.name.ssl.ssl.keystore.key", "-----BEGIN PRIVATE KEY-----${env:WORD}".into(), "one placeholder"),
+        ("listener.name.ssl.ssl.keystore.key", "-----BEGIN ENCRYPTED PRIVATE KEY-----".repeat(2), "several encrypted keys"),
+        (PASSWORD, "${file:/dev/null:key}".into(), "no regular file"),
         (PASSWORD, "${env:NO_SUCH_WORD}".into(), "NO_SUCH_WORD"),
         ("listener.name.controller.ssl.keystore.location", fixture("renewed.pem"), "ssl.allow.dn.changes"),
         ("listener.name.controller.ssl.truststore.location", fixture("java/trust.jks"), "will refuse"),
@@ -126,6 +129,19 @@ fn without_a_cluster_secret_only_a_super_user_changes_whom_a_listener_trusts() {
     assert_eq!(admitted(), [false, true]);
     broker.restart();
     assert_eq!(admitted(), [false, true]);
+}
+
+#[test]
+fn a_trust_store_that_is_missing_at_a_start_does_not_bring_back_the_old_one() {
+    let (mut broker, port) = start("stores-missing", "ssl.client.auth=required");
+    let admitted = || ["alice.pem", "java/v1.pem"].map(|own| TlsClient::to(port, Some(own)).is_served());
+    let file = broker.folder.join("trust.jks");
+    std::fs::copy(fixture("java/trust.jks"), &file).expect("writable");
+    alter(&broker, &[(TRUST, file.to_str().expect("text"))]);
+    broker.restart_after(|_| std::fs::remove_file(&file).expect("it is ours"));
+    assert_eq!(admitted(), [false, false]);
+    std::fs::copy(fixture("java/trust.jks"), &file).expect("writable");
+    eventually(|| broker.log(), || admitted() == [false, true]);
 }
 
 #[test]

@@ -55,6 +55,18 @@ impl ListenerSettings {
         if own.values.is_empty() {
             return Ok(all);
         }
+        for (name, value) in own.values.values() {
+            // Inside a PEM text, the hidden value would become part of a certificate or of an error.
+            let is_whole =
+                value.trim().strip_prefix("${").and_then(|rest| rest.split_once('}')).is_some_and(|(_, after)| after.is_empty());
+            if value.contains("${") && !is_whole && !name.ends_with(".password") {
+                return Err(format!("{name} must be one placeholder, or have none"));
+            }
+            // The main loop waits while the broker tries the password on each key.
+            if value.split("-----BEGIN ").filter(|block| block.starts_with("ENCRYPTED")).count() > 1 {
+                return Err(format!("{name} has several encrypted keys; give one"));
+            }
+        }
         let pairs = self.values.values().filter(|(name, _)| is_provider_setting(name)).chain(own.values.values());
         let mut entries = pairs.cloned().map(|(name, value)| Entry { name, value, origin: Origin::CommandLine }).collect();
         let is_secret = |name: &str| store_setting(name).is_some_and(|(_, setting)| setting.is_sensitive());

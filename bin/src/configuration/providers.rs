@@ -86,6 +86,12 @@ fn fault(entry: &Entry, why: &str) -> (String, Finding) {
     (entry.name.clone(), Finding::at(&entry.origin, format!("{}: {why}.", entry.name)))
 }
 
+/// Refuses a pipe or a device, whose read may never end.
+fn regular(path: PathBuf) -> Result<PathBuf, String> {
+    let is_special = path.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir());
+    if is_special { Err(format!("{} is no regular file", path.display())) } else { Ok(path) }
+}
+
 fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
@@ -176,13 +182,13 @@ impl Providers<'_> {
                 found.map(|(_, value)| value.clone()).ok_or_else(|| format!("set the environment variable {key}"))
             }
             Some(Provider::File(allowed)) => {
-                let found = read_properties(&admit(allowed)?)?.into_iter().rfind(|line| line.name == key);
+                let found = read_properties(&regular(admit(allowed)?)?)?.into_iter().rfind(|line| line.name == key);
                 found.map(|line| line.value).ok_or_else(|| format!("add the line {key}=VALUE to {path}"))
             }
             Some(Provider::Directory(_)) if key.contains('/') => {
                 Err(format!("write ${{{name}:FOLDER:FILE}}, with no slash in FILE"))
             }
-            Some(Provider::Directory(allowed)) => read_text(&admit(allowed)?.join(key)),
+            Some(Provider::Directory(allowed)) => read_text(&regular(admit(allowed)?.join(key))?),
         }
     }
 }

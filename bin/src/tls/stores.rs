@@ -101,7 +101,8 @@ fn open(
     let texts: Vec<&str> = inline.iter().filter_map(|key| settings.get(key)).collect();
     let names = inline.iter().map(|key| settings.name_of(key)).collect::<Vec<_>>().join(" with ");
     let Some(path) = settings.get(location) else {
-        let entries = pem(&texts.join("\n")).map_err(|why| format!("{names} {why}"))?;
+        let entries =
+            texts.iter().map(|text| pem(text)).collect::<Result<Vec<_>, _>>().map_err(|why| format!("{names} {why}"))?.concat();
         return Ok((!texts.is_empty()).then_some((names, entries)));
     };
     let place = format!("{}={path}", settings.name_of(location));

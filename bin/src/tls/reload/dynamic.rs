@@ -1,7 +1,8 @@
 //! [`DynamicStores`]: gives the listeners the key stores and trust stores that a client has set with `kafka-configs`.
 //!
 //! These settings are in the cluster's metadata, and override those of the file. A starting broker uses the file's stores until
-//! it has registered. Then it closes the connections that it has admitted by an overridden trust store.
+//! it has registered. Then it closes the connections that it has admitted by an overridden trust store. If it can't read the
+//! new trust store, that listener accepts no certificate until it can.
 //!
 //! Source: KIP-226; KIP-978 for the names in a new certificate.
 
@@ -10,7 +11,7 @@ use crate::configuration::{ListenerSettings, NodeConfiguration};
 use crate::tls::context::Context;
 use crate::tls::stores::{INLINE_TRUST, KEY_STORE, TRUST_STORE};
 use ottla_core::broker::StoreChange;
-use ottla_core::config::{Values, is_of_trust_store, store_setting, store_values};
+use ottla_core::config::{Values, store_setting, store_values};
 use ottla_core::ids::BrokerId;
 use ottla_net::Stores;
 use slog::{Logger, warn};
@@ -60,8 +61,11 @@ impl DynamicStores {
         if wanted == *settings {
             return Ok(());
         }
-        let previous = listener.replace(open(listener, &wanted)?);
-        previous.is_void.store(self.followed.is_none() && trust_differs(&wanted, &settings), Ordering::Relaxed);
+        let is_overridden = self.followed.is_none() && trust_differs(&wanted, &settings);
+        listener.present().is_void.fetch_or(is_overridden, Ordering::Relaxed);
+        // The thread that watches the files tries them again.
+        let context = open(listener, &wanted).inspect_err(|_| *settings = wanted.clone())?;
+        listener.replace(context);
         listener.tell("follows its dynamic settings", &self.log);
         let file = &listener.0.settings;
         if trust_differs(&wanted, file) || wanted.get(KEY_STORE) != file.get(KEY_STORE) {
@@ -81,13 +85,7 @@ impl Stores for DynamicStores {
     fn check(&self, change: &StoreChange) -> Result<(), String> {
         let names = || change.before.keys().chain(change.after.keys());
         if change.broker != self.broker {
-            // Its files are on another machine.
-            let is_new_trust = names().any(|name| is_of_trust_store(name) && change.before.get(name) != change.after.get(name));
-            return if is_new_trust && self.guards_trust && !change.is_of_super_user {
-                Err(NOT_SUPER.to_owned())
-            } else {
-                Ok(())
-            };
+            return Err(format!("Only node {} can check its stores; send the change to that node.", change.broker.0));
         }
         for listener in self.listeners.all() {
             let name = listener.0.settings.listener();
@@ -105,7 +103,7 @@ impl Stores for DynamicStores {
         let values = store_values(settings);
         for listener in self.listeners.all() {
             if let Err(why) = self.apply(listener, &values) {
-                warn!(self.log, "listener {} keeps its previous certificates: {why}", listener.0.listener);
+                warn!(self.log, "listener {} can't follow its dynamic settings: {why}", listener.0.listener);
             }
         }
         self.followed = Some(settings.clone());
