@@ -1,4 +1,4 @@
-//! What the parsers of tokens and keys promise for any bytes. The property tests and the fuzzer both call this function.
+//! Checks the parsers of tokens and keys with any bytes. The property tests and the fuzzer both call this function.
 
 use super::keys::Keys;
 use super::limits::{GROUPS_MAX, NAME_BYTES_MAX};

@@ -34,7 +34,7 @@ pub struct ClaimRules {
     pub groups_claim: String,
 }
 
-/// What a valid token proves.
+/// The facts that a valid token proves.
 #[derive(Debug)]
 pub(super) struct Login {
     pub user: String,

@@ -91,7 +91,7 @@ fn unwritten_kib_of(memory: &str) -> Option<u64> {
     Some(figure(memory, "Dirty:")? + figure(memory, "Writeback:")?)
 }
 
-/// What this process uses now.
+/// The resources that this process uses now.
 pub fn usage() -> Usage {
     let status = text("self/status");
     Usage {

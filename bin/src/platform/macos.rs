@@ -59,7 +59,7 @@ pub fn unwritten_kib() -> Option<u64> {
     None
 }
 
-/// What this process uses now.
+/// The resources that this process uses now.
 pub fn usage() -> Usage {
     let of_process = |process: &sysinfo::Process| Usage {
         cpu_ticks: Some(ticks(process)),

@@ -21,7 +21,7 @@ compile_error!("Ottla runs on Linux and macOS. On Windows, use WSL or the contai
 /// Units of CPU time in a second: `USER_HZ`, 100 on every Linux we know.
 pub const TICKS_PER_SECOND: u32 = 100;
 
-/// What this process uses. A figure that the system does not report is `None`.
+/// The resources that this process uses. A figure that the system does not report is `None`.
 #[derive(Debug, Default)]
 pub struct Usage {
     /// CPU time of all threads, user and system.

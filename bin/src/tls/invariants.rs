@@ -1,4 +1,4 @@
-//! What the parsers of certificates and stores promise for any bytes. The property tests and the fuzzer both call these functions.
+//! Checks the parsers of certificates and stores with any bytes. The property tests and the fuzzer both call these functions.
 
 use super::ber::to_der;
 use super::certificate::Certificate;

@@ -28,7 +28,7 @@ pub struct Credentials(Arc<Source>);
 
 struct Source {
     listener: String,
-    /// Those of the file.
+    /// The settings of the configuration file.
     settings: ListenerSettings,
     /// With the dynamic ones. Whoever loads the stores holds this lock, so that an older load never replaces a newer one.
     in_force: Mutex<ListenerSettings>,
@@ -157,7 +157,7 @@ impl ListenerCredentials {
         if faults.is_empty() { Ok(ListenerCredentials { clients, peers, http }) } else { Err(faults.join("\n")) }
     }
 
-    /// Those of the controller listener and of the inter-broker listener.
+    /// The credentials of the controller listener and of the inter-broker listener.
     pub fn between_nodes(&self, node: &NodeConfiguration) -> [Option<Credentials>; 2] {
         [self.peers.clone(), node.inter_broker().and_then(|place| self.clients[place].clone())]
     }
