@@ -4,7 +4,7 @@
 //! serves only the book's files, so it needs no login. The console serves the same files at `/docs/`.
 
 use crate::cli::{Failed, print};
-use crate::http::embedded::BOOK;
+use crate::embedded::BOOK;
 use crate::http::{Assets, Body, Bounds, Server, Site, protect};
 use crate::signals;
 use hyper::body::Incoming;

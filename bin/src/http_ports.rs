@@ -6,7 +6,7 @@
 use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration, REGISTRY_LISTENER};
 use crate::console::ROUTES;
 use crate::host::TokioHost;
-use crate::http::{Assets, Front, Gateway, Here, Server, Sessions, embedded};
+use crate::http::{Assets, Front, Gateway, Here, Server, Sessions};
 use crate::metrics::{Counted, Guard, Metrics};
 use crate::registry::{Directory, RegistrySite, Service};
 use crate::tls::{Credentials, ListenerCredentials};
@@ -15,6 +15,14 @@ use slog::{Logger, warn};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use tokio::runtime::Handle;
+
+/// The paths and contents of the static files. The binary embeds them, so that a change of a page rebuilds nothing else.
+pub struct EmbeddedFiles {
+    /// The files of the console.
+    pub console: &'static [(&'static str, &'static [u8])],
+    /// The pages of the book.
+    pub book: &'static [(&'static str, &'static [u8])],
+}
 
 /// The server and its listeners.
 pub struct HttpPorts {
@@ -66,6 +74,7 @@ impl HttpPorts {
     /// The broker's loop runs. `loggers` are the broker's log and its audit log. The error is a sentence.
     pub fn running(
         self,
+        files: &EmbeddedFiles,
         node: &NodeConfiguration,
         running: (&Node<TokioHost>, &TokioHost),
         (here, cluster_id): (Here, &str),
@@ -87,8 +96,8 @@ impl HttpPorts {
             self.server.serve(listener, self.tls.clone(), site).map_err(|error| format!("{REGISTRY_LISTENER}: {error}."))?;
         }
         let Some((listener, _)) = self.console else { return Ok(()) };
-        let assets = node.console.assets.clone().map_or_else(|| Assets::embedded(embedded::CONSOLE), Assets::folder);
-        let front = Front::new(node, ROUTES, assets, gateway, sessions);
+        let assets = node.console.assets.clone().map_or_else(|| Assets::embedded(files.console), Assets::folder);
+        let front = Front::new(node, ROUTES, assets, Assets::embedded(files.book), gateway, sessions);
         self.server.serve(listener, self.tls, front).map_err(|error| format!("{CONSOLE_LISTENER}: {error}."))
     }
 

@@ -33,6 +33,7 @@ mod host_work_tests;
 mod http;
 mod http_client;
 mod http_ports;
+mod http_users;
 mod java_regex;
 mod kafka;
 mod logs;
@@ -57,6 +58,11 @@ mod threads;
 mod tls;
 mod trouble;
 mod url;
+
+/// The folders that `build.rs` embeds.
+mod embedded {
+    include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
+}
 
 use clap::{CommandFactory, Parser, Subcommand};
 use std::process::ExitCode;
@@ -111,7 +117,7 @@ fn main() -> ExitCode {
     #[cfg(feature = "deliberate-bugs")]
     deliberate_bug::announce();
     if let Some(call) = kafka::Call::of(std::env::args_os()) {
-        return call.run();
+        return call.run(|config, overrides| serve::Serve::new(config, overrides).run());
     }
     let ottla = match Ottla::try_parse() {
         Ok(ottla) => ottla,

@@ -13,11 +13,12 @@ use crate::configuration::{
 use crate::data_folder::cluster_id_of;
 use crate::data_folders::DataFolders;
 use crate::disk::{Folders, FoundDisk, Layout};
+use crate::embedded::{BOOK, CONSOLE};
 use crate::entropy::entropy;
 use crate::history::{History, Journal, Series};
 use crate::host::TokioHost;
 use crate::http::Here;
-use crate::http_ports::HttpPorts;
+use crate::http_ports::{EmbeddedFiles, HttpPorts};
 use crate::logs::{self, Dropped, Logs};
 use crate::metrics::{Counted, Volumes};
 use crate::ports::Ports;
@@ -310,6 +311,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let volumes = Volumes(node.data.clone());
     let counted = Counted { flushes, lines_dropped: shell.lines_dropped.clone(), credentials, volumes: volumes.clone() };
     http.running(
+        &EmbeddedFiles { console: CONSOLE, book: BOOK },
         &node,
         (&running, &host),
         (here, &cluster_id.to_string()),

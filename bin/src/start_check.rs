@@ -7,7 +7,7 @@ use crate::configuration::{
     AUDIT_FILE, Address, CONSOLE_LISTENER, Finding, HTTP_USERS_FILE, HttpPlace, Judgement, Layers, METRICS_LISTENER,
     NodeConfiguration, REGISTRY_LISTENER, key_file_faults,
 };
-use crate::metrics::Guard;
+use crate::http_users::HttpUsers;
 use crate::tls::ListenerCredentials;
 use crate::{data_folder, data_folders, first_users, ports};
 use rustix::fs::Access;
@@ -32,7 +32,7 @@ pub fn complete(layers: &Layers, judgement: &mut Judgement) {
         Err(sentences) => faults.extend(sentences.lines().map(at_first_named)),
     }
     faults.extend(key_file_faults(&node).into_iter().map(|(name, sentence)| at(&name, sentence)));
-    faults.extend(Guard::load(&node.http, &ListenerCredentials::default()).err().map(|sentence| at(HTTP_USERS_FILE, sentence)));
+    faults.extend(HttpUsers::load(&node.http).err().map(|sentence| at(HTTP_USERS_FILE, sentence)));
     if let Some(path) = &node.audit_file
         && let Err(why) = check_file(path)
     {

@@ -1,7 +1,7 @@
 //! [`ClientEntries`]: the settings of a client as its file and its command line give them, and their effective values.
 
 use super::settings_file::{misspelling, read_properties};
-use super::{Entry, Origin, environment, providers};
+use super::{Entry, Origin, providers, variables};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -64,7 +64,7 @@ impl ClientEntries {
     /// The effective values, without blanks around them. The error has a line for each placeholder without a value.
     pub fn resolve(&self) -> Result<BTreeMap<String, String>, String> {
         let mut entries = self.0.clone();
-        let faults = providers::resolve(&mut entries, &environment::of_process(), |_| true);
+        let faults = providers::resolve(&mut entries, &variables::of_process(), |_| true);
         if faults.is_empty() {
             return Ok(entries.into_iter().map(|entry| (entry.name, entry.value.trim().to_owned())).collect());
         }

@@ -43,12 +43,6 @@ pub fn belongs_to_kafka(name: &str) -> bool {
     name.starts_with("KAFKA_") || name == "CLUSTER_ID"
 }
 
-/// The variables of this process, without those that are not Unicode.
-pub(super) fn of_process() -> Vec<(String, String)> {
-    let text = |text: std::ffi::OsString| text.into_string().ok();
-    std::env::vars_os().filter_map(|(name, value)| Some((text(name)?, text(value)?))).collect()
-}
-
 /// The settings of an environment, sorted by name, and its contradictions.
 #[must_use]
 pub fn parse(environment: &[(String, String)]) -> (Vec<Entry>, Vec<Finding>) {

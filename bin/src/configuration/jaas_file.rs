@@ -6,7 +6,7 @@
 
 use super::jaas::{expand, parse_file};
 use super::java_options::{SYSTEM_PROPERTY, system_properties};
-use super::{ListenerSettings, LoginModule, environment, settings_file};
+use super::{ListenerSettings, LoginModule, settings_file, variables};
 use std::path::Path;
 
 /// The name of the entry with the file's path.
@@ -14,7 +14,7 @@ pub(super) const JAAS_FILE: &str = "-Djava.security.auth.login.config";
 
 /// The module of the section `KafkaClient`, if this process has a JAAS file. The error is a sentence without a full stop.
 pub fn client_module(mechanism: &str) -> Result<Option<LoginModule>, String> {
-    let properties = system_properties(&environment::of_process());
+    let properties = system_properties(&variables::of_process());
     // Of two values with one name, the first one stays.
     let settings = ListenerSettings::flat(properties.iter().rev().map(|entry| (entry.name.as_str(), entry.value.as_str())));
     module(&settings, &["KafkaClient"], mechanism)

@@ -4,7 +4,7 @@
 //! `sasl.rs` and `authorization.rs` check the classes of logins and ACLs.
 
 use super::layers::Counting;
-use super::{Entry, setting_behind_prefix};
+use super::{Entry, is_class_of_kafka, setting_behind_prefix};
 
 /// Settings whose class matters: the ends of the names of Kafka's classes whose behaviour Ottla has, and the result without a class.
 const DECIDING: [(&str, &[&str], &str); 7] = [
@@ -17,19 +17,6 @@ const DECIDING: [(&str, &[&str], &str); 7] = [
     (REMOTE_STORAGE, &[], "all records stay on the brokers' disks"),
 ];
 const REMOTE_STORAGE: &str = "remote.log.storage.manager.class.name";
-
-/// Settings whose class gets the credentials with which a client or a broker logs in.
-pub const LOGIN_CLASSES: [&str; 4] = [
-    "sasl.login.class",
-    "sasl.login.callback.handler.class",
-    "sasl.client.callback.handler.class",
-    "sasl.oauthbearer.jwt.retriever.class",
-];
-
-/// Whether a class is in one of Kafka's packages, or is written without a package.
-pub fn is_class_of_kafka(class: &str) -> bool {
-    class.starts_with("org.apache.kafka.") || !class.contains('.')
-}
 
 /// A sentence, if the broker must not start with this entry.
 pub(super) fn refusal(entry: &Entry, counting: &Counting<'_>) -> Option<String> {

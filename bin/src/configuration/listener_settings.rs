@@ -5,7 +5,7 @@
 
 use super::address::Listener;
 use super::providers::{self, is_provider_setting};
-use super::{Entry, Origin, Sources};
+use super::{Entry, Origin, variables};
 use ottla_core::config::{Setting, Values, broker_setting, store_setting};
 use ottla_core::security::sasl::Mechanism;
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ impl ListenerSettings {
         let pairs = self.values.values().filter(|(name, _)| is_provider_setting(name)).chain(own.values.values());
         let mut entries = pairs.cloned().map(|(name, value)| Entry { name, value, origin: Origin::CommandLine }).collect();
         let is_secret = |name: &str| store_setting(name).is_some_and(|(_, setting)| setting.is_sensitive());
-        let environment = Sources::of_process(None, Vec::new()).environment;
+        let environment = variables::of_process();
         if let Some((_, fault)) = providers::resolve(&mut entries, &environment, is_secret).first() {
             return Err(fault.sentence.trim_end_matches('.').to_owned());
         }

@@ -29,6 +29,7 @@ mod java_properties;
 mod layers;
 mod listener_settings;
 mod log_settings;
+mod login_classes;
 mod node;
 mod own;
 mod protection;
@@ -42,6 +43,7 @@ mod sources;
 mod syntax_tests;
 mod toml_file;
 mod topology;
+mod variables;
 
 pub use address::Address;
 pub use client_entries::ClientEntries;
@@ -53,11 +55,11 @@ pub use finding::Finding;
 pub use http::{HTTP_LISTENER, HttpPlace, HttpSettings};
 pub use jaas::LoginModule;
 pub use jaas_file::client_module;
-pub use java_classes::{LOGIN_CLASSES, is_class_of_kafka};
 pub use java_properties::{parse_pairs, property};
 pub use layers::{Judgement, Layers, Thoroughness};
 pub use listener_settings::{ListenerSettings, setting_behind_prefix};
 pub use log_settings::{LogFormat, LogSettings, level_word};
+pub use login_classes::{LOGIN_CLASSES, is_class_of_kafka};
 pub use node::NodeConfiguration;
 pub use own::{
     AUDIT_FILE, CONSOLE_ANONYMOUS, CONSOLE_HOSTS, CONSOLE_LISTENER, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL,

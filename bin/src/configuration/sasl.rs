@@ -9,7 +9,7 @@
 //! handlers.
 
 use super::jaas_file::{JAAS_FILE, server_module};
-use super::java_classes::{LOGIN_CLASSES, is_class_of_kafka};
+use super::login_classes::{LOGIN_CLASSES, is_class_of_kafka};
 use super::own::OAUTH_GROUPS_CLAIM;
 use super::{ListenerSettings, LoginModule, NodeConfiguration, Protocol};
 use crate::oauth::{ClaimRules, KeySource, OAuthSettings};

@@ -1,7 +1,9 @@
 //! [`Sources`]: the places that a broker reads its settings from: the configuration file, the environment and `--set`.
 
 use super::layers::is_known;
-use super::{Entry, Finding, Layers, Origin, environment, java_options, java_properties, providers, settings_file, toml_file};
+use super::{
+    Entry, Finding, Layers, Origin, environment, java_options, java_properties, providers, settings_file, toml_file, variables,
+};
 use std::path::{Path, PathBuf};
 
 /// The sources. Each one overrides those above it.
@@ -19,7 +21,7 @@ impl Sources {
     /// The sources of this process. Ignores variables that are not Unicode.
     #[must_use]
     pub fn of_process(file: Option<PathBuf>, set: Vec<(String, String)>) -> Sources {
-        Sources { file, environment: environment::of_process(), set }
+        Sources { file, environment: variables::of_process(), set }
     }
 
     /// Reads all sources, and resolves their placeholders.

@@ -44,7 +44,7 @@ struct File {
 }
 
 impl Assets {
-    /// The files of a table in [`super::embedded`].
+    /// The files of a table that `bin/build.rs` embeds.
     pub fn embedded(files: &'static [(&'static str, &'static [u8])]) -> Assets {
         Assets(Source::Embedded(files.iter().map(|(path, bytes)| (*path, *bytes, OnceLock::new())).collect()))
     }

@@ -58,13 +58,14 @@ impl Front {
         node: &NodeConfiguration,
         routes: &'static [Route],
         assets: Assets,
+        book: Assets,
         gateway: Gateway,
         sessions: Arc<Sessions>,
     ) -> Front {
         Front(Arc::new(Shared {
             routes,
             assets,
-            book: Assets::embedded(super::embedded::BOOK),
+            book,
             gateway,
             hosts: Hosts::of(node),
             sessions,

@@ -28,11 +28,6 @@ mod sink;
 mod stall;
 mod tls;
 
-/// The folders that `build.rs` embeds.
-pub mod embedded {
-    include!(concat!(env!("OUT_DIR"), "/embedded.rs"));
-}
-
 pub use assets::Assets;
 pub use body::Body;
 pub use call::{Call, Reply};

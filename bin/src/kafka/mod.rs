@@ -34,11 +34,12 @@ mod topics;
 mod transactions;
 
 pub use install_links::{EXAMPLES as LINK_EXAMPLES, InstallLinks};
+pub use server_start::Serve;
 
 use crate::cli::{Failed, print};
 use crate::client::printable_lines;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{ArgMatches, Parser};
+use clap::{ArgMatches, CommandFactory, Parser};
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::ExitCode;
@@ -80,7 +81,7 @@ const TOOLS: &[Tool] = &[
     Tool::new::<leader_election::LeaderElection>("kafka-leader-election"),
     Tool::new::<log_dirs::LogDirs>("kafka-log-dirs"),
     Tool::new::<producer_perf_test::ProducerPerfTest>("kafka-producer-perf-test"),
-    Tool::new::<server_start::ServerStart>("kafka-server-start"),
+    Tool { name: "kafka-server-start", command: server_start::ServerStart::command, run: server_start::run },
     Tool::new::<server_stop::ServerStop>("kafka-server-stop"),
     Tool::new::<storage::Storage>("kafka-storage"),
     Tool::new::<topics::Topics>("kafka-topics"),
@@ -96,12 +97,12 @@ trait KafkaTool: Parser {
 struct Tool {
     name: &'static str,
     command: fn() -> clap::Command,
-    run: fn(&ArgMatches) -> Result<ExitCode, Failed>,
+    run: fn(&ArgMatches, Serve) -> Result<ExitCode, Failed>,
 }
 
 impl Tool {
     const fn new<T: KafkaTool>(name: &'static str) -> Tool {
-        let run = |matches: &ArgMatches| T::from_arg_matches(matches).expect("the matches are of this command").run();
+        let run = |matches: &ArgMatches, _: Serve| T::from_arg_matches(matches).expect("the matches are of this command").run();
         Tool { name, command: T::command, run }
     }
 
@@ -147,7 +148,7 @@ impl Call {
     }
 
     /// Runs the tool.
-    pub fn run(self) -> ExitCode {
+    pub fn run(self, serve: Serve) -> ExitCode {
         let Some(tool) = TOOLS.iter().find(|tool| tool.name == self.name) else {
             eprintln!("error: Ottla has no {}. It has {}.", self.name, names().collect::<Vec<_>>().join(", "));
             return ExitCode::from(UNKNOWN_COMMAND);
@@ -158,7 +159,7 @@ impl Call {
             Ok(matches) => matches,
             Err(error) => return explain(&error),
         };
-        (tool.run)(&matches).unwrap_or_else(|Failed(sentence)| {
+        (tool.run)(&matches, serve).unwrap_or_else(|Failed(sentence)| {
             eprintln!("{}", printable_lines(&sentence));
             ExitCode::from(FAILURE)
         })

@@ -1,9 +1,7 @@
 //! `kafka-server-start`: runs a broker, in the foreground or in the background. It is `ottla serve` with other options.
 
-use super::KafkaTool;
 use crate::cli::{Failed, key_and_value, print};
-use crate::serve::Serve;
-use clap::Parser;
+use clap::{ArgMatches, FromArgMatches, Parser};
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::os::unix::process::CommandExt;
@@ -39,10 +37,12 @@ pub struct ServerStart {
     overrides: Vec<(String, String)>,
 }
 
-impl KafkaTool for ServerStart {
-    fn run(self) -> Result<ExitCode, Failed> {
-        if self.daemon { self.start() } else { Ok(Serve::new(self.config, self.overrides).run()) }
-    }
+/// Runs a broker in this process, with a configuration file and overrides.
+pub type Serve = fn(PathBuf, Vec<(String, String)>) -> ExitCode;
+
+pub(super) fn run(matches: &ArgMatches, serve: Serve) -> Result<ExitCode, Failed> {
+    let tool = ServerStart::from_arg_matches(matches).expect("the matches are of this command");
+    if tool.daemon { tool.start() } else { Ok(serve(tool.config, tool.overrides)) }
 }
 
 impl ServerStart {

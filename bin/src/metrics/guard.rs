@@ -1,7 +1,7 @@
 //! [`Guard`]: protects an HTTP listener with a login and with TLS. Both are off by default.
 
-use super::users::HttpUsers;
-use crate::configuration::{HTTP_TLS, HTTP_USERS_FILE, HttpSettings, read_text};
+use crate::configuration::{HTTP_TLS, HTTP_USERS_FILE, HttpSettings};
+use crate::http_users::HttpUsers;
 use crate::tls::{Credentials, ListenerCredentials};
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
@@ -17,11 +17,7 @@ pub struct Guard {
 impl Guard {
     /// Reads the file of users. The error is a sentence.
     pub fn load(settings: &HttpSettings, credentials: &ListenerCredentials) -> Result<Guard, String> {
-        let read = |path: &String| {
-            let text = read_text(path.as_ref()).map_err(|why| format!("{HTTP_USERS_FILE}={why}."))?;
-            HttpUsers::parse(&text).map_err(|why| format!("{HTTP_USERS_FILE}={path} {why}."))
-        };
-        Ok(Guard { users: settings.users_file.as_ref().map(read).transpose()?, tls: credentials.http.clone() })
+        Ok(Guard { users: HttpUsers::load(settings)?, tls: credentials.http.clone() })
     }
 
     /// A warning for the log, if a listener at this address is too open.

@@ -13,7 +13,6 @@ mod guard;
 pub mod health;
 mod page;
 mod process;
-mod users;
 mod volumes;
 
 pub use guard::Guard;

@@ -58,7 +58,7 @@ impl From<&Setting> for Documented {
 /// Finds settings about which the table and the code disagree, and exceptions in `named_only` that are no longer needed.
 #[must_use]
 pub fn untrue(tree: &Tree, brokers: &[Documented], topics: &[Documented], named_only: &[(&str, &str)]) -> Findings {
-    let code: Vec<(&str, &str)> = ["core/src/", "net/src/", "bin/src/"]
+    let code: Vec<(&str, &str)> = ["core/src/", "net/src/", "bin/"]
         .iter()
         .flat_map(|folder| tree.select(folder, ".rs"))
         .filter(|file| {

@@ -5,6 +5,7 @@
 //!
 //! Source: RFC 7617 (HTTP Basic).
 
+use crate::configuration::{HTTP_USERS_FILE, HttpSettings, read_text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::digest::{Digest, SHA256, digest};
@@ -14,6 +15,15 @@ use subtle::{Choice, ConstantTimeEq};
 pub struct HttpUsers(Vec<Digest>);
 
 impl HttpUsers {
+    /// Reads the file of users, if the settings name one. The error is a sentence.
+    pub fn load(settings: &HttpSettings) -> Result<Option<HttpUsers>, String> {
+        let read = |path: &String| {
+            let text = read_text(path.as_ref()).map_err(|why| format!("{HTTP_USERS_FILE}={why}."))?;
+            HttpUsers::parse(&text).map_err(|why| format!("{HTTP_USERS_FILE}={path} {why}."))
+        };
+        settings.users_file.as_ref().map(read).transpose()
+    }
+
     /// Reads lines `NAME=PASSWORD`; a line that begins with `#` is a comment. The error ends a sentence about the file.
     pub fn parse(text: &str) -> Result<HttpUsers, String> {
         let lines = (1..)
