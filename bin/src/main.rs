@@ -11,14 +11,12 @@ mod configuration;
 mod console;
 mod data_folder;
 mod data_folders;
-mod datetime;
 mod decode;
 #[cfg(feature = "deliberate-bugs")]
 mod deliberate_bug;
 mod dev;
 mod disk;
 mod docs;
-mod entropy;
 mod first_users;
 mod history;
 mod host;
@@ -31,33 +29,24 @@ mod host_tests;
 #[cfg(test)]
 mod host_work_tests;
 mod http;
-mod http_client;
 mod http_ports;
 mod http_users;
-mod java_regex;
 mod kafka;
 mod logs;
 mod metrics;
 mod oauth;
-mod platform;
 mod ports;
 mod private_file;
 mod probe;
 mod registry;
-#[cfg(test)]
-mod scratch;
 mod serve;
-mod shell_word;
-mod signals;
 mod slices;
 mod sockets;
 mod start_check;
 mod systemd;
-mod text_file;
 mod threads;
 mod tls;
 mod trouble;
-mod url;
 
 /// The folders that `build.rs` embeds.
 mod embedded {
@@ -65,6 +54,7 @@ mod embedded {
 }
 
 use clap::{CommandFactory, Parser, Subcommand};
+use ottla_system::{datetime, entropy, http_client, java_regex, platform, scratch, shell_word, signals, text_file, url};
 use std::process::ExitCode;
 
 const EXAMPLES: &str = "\

@@ -35,7 +35,7 @@ def check_sources() -> None:
     sources = [path for path in Path(ROOT, "bin").glob("**/src/**/*.rs") if path.parent.name != "platform" and not path.stem.endswith("tests")]
     found = [str(path) for path in sources if UNPORTABLE.search(path.read_text())]
     if found:
-        raise LaneFailed(f"use bin/src/platform or File::sync_all in {', '.join(found)}")
+        raise LaneFailed(f"use bin/system/src/platform or File::sync_all in {', '.join(found)}")
 
 
 def check(target: str) -> None:

@@ -1,8 +1,8 @@
-//! The parsers of the binary `ottla`, for the fuzzer. The binary has no library, so this crate includes their files.
+//! The parsers of the binary `ottla`, for the fuzzer. They are private to their packages, so this crate includes their files.
 
 #![expect(dead_code, reason = "the included files have more than their parsers")]
 
-#[path = "../../../bin/src/tls"]
+#[path = "../../../bin/system/src/tls"]
 mod tls {
     mod ber;
     mod certificate;
@@ -32,7 +32,7 @@ mod oauth {
     mod token;
 }
 
-#[path = "../../../bin/src/configuration"]
+#[path = "../../../bin/system/src/configuration"]
 mod configuration {
     pub mod jaas;
     pub mod java_properties;

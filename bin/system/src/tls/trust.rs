@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn the_common_name_counts_only_without_a_dns_name() {
-        let read = |name| CertificateDer::from_pem_file(format!("{}/tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR")));
+        let read = |name| CertificateDer::from_pem_file(format!("{}/../tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR")));
         let trust = Trust::new(vec![read("ca.pem").expect("a fixture")], &Arc::new(crate::tls::context::provider()));
         let is_for = |file, host: &str| {
             let (own, host) = (read(file).expect("a fixture"), ServerName::try_from(host).expect("a name"));

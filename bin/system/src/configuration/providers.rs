@@ -44,7 +44,7 @@ pub fn is_provider_setting(name: &str) -> bool {
 
 /// Resolves the placeholders of the settings that `is_read` chooses, and returns each error with the name of its setting.
 /// An overridden entry that can't be resolved is no error, and is removed.
-pub(super) fn resolve(
+pub fn resolve(
     entries: &mut Vec<Entry>,
     environment: &[(String, String)],
     is_read: impl Fn(&str) -> bool,
@@ -74,7 +74,7 @@ pub(super) fn resolve(
 }
 
 /// A remark if a value has `${NAME}`, which looks like a placeholder but is text, in Kafka too.
-pub(super) fn lookalike(entry: &Entry) -> Option<Finding> {
+pub fn lookalike(entry: &Entry) -> Option<Finding> {
     let mut insides = entry.value.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
     // In a mapping rule, it names a group of the pattern.
     (!entry.name.ends_with(".rules") && insides.any(|inside| !inside.contains(':'))).then(|| {

@@ -10,7 +10,7 @@ use super::{ListenerSettings, LoginModule, settings_file, variables};
 use std::path::Path;
 
 /// The name of the entry with the file's path.
-pub(super) const JAAS_FILE: &str = "-Djava.security.auth.login.config";
+pub const JAAS_FILE: &str = "-Djava.security.auth.login.config";
 
 /// The module of the section `KafkaClient`, if this process has a JAAS file. The error is a sentence without a full stop.
 pub fn client_module(mechanism: &str) -> Result<Option<LoginModule>, String> {
@@ -21,7 +21,7 @@ pub fn client_module(mechanism: &str) -> Result<Option<LoginModule>, String> {
 }
 
 /// The module of the section `listener.KafkaServer`, or else of `KafkaServer`.
-pub(super) fn server_module(settings: &ListenerSettings, mechanism: &str) -> Result<Option<LoginModule>, String> {
+pub fn server_module(settings: &ListenerSettings, mechanism: &str) -> Result<Option<LoginModule>, String> {
     module(settings, &[&format!("{}.KafkaServer", settings.listener().to_ascii_lowercase()), "KafkaServer"], mechanism)
 }
 

@@ -5,7 +5,7 @@
 use super::{Entry, Origin};
 
 /// Begins the name of an entry that is a system property and no setting.
-pub(super) const SYSTEM_PROPERTY: &str = "-D";
+pub const SYSTEM_PROPERTY: &str = "-D";
 
 /// The variables with options. Each overrides those before it.
 const VARIABLES: [&str; 10] = [
@@ -25,7 +25,7 @@ const VARIABLES: [&str; 10] = [
 const BUILT_IN: [(&str, &str); 3] = [("-Duser.home", "HOME"), ("-Duser.name", "USER"), ("-Duser.dir", "PWD")];
 
 /// The system properties, each with `-D` before its name. A later one overrides earlier ones.
-pub(super) fn system_properties(environment: &[(String, String)]) -> Vec<Entry> {
+pub fn system_properties(environment: &[(String, String)]) -> Vec<Entry> {
     let get = |variable: &str| environment.iter().find(|(name, _)| name == variable).map(|(_, value)| value.as_str());
     let entry = |name: &str, value: &str, variable: &str| Entry {
         name: name.to_owned(),

@@ -44,7 +44,7 @@ pub fn read_properties(path: &Path) -> Result<Vec<Line>, String> {
 
 /// A sentence without a full stop, if an unknown name is a known one in capitals, in quotes, or with a wrong separator. The
 /// sentence does not show the name, because the value may be a part of it.
-pub(super) fn misspelling(name: &str, is_known: impl Fn(&str) -> bool) -> Option<String> {
+pub fn misspelling(name: &str, is_known: impl Fn(&str) -> bool) -> Option<String> {
     let bare = name.trim_start_matches(|c: char| !c.is_ascii() || matches!(c, '"' | '\''));
     let meant = bare.split(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c)).next()?.to_ascii_lowercase();
     (!is_known(name) && is_known(&meant))

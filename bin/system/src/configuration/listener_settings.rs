@@ -114,7 +114,7 @@ pub fn setting_behind_prefix(name: &str) -> Option<&'static Setting> {
 }
 
 /// The reason why a setting with a listener's prefix has no effect, although the general one has. `listeners` is that setting's value.
-pub(super) fn why_prefix_is_idle(name: &str, listeners: &str) -> Option<&'static str> {
+pub fn why_prefix_is_idle(name: &str, listeners: &str) -> Option<&'static str> {
     let setting = setting_behind_prefix(name).filter(|setting| setting.is_used)?;
     if !["ssl.", "sasl.", "connections.max.reauth.ms"].iter().any(|start| setting.name.starts_with(start)) {
         return Some("only the settings of TLS and SASL can differ between listeners");

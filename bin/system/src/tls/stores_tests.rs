@@ -12,7 +12,7 @@ use rustls::server::danger::ClientCertVerifier;
 use std::time::Duration;
 
 fn path(name: &str) -> String {
-    format!("{}/tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/../tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
 fn key(file: &str, more: &[(&str, &str)]) -> Result<CertifiedKey, String> {

@@ -22,7 +22,7 @@ const STORES: &[(&str, Parser)] = &[
 ];
 
 fn fixture(name: &str) -> Vec<u8> {
-    std::fs::read(format!("{}/tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR"))).expect(name)
+    std::fs::read(format!("{}/../tests/fixtures/tls/{name}", env!("CARGO_MANIFEST_DIR"))).expect(name)
 }
 
 fn without_length(tag: u8, content: &[u8]) -> Vec<u8> {

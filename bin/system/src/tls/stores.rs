@@ -26,7 +26,7 @@ const KEY_STORE_PASSWORD: &str = "ssl.keystore.password";
 const KEY_PASSWORD: &str = "ssl.key.password";
 const INLINE_KEY: &str = "ssl.keystore.key";
 const INLINE_CHAIN: &str = "ssl.keystore.certificate.chain";
-pub(super) const INLINE_TRUST: &str = "ssl.truststore.certificates";
+pub const INLINE_TRUST: &str = "ssl.truststore.certificates";
 
 /// The usable keys with their chains of certificates, those that are valid now first. Empty if the settings name no key store.
 pub fn key_store(settings: &ListenerSettings) -> Result<Vec<CertifiedKey>, String> {

@@ -1,0 +1,14 @@
+//! What brokers and clients both need: key stores, files of settings, an HTTP client, time, entropy and signals.
+
+pub mod configuration;
+pub mod datetime;
+pub mod entropy;
+pub mod http_client;
+pub mod java_regex;
+pub mod platform;
+pub mod scratch;
+pub mod shell_word;
+pub mod signals;
+pub mod text_file;
+pub mod tls;
+pub mod url;
