@@ -4,14 +4,12 @@ mod advice;
 mod allocator;
 mod audit_file;
 mod background;
-mod cel;
 mod cli;
 mod client;
 mod configuration;
 mod console;
 mod data_folder;
 mod data_folders;
-mod decode;
 #[cfg(feature = "deliberate-bugs")]
 mod deliberate_bug;
 mod dev;
@@ -54,6 +52,7 @@ mod embedded {
 }
 
 use clap::{CommandFactory, Parser, Subcommand};
+use ottla_records::{cel, decode};
 use ottla_system::{datetime, entropy, http_client, java_regex, platform, scratch, shell_word, signals, text_file, url};
 use std::process::ExitCode;
 

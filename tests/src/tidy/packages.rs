@@ -31,7 +31,20 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         &["ottla-plan", "ottla-history", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
     ),
     ("ottla-system", &["ottla-core", "ottla-protocol"]),
-    ("ottla", &["ottla-system", "ottla-plan", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-records", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
+    (
+        "ottla",
+        &[
+            "ottla-records",
+            "ottla-system",
+            "ottla-plan",
+            "ottla-registry",
+            "ottla-formats",
+            "ottla-net",
+            "ottla-core",
+            "ottla-protocol",
+        ],
+    ),
     ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
     (
         "ottla-tests",
@@ -53,8 +66,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
-pub const RUNTIMES: &[(&str, &[&str])] =
-    &[("tokio", &["ottla", "ottla-system"]), ("madsim", &["ottla-sim", "ottla-tests"]), ("clap", &["ottla", "ottla-jepsen"])];
+pub const RUNTIMES: &[(&str, &[&str])] = &[
+    ("tokio", &["ottla", "ottla-records", "ottla-system"]),
+    ("madsim", &["ottla-sim", "ottla-tests"]),
+    ("clap", &["ottla", "ottla-jepsen"]),
+];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.
 ///

@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn every_record_that_kafka_wrote_becomes_json() {
-        let (mut rest, mut kinds) = (&include_bytes!("../../../tests/golden/records/consumer_offsets.log")[..], Vec::new());
+        let (mut rest, mut kinds) = (&include_bytes!("../../../../tests/golden/records/consumer_offsets.log")[..], Vec::new());
         while let Ok(header) = BatchHeader::parse(rest) {
             let batch;
             (batch, rest) = rest.split_at(header.total_len());
