@@ -5,7 +5,6 @@ mod allocator;
 mod audit_file;
 mod background;
 mod cli;
-mod client;
 mod configuration;
 mod console;
 mod data_folder;
@@ -52,6 +51,7 @@ mod embedded {
 }
 
 use clap::{CommandFactory, Parser, Subcommand};
+use ottla_client as client;
 use ottla_records::{cel, decode};
 use ottla_system::{datetime, entropy, http_client, java_regex, platform, scratch, shell_word, signals, text_file, url};
 use std::process::ExitCode;

@@ -32,9 +32,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ),
     ("ottla-system", &["ottla-core", "ottla-protocol"]),
     ("ottla-records", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-client", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
     (
         "ottla",
         &[
+            "ottla-client",
             "ottla-records",
             "ottla-system",
             "ottla-plan",
@@ -67,9 +69,9 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
 pub const RUNTIMES: &[(&str, &[&str])] = &[
-    ("tokio", &["ottla", "ottla-records", "ottla-system"]),
+    ("tokio", &["ottla", "ottla-client", "ottla-records", "ottla-system"]),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-client", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.

@@ -7,7 +7,7 @@
 //! A program that ends without a commit leaves its transaction open. The coordinator aborts it when a producer with the same
 //! transactional id starts, or when the transaction times out.
 
-use crate::client::{Client, Failure, Target};
+use crate::{Client, Failure, Target};
 use ottla_core::protocol::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, request::V3AndBelowTopics};
 use ottla_core::protocol::messages::end_txn::EndTxnRequest;
 use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;

@@ -93,6 +93,6 @@ mod tests {
         assert!(!text.contains("hunter2") && text.starts_with("bootstrap.servers=a:1\n"), "{text}");
         std::fs::write(&path, text).expect("writable");
         let login = ClientFile::read(&path).expect("valid").security.login.expect("a login");
-        assert!(matches!(&*login, crate::client::login::Login::Scram { password, .. } if password == "a\"b\\c${d:é}"));
+        assert!(matches!(&*login, crate::login::Login::Scram { password, .. } if password == "a\"b\\c${d:é}"));
     }
 }

@@ -9,8 +9,8 @@ mod transaction;
 
 pub use partitioner::partition_of;
 
-use crate::client::{Client, Failure, Target};
 use crate::datetime::now_ms;
+use crate::{Client, Failure, Target};
 use ottla_core::log::sequence_plus;
 use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request, response};

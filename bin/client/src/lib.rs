@@ -70,6 +70,9 @@ pub use users::{Password, Remains};
 use crate::signals::Stop;
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};
 use ottla_core::protocol::{ErrorCode, Request, Text};
+#[cfg(test)]
+use ottla_system::scratch;
+use ottla_system::{configuration, datetime, entropy, http_client, signals, text_file, tls, url};
 use std::collections::BTreeMap;
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};

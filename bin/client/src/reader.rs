@@ -53,7 +53,7 @@ pub enum Flow {
 pub enum OutOfRange {
     /// Fail.
     Fail,
-    /// Continue at the offset of this time, such as [`crate::client::EARLIEST`].
+    /// Continue at the offset of this time, such as [`crate::EARLIEST`].
     ContinueAt(i64),
 }
 
