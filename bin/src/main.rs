@@ -2,48 +2,20 @@
 
 mod advice;
 mod allocator;
-mod audit_file;
-mod background;
 mod cli;
-mod configuration;
 mod console;
-mod data_folder;
-mod data_folders;
 #[cfg(feature = "deliberate-bugs")]
 mod deliberate_bug;
 mod dev;
-mod disk;
 mod docs;
-mod first_users;
 mod history;
-mod host;
-#[cfg(test)]
-mod host_identity_tests;
-#[cfg(test)]
-mod host_limits_tests;
-#[cfg(test)]
-mod host_tests;
-#[cfg(test)]
-mod host_work_tests;
 mod http;
 mod http_ports;
-mod http_users;
 mod kafka;
-mod logs;
 mod metrics;
-mod oauth;
-mod ports;
-mod private_file;
 mod probe;
 mod registry;
 mod serve;
-mod slices;
-mod sockets;
-mod start_check;
-mod systemd;
-mod threads;
-mod tls;
-mod trouble;
 
 /// The folders that `build.rs` embeds.
 mod embedded {
@@ -53,7 +25,13 @@ mod embedded {
 use clap::{CommandFactory, Parser, Subcommand};
 use ottla_client as client;
 use ottla_records::{cel, decode};
-use ottla_system::{datetime, entropy, http_client, java_regex, platform, scratch, shell_word, signals, text_file, url};
+use ottla_shell::{
+    audit_file, configuration, data_folder, data_folders, disk, first_users, host, http_users, logs, ports, private_file,
+    sockets, start_check, systemd, threads, tls, trouble,
+};
+#[cfg(test)]
+use ottla_system::scratch;
+use ottla_system::{datetime, entropy, java_regex, platform, shell_word, signals, text_file, url};
 use std::process::ExitCode;
 
 const EXAMPLES: &str = "\

@@ -14,9 +14,18 @@ type Values = BTreeMap<String, i128>;
 #[test]
 fn the_book_lists_the_limits() {
     let constant = Regex::new(r"(?m)((?:^///[^\n]*\n)+)pub(?:\([a-z]+\))? const ([A-Z0-9_]+): ([^=]+) =([^;]+);").expect("valid");
-    let files = ["core/src", "net/src", "bin/src", "bin/system/src", "bin/records/src", "bin/client/src", "bin/registry/src"]
-        .map(sources)
-        .concat();
+    let files = [
+        "core/src",
+        "net/src",
+        "bin/src",
+        "bin/system/src",
+        "bin/records/src",
+        "bin/client/src",
+        "bin/shell/src",
+        "bin/registry/src",
+    ]
+    .map(sources)
+    .concat();
     let (mut generated, mut values, mut shown) = (String::new(), Values::new(), BTreeMap::new());
     for (path, text) in files.iter().filter(|(path, _)| path.ends_with("/limits.rs")) {
         // A constant may name a later one.

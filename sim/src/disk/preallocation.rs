@@ -1,4 +1,4 @@
-//! Simulates a broker that writes zeros beyond the end of its busy segments (`bin/src/disk/preallocation.rs`). Only a crash shows them.
+//! Simulates a broker that writes zeros beyond the end of its busy segments (`bin/shell/src/disk/preallocation.rs`). Only a crash shows them.
 //!
 //! The broker cuts the zeros off before it begins the next segment. That becomes durable with the next segment's first fsync. So
 //! after `kill -9`, only the newest segment of a log has zeros. After a power cut, so may each segment back to the newest one with

@@ -23,7 +23,7 @@ mod tls {
     }
 }
 
-#[path = "../../../bin/src/oauth"]
+#[path = "../../../bin/shell/src/oauth"]
 mod oauth {
     mod groups;
     pub mod invariants;

@@ -14,7 +14,7 @@ use ottla_core::protocol::{ApiKey, ErrorCode};
 use ottla_core::security::Operation;
 
 /// The table of settings that Kafka does not have.
-const OWN_SETTINGS: &str = "bin/src/configuration/own.rs";
+const OWN_SETTINGS: &str = "bin/shell/src/configuration/own.rs";
 /// The tools that read settings of Kafka's clients.
 const TOOLS: [&str; 2] = ["bin/src/kafka/", "bin/client/src/"];
 /// The code that writes the metrics.

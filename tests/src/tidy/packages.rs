@@ -33,9 +33,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-system", &["ottla-core", "ottla-protocol"]),
     ("ottla-records", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla-client", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
+    ("ottla-shell", &["ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
     (
         "ottla",
         &[
+            "ottla-shell",
             "ottla-client",
             "ottla-records",
             "ottla-system",
@@ -69,7 +71,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
 pub const RUNTIMES: &[(&str, &[&str])] = &[
-    ("tokio", &["ottla", "ottla-client", "ottla-records", "ottla-system"]),
+    ("tokio", &["ottla", "ottla-shell", "ottla-client", "ottla-records", "ottla-system"]),
     ("madsim", &["ottla-sim", "ottla-tests"]),
     ("clap", &["ottla", "ottla-client", "ottla-jepsen"]),
 ];

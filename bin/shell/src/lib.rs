@@ -1,0 +1,32 @@
+//! The real host of a broker: its configuration, sockets, threads, disks and logs.
+
+pub mod audit_file;
+mod background;
+pub mod configuration;
+pub mod data_folder;
+pub mod data_folders;
+pub mod disk;
+pub mod first_users;
+pub mod host;
+#[cfg(test)]
+mod host_identity_tests;
+#[cfg(test)]
+mod host_limits_tests;
+#[cfg(test)]
+mod host_tests;
+#[cfg(test)]
+mod host_work_tests;
+pub mod http_users;
+pub mod logs;
+mod oauth;
+pub mod ports;
+pub mod private_file;
+mod slices;
+pub mod sockets;
+pub mod start_check;
+pub mod systemd;
+pub mod threads;
+pub mod tls;
+pub mod trouble;
+
+use ottla_system::{datetime, entropy, http_client, platform, scratch, text_file};
