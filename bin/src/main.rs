@@ -3,18 +3,12 @@
 mod advice;
 mod allocator;
 mod cli;
-mod console;
 #[cfg(feature = "deliberate-bugs")]
 mod deliberate_bug;
 mod dev;
 mod docs;
-mod history;
-mod http;
-mod http_ports;
 mod kafka;
-mod metrics;
 mod probe;
-mod registry;
 mod serve;
 
 /// The folders that `build.rs` embeds.
@@ -24,14 +18,15 @@ mod embedded {
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ottla_client as client;
-use ottla_records::{cel, decode};
+use ottla_records::decode;
 use ottla_shell::{
-    audit_file, configuration, data_folder, data_folders, disk, first_users, host, http_users, logs, ports, private_file,
-    sockets, start_check, systemd, threads, tls, trouble,
+    audit_file, configuration, data_folder, data_folders, disk, first_users, host, logs, ports, private_file, sockets,
+    start_check, systemd, threads, tls, trouble,
 };
 #[cfg(test)]
 use ottla_system::scratch;
-use ottla_system::{datetime, entropy, java_regex, platform, shell_word, signals, text_file, url};
+use ottla_system::{datetime, entropy, java_regex, platform, shell_word, signals, text_file};
+use ottla_web::{history, http, http_ports, metrics};
 use std::process::ExitCode;
 
 const EXAMPLES: &str = "\

@@ -1,6 +1,6 @@
 //! [`NodeMetrics`]: the current metric values of a running broker, from its state machine and its network layer.
 //!
-//! The network layer counts connections and bytes, and measures how long requests and disk operations take. `bin/src/metrics/`
+//! The network layer counts connections and bytes, and measures how long requests and disk operations take. `bin/web/src/metrics/`
 //! formats these figures for Prometheus.
 
 use crate::timing::Timing;

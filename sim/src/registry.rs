@@ -8,7 +8,7 @@
 //! After the faults end, each registry registers one more schema. No earlier write can reach the log after that one. Then each
 //! shows its state to the checks, and the last one also reads the compacted topic from its start.
 //!
-//! This file takes the place of `bin/src/registry/store.rs`, which has the binary's threads, clock and connections.
+//! This file takes the place of `bin/web/src/registry/store.rs`, which has the binary's threads, clock and connections.
 
 mod rest;
 mod topic;

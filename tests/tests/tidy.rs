@@ -55,7 +55,7 @@ fn the_table_of_settings_is_true() {
 }
 
 #[test]
-fn the_console_does_not_import_the_command_line() {
+fn the_http_server_does_not_import_its_handlers() {
     expect_none("layers of the binary", &layers::upward_imports_of_binary(&Tree::read()));
 }
 

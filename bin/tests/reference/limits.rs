@@ -22,6 +22,7 @@ fn the_book_lists_the_limits() {
         "bin/records/src",
         "bin/client/src",
         "bin/shell/src",
+        "bin/web/src",
         "bin/registry/src",
     ]
     .map(sources)

@@ -1,6 +1,6 @@
 //! The requests of a simulated schema registry to its topic `_schemas`: it creates the topic, reads it to its end, and appends.
 //!
-//! This module knows nothing of the meaning of the records. Its model is `bin/src/registry/topic.rs`.
+//! This module knows nothing of the meaning of the records. Its model is `bin/web/src/registry/topic.rs`.
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, Purpose};

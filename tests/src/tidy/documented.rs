@@ -18,7 +18,7 @@ const OWN_SETTINGS: &str = "bin/shell/src/configuration/own.rs";
 /// The tools that read settings of Kafka's clients.
 const TOOLS: [&str; 2] = ["bin/src/kafka/", "bin/client/src/"];
 /// The code that writes the metrics.
-const METRICS: &str = "bin/src/metrics/";
+const METRICS: &str = "bin/web/src/metrics/";
 /// Settings of Kafka's clients that no tool reads.
 const CLIENT_SETTINGS: [&str; 2] = ["processing.guarantee", "transaction.timeout.ms"];
 /// Endings by which a word with dots is a file and no setting.
@@ -139,7 +139,11 @@ mod tests {
 
     fn found(text: &str) -> Findings {
         let code = r#"single(page, "ottla_up"); format!("kafka_{name}_total"); "bytes""#;
-        unknown_names(&Tree::planted(&[("README.md", text), (OWN_SETTINGS, "\"ottla.own\""), ("bin/src/metrics/page.rs", code)]))
+        unknown_names(&Tree::planted(&[
+            ("README.md", text),
+            (OWN_SETTINGS, "\"ottla.own\""),
+            ("bin/web/src/metrics/page.rs", code),
+        ]))
     }
 
     #[test]

@@ -64,23 +64,17 @@ pub fn upward_imports(tree: &Tree) -> Findings {
     findings
 }
 
-/// The modules of `bin/src/` that serve the console, from the bottom up, and the command line above them. A broker must not run
-/// code that prints or exits, and the HTTP server must not know its handlers. Other modules are free.
-pub const BINARY_LAYERS: &[&[&str]] = &[
-    &["client", "decode", "history"],
-    &["cel", "http"],
-    &["metrics", "registry"],
-    &["console"],
-    &["cli", "kafka", "dev", "docs", "serve"],
-];
+/// The modules of `bin/web/src/`, from the bottom up: the HTTP server must not know its handlers. [`super::packages::DIRECTIONS`]
+/// has the layers of the binary's packages.
+pub const BINARY_LAYERS: &[&[&str]] = &[&["history"], &["http"], &["metrics", "registry"], &["console"], &["http_ports"]];
 
 /// Every import between the modules of [`BINARY_LAYERS`] that goes up.
 #[must_use]
 pub fn upward_imports_of_binary(tree: &Tree) -> Findings {
     let layer = |module: &str| BINARY_LAYERS.iter().position(|layer| layer.contains(&module));
     let mut findings = Findings::new();
-    for file in tree.select("bin/src/", ".rs") {
-        let module = file.path.trim_start_matches("bin/src/").split(['/', '.']).next().unwrap_or_default();
+    for file in tree.select("bin/web/src/", ".rs") {
+        let module = file.path.trim_start_matches("bin/web/src/").split(['/', '.']).next().unwrap_or_default();
         let Some(own) = layer(module) else { continue };
         let above = crate_paths(without_tests(&code_only(&file.text))).into_iter().filter(|(_, name)| layer(name) > Some(own));
         findings.extend(above.map(|(_, name)| format!("{}: `{module}` imports `{name}`, which lies above it", file.path)));
@@ -157,9 +151,9 @@ mod tests {
     }
 
     #[test]
-    fn a_handler_that_imports_the_command_line_is_found() {
-        let found = |text| upward_imports_of_binary(&Tree::planted(&[("bin/src/console/a.rs", text)])).len();
-        assert_eq!(found("use crate::cli::produce::Producer;"), 1);
+    fn a_server_that_imports_its_handlers_is_found() {
+        let found = |text| upward_imports_of_binary(&Tree::planted(&[("bin/web/src/http/a.rs", text)])).len();
+        assert_eq!(found("use crate::console::ROUTES;"), 1);
         assert_eq!(found("use crate::{client::Client, datetime, http::Call};"), 0);
     }
 

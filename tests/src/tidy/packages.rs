@@ -35,8 +35,24 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-client", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
     ("ottla-shell", &["ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
     (
+        "ottla-web",
+        &[
+            "ottla-shell",
+            "ottla-client",
+            "ottla-records",
+            "ottla-system",
+            "ottla-plan",
+            "ottla-registry",
+            "ottla-formats",
+            "ottla-net",
+            "ottla-core",
+            "ottla-protocol",
+        ],
+    ),
+    (
         "ottla",
         &[
+            "ottla-web",
             "ottla-shell",
             "ottla-client",
             "ottla-records",
@@ -71,9 +87,9 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
 pub const RUNTIMES: &[(&str, &[&str])] = &[
-    ("tokio", &["ottla", "ottla-shell", "ottla-client", "ottla-records", "ottla-system"]),
+    ("tokio", &["ottla", "ottla-web", "ottla-shell", "ottla-client", "ottla-records", "ottla-system"]),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-client", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-web", "ottla-client", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.

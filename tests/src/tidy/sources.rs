@@ -115,7 +115,7 @@ pub fn one_node_loop(tree: &Tree) -> Findings {
 #[must_use]
 pub fn console_is_a_client(tree: &Tree) -> Findings {
     let mut findings = Findings::new();
-    for file in tree.select("bin/src/console/", ".rs") {
+    for file in tree.select("bin/web/src/console/", ".rs") {
         let code = code_only(&file.text);
         let of_core = code.split(';').filter(|statement| statement.contains("ottla_core::") || statement.contains("ottla_net::"));
         // `Target::Broker` is a Kafka client's word, and the handlers have an `Input` of their own.
@@ -161,7 +161,7 @@ mod tests {
     fn a_handler_that_names_the_broker_is_found() {
         let good = "use super::input::Input;\nuse ottla_core::security::Operation;\nfn a() { Target::Broker(1); }";
         for bad in ["use ottla_core::{Broker, ids};", "use ottla_net::Inbox;", "fn a(_: ottla_core::input::Input) {}"] {
-            fires(console_is_a_client, "bin/src/console/a.rs", bad, good);
+            fires(console_is_a_client, "bin/web/src/console/a.rs", bad, good);
         }
     }
 
