@@ -2,12 +2,10 @@
 
 mod advice;
 mod allocator;
-mod cli;
 #[cfg(feature = "deliberate-bugs")]
 mod deliberate_bug;
 mod dev;
 mod docs;
-mod kafka;
 mod probe;
 mod serve;
 
@@ -18,14 +16,14 @@ mod embedded {
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ottla_client as client;
-use ottla_records::decode;
 use ottla_shell::{
-    audit_file, configuration, data_folder, data_folders, disk, first_users, host, logs, ports, private_file, sockets,
-    start_check, systemd, threads, tls, trouble,
+    audit_file, configuration, data_folder, data_folders, disk, first_users, host, logs, ports, private_file, sockets, systemd,
+    threads, tls, trouble,
 };
 #[cfg(test)]
 use ottla_system::scratch;
-use ottla_system::{datetime, entropy, java_regex, platform, shell_word, signals, text_file};
+use ottla_system::{entropy, platform, shell_word, signals, text_file};
+use ottla_tools::{cli, kafka};
 use ottla_web::{history, http, http_ports, metrics};
 use std::process::ExitCode;
 

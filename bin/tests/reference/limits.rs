@@ -23,6 +23,7 @@ fn the_book_lists_the_limits() {
         "bin/client/src",
         "bin/shell/src",
         "bin/web/src",
+        "bin/tools/src",
         "bin/registry/src",
     ]
     .map(sources)

@@ -16,7 +16,7 @@ use ottla_core::security::Operation;
 /// The table of settings that Kafka does not have.
 const OWN_SETTINGS: &str = "bin/shell/src/configuration/own.rs";
 /// The tools that read settings of Kafka's clients.
-const TOOLS: [&str; 2] = ["bin/src/kafka/", "bin/client/src/"];
+const TOOLS: [&str; 2] = ["bin/tools/src/kafka/", "bin/client/src/"];
 /// The code that writes the metrics.
 const METRICS: &str = "bin/web/src/metrics/";
 /// Settings of Kafka's clients that no tool reads.

@@ -50,8 +50,24 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "ottla-tools",
+        &[
+            "ottla-shell",
+            "ottla-client",
+            "ottla-records",
+            "ottla-system",
+            "ottla-plan",
+            "ottla-registry",
+            "ottla-formats",
+            "ottla-net",
+            "ottla-core",
+            "ottla-protocol",
+        ],
+    ),
+    (
         "ottla",
         &[
+            "ottla-tools",
             "ottla-web",
             "ottla-shell",
             "ottla-client",
@@ -87,9 +103,9 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
 /// simulator its own.
 pub const RUNTIMES: &[(&str, &[&str])] = &[
-    ("tokio", &["ottla", "ottla-web", "ottla-shell", "ottla-client", "ottla-records", "ottla-system"]),
+    ("tokio", &["ottla", "ottla-tools", "ottla-web", "ottla-shell", "ottla-client", "ottla-records", "ottla-system"]),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-web", "ottla-client", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-tools", "ottla-web", "ottla-client", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.

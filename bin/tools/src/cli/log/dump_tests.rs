@@ -9,7 +9,7 @@ use std::path::PathBuf;
 type Facts = BTreeMap<&'static str, String>;
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/golden/records")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/records")
 }
 
 /// The word after `name`.

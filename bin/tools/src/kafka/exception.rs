@@ -7,7 +7,7 @@ use ottla_core::protocol::ErrorCode;
 use std::fmt;
 
 /// Names and exception classes of all error codes, as printed by Kafka's client.
-const ERRORS: &str = include_str!("../../../core/protocol/layouts/errors.tsv");
+const ERRORS: &str = include_str!("../../../../core/protocol/layouts/errors.tsv");
 /// Errors that brokers send without a message, with the sentence that the client adds.
 const SENTENCES: &[(ErrorCode, &str)] = &[
     (ErrorCode::OffsetOutOfRange, "The requested offset is not within the range of offsets maintained by the server."),
