@@ -32,6 +32,12 @@ pub struct TokioHost {
     inter_broker_tls: Option<PeerTls>,
 }
 
+impl Default for TokioHost {
+    fn default() -> TokioHost {
+        TokioHost::new()
+    }
+}
+
 impl TokioHost {
     /// A host whose monotonic clock starts here.
     #[must_use]

@@ -29,4 +29,6 @@ pub mod threads;
 pub mod tls;
 pub mod trouble;
 
-use ottla_system::{datetime, entropy, http_client, platform, scratch, text_file};
+#[cfg(test)]
+use ottla_system::scratch;
+use ottla_system::{datetime, entropy, http_client, platform, text_file};

@@ -26,6 +26,7 @@ const KEY_STORE_PASSWORD: &str = "ssl.keystore.password";
 const KEY_PASSWORD: &str = "ssl.key.password";
 const INLINE_KEY: &str = "ssl.keystore.key";
 const INLINE_CHAIN: &str = "ssl.keystore.certificate.chain";
+/// The setting with the trusted certificates as PEM text.
 pub const INLINE_TRUST: &str = "ssl.truststore.certificates";
 
 /// The usable keys with their chains of certificates, those that are valid now first. Empty if the settings name no key store.

@@ -4,19 +4,19 @@
 //! Tools print data on standard output and messages on standard error. Exit codes: 0 success, 1 failure, 2 wrong usage. Kafka's
 //! flags work everywhere: [`Reach`] and [`names::TopicName`] define them once for all commands.
 
-pub mod acl;
-pub mod bench;
+pub(crate) mod acl;
+pub(crate) mod bench;
 mod cluster;
 mod config;
 mod config_file;
-pub mod consume;
+pub(crate) mod consume;
 mod doctor;
 mod explain;
-pub mod group;
-pub mod log;
+pub(crate) mod group;
+pub(crate) mod log;
 mod names;
-pub mod output;
-pub mod produce;
+pub(crate) mod output;
+pub(crate) mod produce;
 mod quota;
 mod reach;
 mod role;

@@ -10,6 +10,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf, absolute};
 use std::process::ExitCode;
 
+/// The end of the command's help.
 pub const EXAMPLES: &str = "\
 Example:
   ottla install-links ~/.local/bin";

@@ -23,8 +23,11 @@ pub enum Combine {
 /// One figure.
 #[derive(Debug)]
 pub struct Figure {
+    /// Its name in the API.
     pub name: &'static str,
+    /// The unit of its values.
     pub unit: &'static str,
+    /// How the values of several brokers become one.
     pub combine: Combine,
     how: How,
 }

@@ -16,6 +16,7 @@ const JSON: [&str; 3] = ["application/json", "application/x-ndjson", "applicatio
 pub struct Hosts(Vec<String>);
 
 impl Hosts {
+    /// The names in a broker's configuration.
     pub fn of(node: &NodeConfiguration) -> Hosts {
         let own = node.console.place.address().cloned().map(Address::with_host);
         let known = node.clients.iter().map(|listener| listener.advertised.clone()).chain(own).map(|address| address.host);

@@ -15,6 +15,7 @@ use tokio::time::timeout;
 pub struct Pool(Arc<Semaphore>);
 
 impl Pool {
+    /// A pool that runs at most so many jobs at once.
     pub fn new(places: usize) -> Pool {
         Pool(Arc::new(Semaphore::new(places)))
     }

@@ -71,6 +71,7 @@ impl Sessions {
         self.anonymous.is_none()
     }
 
+    /// Whether the caller may only read, because it has not logged in.
     pub fn is_read_only(&self, caller: &Caller) -> bool {
         caller.proof == Proof::None && self.anonymous != Some(Anonymous::Write)
     }

@@ -33,6 +33,7 @@ pub struct DynamicStores {
 }
 
 impl DynamicStores {
+    /// Follows the dynamic settings of these listeners.
     pub fn new(node: &NodeConfiguration, listeners: &ListenerCredentials, log: &Logger) -> DynamicStores {
         let has_logins = node.checks_clients() || node.peers_protocol.client_auth(&node.peers_settings) != "none";
         // On a sole node without ACLs and super users, a broker has no right that a client lacks.
