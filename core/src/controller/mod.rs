@@ -61,7 +61,7 @@ pub use output::{ClusterChange, ControllerOutput};
 pub use plan_access::AccessChange;
 pub use plan_cluster::not_finalized;
 pub use plan_voters::VoterRequest;
-pub use profile::{ACCESS_LEVEL, LEVEL_FEATURE, LEVEL_MAX, Profile};
+pub use profile::{ACCESS_LEVEL, HEALING_LEVEL, LEVEL_FEATURE, LEVEL_MAX, Profile};
 pub use recovered::RecoveredState;
 pub use request::{
     ConfigChange, ConfigTarget, ControllerRequest, ControllerResponse, CreatedTopic, Growth, NewTopic, Reassignment, Refusal,
