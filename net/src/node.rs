@@ -7,10 +7,12 @@
 mod alarm;
 mod gateway;
 mod look;
+mod machine;
 mod start;
 mod stop;
 mod stores;
 
+pub use machine::Machine;
 pub use start::NodeSettings;
 pub use stores::Stores;
 
@@ -40,9 +42,9 @@ pub enum Ended {
 }
 
 /// A broker and the world around it.
-pub struct Node<H: Host> {
+pub struct Node<H: Host, M = Box<Broker>> {
     host: H,
-    broker: Broker,
+    broker: M,
     disk: H::Disk,
     inbox: InboxReceiver,
     alarm: alarm::Alarm,
@@ -58,10 +60,10 @@ pub struct Node<H: Host> {
     stores: Option<Box<dyn Stores>>,
 }
 
-impl<H: Host> Node<H> {
+impl<H: Host, M: Machine> Node<H, M> {
     /// Gives each event of the timeline to `keep`, on the node's thread. `keep` must not wait.
     #[must_use]
-    pub fn with_timeline(self, keep: impl FnMut(Recorded) + 'static) -> Node<H> {
+    pub fn with_timeline(self, keep: impl FnMut(Recorded) + 'static) -> Self {
         Node { timeline: Box::new(keep), ..self }
     }
 
@@ -69,20 +71,23 @@ impl<H: Host> Node<H> {
     pub async fn run(mut self) -> Ended {
         let mut first = None;
         loop {
-            if let Some(ended) = self.round(first.take()) {
+            let ended = self.round(first.take()).await;
+            let deadline = self.broker.rest();
+            if let Some(ended) = ended {
                 return self.finish(ended).await;
             }
             // Connections write replies and read requests before the next round, even if it could start at once.
             yield_once().await;
-            first = self.wait().await;
+            first = self.wait(deadline).await;
         }
     }
 
     /// Takes the waiting inputs, ends the round and carries out its outputs.
-    fn round(&mut self, first: Option<Fact>) -> Option<Ended> {
+    async fn round(&mut self, first: Option<Fact>) -> Option<Ended> {
+        self.broker.begin_round().await;
         let now = self.host.now();
         if self.broker.next_deadline().is_some_and(|deadline| deadline.at <= now.monotonic) {
-            self.broker.step(now, Input::Tick, &mut self.outputs);
+            self.broker.take_in(now, Input::Tick, &mut self.outputs);
         }
         let mut next = first.or_else(|| self.inbox.0.try_recv().ok());
         let mut taken = 0;
@@ -100,7 +105,7 @@ impl<H: Host> Node<H> {
                     }
                     self.chronicle.sees(&input, now);
                     self.watch.sees(&input, now.monotonic);
-                    self.broker.step(now, input, &mut self.outputs);
+                    self.broker.take_in(now, input, &mut self.outputs);
                     self.check_stores(now);
                 }
                 Fact::Look(sender) => self.watch.looks.push(sender),
@@ -110,7 +115,7 @@ impl<H: Host> Node<H> {
             taken += 1;
             next = if taken < ROUND_INPUTS_MAX { self.inbox.0.try_recv().ok() } else { None };
         }
-        self.broker.end_round(now, &mut self.outputs);
+        self.broker.decide(now, &mut self.outputs).await;
         while self.check_stores(now) {
             self.broker.end_round(now, &mut self.outputs);
         }

@@ -2,7 +2,7 @@
 //!
 //! The alarm keeps its timer from one round to the next. A new timer for each round would cost the runtime two system calls.
 
-use super::Node;
+use super::{Machine, Node};
 use crate::host::Host;
 use crate::inbox::Fact;
 use core::pin::{Pin, pin};
@@ -33,11 +33,11 @@ impl Alarm {
     }
 }
 
-impl<H: Host> Node<H> {
+impl<H: Host, M: Machine> Node<H, M> {
     /// Waits for the next fact or the next deadline.
-    pub(super) async fn wait(&mut self) -> Option<Fact> {
-        let Some(deadline) = self.broker.next_deadline() else { return self.inbox.0.next().await };
-        match select(self.inbox.0.next(), pin!(self.alarm.ring_at(&self.host, deadline.at))).await {
+    pub(super) async fn wait(&mut self, deadline: Option<Instant>) -> Option<Fact> {
+        let Some(deadline) = deadline else { return self.inbox.0.next().await };
+        match select(self.inbox.0.next(), pin!(self.alarm.ring_at(&self.host, deadline))).await {
             Either::Left((fact, _)) => fact,
             Either::Right(_) => None,
         }

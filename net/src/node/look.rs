@@ -1,7 +1,7 @@
 //! Answers requests for metrics at the end of a pass of the broker's main loop. Collects the values that only that loop's thread
 //! can read, such as the totals over all replicas.
 
-use super::Node;
+use super::{Machine, Node};
 use crate::host::{Disk, Host};
 use crate::metrics::{ClientMetrics, DiskMetrics, Glance, Look, NodeMetrics};
 use futures_channel::oneshot;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// The sums over all replicas stay for one millisecond per so many replicas: five seconds for 10,000.
 const REPLICAS_PER_MS: u64 = 2;
 
-impl<H: Host> Node<H> {
+impl<H: Host, M: Machine> Node<H, M> {
     /// Lets a reader wait until the broker has measured the lag of its groups.
     pub(super) fn scrape(&mut self, now: Now, look: Look) {
         self.broker.measure_group_lag(now);

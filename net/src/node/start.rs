@@ -1,6 +1,6 @@
 //! [`NodeSettings`] and [`Node::start`]: set up a broker's main loop (the *node*), and start its connections.
 
-use super::Node;
+use super::{Machine, Node};
 use crate::chronicle::Chronicle;
 use crate::client::{Setup, ShardStarter, Shards};
 use crate::client_limits::ClientLimits;
@@ -50,13 +50,27 @@ impl<H: Host> Node<H> {
 
     /// The same in any topology. `inter_broker` gives the connections that other brokers open to the inter-broker listener.
     pub fn start_in(
-        (topology, inter_broker): (Topology, Option<H::Listener>),
+        topology: (Topology, Option<H::Listener>),
         host: H,
         (broker, first): (Broker, Outputs),
         disk: H::Disk,
-        (sender, inbox): (Inbox, InboxReceiver),
+        inbox: (Inbox, InboxReceiver),
         settings: NodeSettings<H>,
     ) -> Node<H> {
+        Node::start_with(topology, host, (Box::new(broker), first), disk, inbox, settings)
+    }
+}
+
+impl<H: Host, M: Machine> Node<H, M> {
+    /// As [`Node::start_in`], with any holder of the broker.
+    pub fn start_with(
+        (topology, inter_broker): (Topology, Option<H::Listener>),
+        host: H,
+        (broker, first): (M, Outputs),
+        disk: H::Disk,
+        (sender, inbox): (Inbox, InboxReceiver),
+        settings: NodeSettings<H>,
+    ) -> Self {
         let component = |name: &'static str| settings.log.new(o!("component" => name));
         let (book, log) = (&settings.book, component("clients"));
         let reception = Arc::new(Reception::new(settings.reception, book.seed, log.clone(), settings.audit.clone()));

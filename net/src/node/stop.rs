@@ -2,7 +2,7 @@
 //!
 //! Invariant: a graceful stop succeeds only when the records with acks=1 are durable too, as in Kafka.
 
-use super::{Ended, Node};
+use super::{Ended, Machine, Node};
 use crate::event::Event;
 use crate::host::{Disk, Host};
 use crate::limits::STOP_SYNC_MS_MAX;
@@ -15,7 +15,7 @@ const LOOK_MS: u64 = 2;
 /// The broker logs a wait for the disk after so many milliseconds.
 const QUIET_MS: u64 = 500;
 
-impl<H: Host> Node<H> {
+impl<H: Host, M: Machine> Node<H, M> {
     pub(super) async fn finish(&mut self, ended: Ended) -> Ended {
         let is_all_written = self.clients.close_all_within(&self.host, GOODBYE_MS_MAX).await;
         self.chronicle.said_goodbye(is_all_written);

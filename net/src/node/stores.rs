@@ -1,6 +1,6 @@
 //! [`Stores`]: lets the owner of the listeners' key stores and trust stores check and follow their dynamic settings.
 
-use super::Node;
+use super::{Machine, Node};
 use crate::host::Host;
 use ottla_core::broker::StoreChange;
 use ottla_core::config::Values;
@@ -18,10 +18,10 @@ pub trait Stores {
     fn follow(&mut self, settings: &Values);
 }
 
-impl<H: Host> Node<H> {
+impl<H: Host, M: Machine> Node<H, M> {
     /// Gives the node its stores. A node without them has no TLS, and refuses no change.
     #[must_use]
-    pub fn with_stores(self, stores: impl Stores + 'static) -> Node<H> {
+    pub fn with_stores(self, stores: impl Stores + 'static) -> Self {
         Node { stores: Some(Box::new(stores)), ..self }
     }
 
