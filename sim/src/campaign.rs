@@ -6,7 +6,7 @@
 //! seeds.
 
 use crate::report::{Counters, Failure, FailureKind, Report};
-use crate::{Options, draw_around, draw_plan, run_plan, run_plan_on_madsim};
+use crate::{Options, World, draw_around, draw_plan};
 use ottla_core::mutant::Mutant;
 use ottla_core::sorted::SortedMap;
 use ottla_plan::{ClientKind, Plan, Statement};
@@ -52,7 +52,7 @@ pub struct Campaign {
 
 impl Campaign {
     fn run_one(&self, plan: &Plan) -> Report {
-        let report = if self.is_madsim { run_plan_on_madsim(plan, &self.options) } else { run_plan(plan, &self.options) };
+        let report = World::of(self.is_madsim).run_plan(plan, &self.options);
         report.unwrap_or_else(|error| Report {
             seed: plan.seed,
             hash: 0,

@@ -1,6 +1,6 @@
 //! A plain client. It sends one encoded request at a time and records all answers in the [`History`].
 //!
-//! The client does no I/O itself. The simulator's event loop or a madsim task calls [`Client::next`] with the result of the last
+//! The client does no I/O itself. The simulator's event loop calls [`Client::next`] with the result of the last
 //! [`Action`], and performs the next one. The client learns leaders from Metadata and polls from its own positions. After an
 //! unknown outcome it may send the same batch again, so a value may be in the log twice.
 

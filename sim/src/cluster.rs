@@ -19,8 +19,10 @@ mod groups;
 mod life;
 mod links;
 mod looking;
+mod pipes;
 mod rebuild;
 mod round;
+mod shells;
 mod shuffle;
 mod steps;
 mod streams;
@@ -126,6 +128,8 @@ pub(crate) struct Cluster {
     agenda: Agenda,
     nodes: Vec<Node>,
     net: Network,
+    /// Only under madsim.
+    shells: Option<Box<shells::Shells>>,
     links: SortedMap<ConnectionId, Link>,
     next_connection: u64,
     outputs: Outputs,
@@ -182,6 +186,7 @@ impl Cluster {
             agenda: Agenda::default(),
             nodes,
             net: Network::new(seed, shape.net),
+            shells: None,
             links: SortedMap::new(),
             next_connection: 0,
             outputs: Outputs::default(),
@@ -277,6 +282,9 @@ impl Cluster {
 
     /// Performs the next event. `None` if the caller has nothing to handle.
     pub(crate) fn step(&mut self) -> Option<Happening> {
+        if self.shells.is_some() {
+            self.await_event();
+        }
         let (at, event) = self.agenda.pop()?;
         self.now = at;
         if self.trace.recorder.is_some() { self.happen_recorded(event) } else { self.happen(event) }
@@ -326,6 +334,16 @@ impl Cluster {
                 }
                 None
             }
+            Event::Retransmit { pipe } => {
+                self.pump(pipe);
+                None
+            }
+            Event::ShellEnded { node, life, last } => {
+                if self.nodes[node].life == life {
+                    self.perform_one(node, *last);
+                }
+                None
+            }
             Event::Desync { from, to } => {
                 self.drop_session(from, to);
                 None
@@ -340,13 +358,16 @@ impl Cluster {
             }
             Event::ToClient { connection, bytes } => self.bytes_to_client(connection, &bytes),
             Event::CloseBroker { connection } => {
+                if let Some(shells) = &mut self.shells {
+                    shells.clients.remove(&connection);
+                }
                 if let Some(link) = self.links.get_mut(&connection) {
                     let was_open = std::mem::replace(&mut link.is_open_at_broker, false);
                     let (node, life, gone) = (link.node, link.life, !link.is_open_at_client);
                     if gone {
                         self.links.remove(&connection);
                     }
-                    if was_open && self.nodes[node].life == life && self.nodes[node].broker.is_some() {
+                    if was_open && self.shells.is_none() && self.nodes[node].life == life && self.nodes[node].broker.is_some() {
                         self.input(node, Input::Closed { connection }, 40, &[]);
                     }
                 }

@@ -8,6 +8,7 @@
 //! - `cast`, `agenda` and `actor`: the clients.
 //! - `check`: the checks.
 //! - `run`: one simulation from its start to its verdict.
+//! - `madsim_host` and `cluster/shells`: the same run with the brokers' real network layer, under madsim.
 //! - `story`: the same cluster without random faults, for the scripted tests in `tests/scenarios`.
 //! - `look`: a run as numbered events with their causes, for people.
 //!
@@ -55,6 +56,7 @@ mod views;
 mod wire;
 pub mod workers;
 mod workload;
+mod world;
 
 pub use look::{Stop, page, until, why};
 pub use madsim_host::{run_madsim, run_plan_on_madsim};
@@ -63,3 +65,4 @@ pub use plan::{check_plan, draw_around, draw_plan};
 pub use report::{Counters, Failure, FailureKind, Report};
 pub use run::{Options, RECOVERY_US, run_heap, run_plan, run_plan_until, run_with_history, run_with_timeline};
 pub use shape::Shape;
+pub use world::World;

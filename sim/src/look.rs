@@ -22,6 +22,7 @@ pub(crate) use recorder::{Recorder, STOPPING};
 use crate::report::Report;
 use crate::run::Options;
 use crate::run::recorded::run_recorded;
+use crate::world::World;
 use ottla_plan::{Error, Plan};
 
 /// The state of a cluster after one event.
@@ -40,9 +41,7 @@ pub struct Stop {
 /// # Errors
 /// The simulator can't run the plan.
 pub fn page(plan: &Plan, options: &Options) -> Result<(Report, String), Error> {
-    let run = run_recorded(plan, options, Recorder::default())?;
-    let text = page::write(&run, &plan.to_string());
-    Ok((run.report, text))
+    World::Heap.page(plan, options)
 }
 
 /// Runs a plan, and describes the path of each record that had this offset of a partition such as `t0-1`.
@@ -50,11 +49,7 @@ pub fn page(plan: &Plan, options: &Options) -> Result<(Report, String), Error> {
 /// # Errors
 /// The simulator can't run the plan.
 pub fn why(plan: &Plan, options: &Options, partition: &str, offset: i64) -> Result<(Report, String), Error> {
-    let mut recorder = Recorder::default();
-    recorder.path = Some(path::Path::new(partition, offset));
-    let mut run = run_recorded(plan, options, recorder)?;
-    let text = run.recorder.path.take().expect("it was set above").into_text(&run.recorder.names);
-    Ok((run.report, text))
+    World::Heap.why(plan, options, partition, offset)
 }
 
 /// Runs a plan up to the event with this number.
@@ -62,10 +57,42 @@ pub fn why(plan: &Plan, options: &Options, partition: &str, offset: i64) -> Resu
 /// # Errors
 /// The simulator can't run the plan.
 pub fn until(plan: &Plan, options: &Options, event: usize) -> Result<Stop, Error> {
-    let mut recorder = Recorder::default();
-    recorder.journal.until = Some(event);
-    let run = run_recorded(plan, options, recorder)?;
-    let journal = &run.recorder.journal;
-    let text = state::describe(&run.recorder, run.brokers);
-    Ok(Stop { event: journal.last(), report: (!journal.has_more).then_some(run.report), text })
+    World::Heap.until(plan, options, event)
+}
+
+impl World {
+    /// [`page()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn page(self, plan: &Plan, options: &Options) -> Result<(Report, String), Error> {
+        let run = run_recorded(self, plan, options, Recorder::default())?;
+        let text = page::write(&run, &plan.to_string());
+        Ok((run.report, text))
+    }
+
+    /// [`why()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn why(self, plan: &Plan, options: &Options, partition: &str, offset: i64) -> Result<(Report, String), Error> {
+        let mut recorder = Recorder::default();
+        recorder.path = Some(path::Path::new(partition, offset));
+        let mut run = run_recorded(self, plan, options, recorder)?;
+        let text = run.recorder.path.take().expect("it was set above").into_text(&run.recorder.names);
+        Ok((run.report, text))
+    }
+
+    /// [`until()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn until(self, plan: &Plan, options: &Options, event: usize) -> Result<Stop, Error> {
+        let mut recorder = Recorder::default();
+        recorder.journal.until = Some(event);
+        let run = run_recorded(self, plan, options, recorder)?;
+        let journal = &run.recorder.journal;
+        let text = state::describe(&run.recorder, run.brokers);
+        Ok(Stop { event: journal.last(), report: (!journal.has_more).then_some(run.report), text })
+    }
 }

@@ -19,8 +19,6 @@ mod quiet;
 pub(crate) mod recorded;
 mod verdict;
 
-pub(crate) use self::verdict::log_difference;
-
 use self::operator::Operator;
 use self::quiet::Quiet;
 use crate::action::{Action, Outcome};
@@ -40,6 +38,7 @@ use crate::report::{FailureKind, Report};
 use crate::tally::Tallies;
 use crate::timeline::Timeline;
 use crate::wire;
+use crate::world::World;
 use bytes::Bytes;
 use ottla_core::ids::ConnectionId;
 use ottla_core::mutant::Mutant;
@@ -129,7 +128,7 @@ pub fn run_heap(seed: u64, options: &Options) -> Report {
 /// # Errors
 /// The simulator can't run the plan, or brokers don't promise to survive it.
 pub fn run_plan(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, Error> {
-    run_plan_until(plan, options, u64::MAX)
+    World::Heap.run_plan(plan, options)
 }
 
 /// The same, but the run ends without its final checks before the first event at `until_us` or later.
@@ -137,10 +136,7 @@ pub fn run_plan(plan: &ottla_plan::Plan, options: &Options) -> Result<Report, Er
 /// # Errors
 /// As for [`run_plan`].
 pub fn run_plan_until(plan: &ottla_plan::Plan, options: &Options, until_us: u64) -> Result<Report, Error> {
-    let mut run = Run::new(plan, options)?;
-    run.until_us = until_us;
-    run.go();
-    Ok(run.report())
+    World::Heap.run_plan_until(plan, options, until_us)
 }
 
 /// Runs a plan, and returns the text of its timeline, which the console opens.
@@ -148,12 +144,7 @@ pub fn run_plan_until(plan: &ottla_plan::Plan, options: &Options, until_us: u64)
 /// # Errors
 /// As for [`run_plan`].
 pub fn run_with_timeline(plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, String), Error> {
-    let mut run = Run::new(plan, options)?;
-    run.cluster.trace.timeline = Some(Box::new(Timeline::new(run.cluster.shape.brokers)));
-    run.go();
-    let report = run.report();
-    let text = run.cluster.trace.timeline.take().expect("it was set above").into_text(&report);
-    Ok((report, text))
+    World::Heap.run_with_timeline(plan, options)
 }
 
 /// Runs a plan, and returns the history of its clients in the form of Jepsen's Kafka workload.
@@ -161,13 +152,55 @@ pub fn run_with_timeline(plan: &ottla_plan::Plan, options: &Options) -> Result<(
 /// # Errors
 /// As for [`run_plan`].
 pub fn run_with_history(plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, ottla_history::History), Error> {
-    let mut run = Run::new(plan, options)?;
-    run.go();
-    Ok((run.report(), Witness::history(&run.shared)))
+    World::Heap.run_with_history(plan, options)
+}
+
+impl World {
+    /// [`run_plan()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn run_plan(self, plan: &ottla_plan::Plan, options: &Options) -> Result<Report, Error> {
+        self.run_plan_until(plan, options, u64::MAX)
+    }
+
+    /// [`run_plan_until()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn run_plan_until(self, plan: &ottla_plan::Plan, options: &Options, until_us: u64) -> Result<Report, Error> {
+        let mut run = Run::new(self, plan, options)?;
+        run.until_us = until_us;
+        run.go();
+        Ok(run.report())
+    }
+
+    /// [`run_with_timeline()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn run_with_timeline(self, plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, String), Error> {
+        let mut run = Run::new(self, plan, options)?;
+        run.cluster.trace.timeline = Some(Box::new(Timeline::new(run.cluster.shape.brokers)));
+        run.go();
+        let report = run.report();
+        let text = run.cluster.trace.timeline.take().expect("it was set above").into_text(&report);
+        Ok((report, text))
+    }
+
+    /// [`run_with_history()`] in this world.
+    ///
+    /// # Errors
+    /// The simulator can't run the plan.
+    pub fn run_with_history(self, plan: &ottla_plan::Plan, options: &Options) -> Result<(Report, ottla_history::History), Error> {
+        let mut run = Run::new(self, plan, options)?;
+        run.go();
+        Ok((run.report(), Witness::history(&run.shared)))
+    }
 }
 
 impl Run {
-    fn new(plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
+    fn new(world: World, plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
@@ -177,6 +210,9 @@ impl Run {
         }
         let shared = Shared::new(&plan);
         let mut cluster = Cluster::new(seed, plan.shape, is_traced);
+        if world == World::Madsim {
+            cluster.use_madsim();
+        }
         cluster.watch.fronts.guard(&plan.topics);
         Ok(Run {
             shared,

@@ -22,7 +22,7 @@ pub(crate) struct Trace {
     recent_faults: Vec<String>,
     /// Only for a replay that asks for it. It is no part of the hash.
     pub(crate) timeline: Option<Box<Timeline>>,
-    /// Only for a run on the event heap that a person looks at. It is no part of the hash, either.
+    /// Only for a run that a person looks at. It is no part of the hash, either.
     pub(crate) recorder: Option<Box<Recorder>>,
 }
 

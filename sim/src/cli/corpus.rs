@@ -2,6 +2,7 @@
 //! deliberate bug, and that each deliberate bug has a plan.
 
 use super::Job;
+use super::survivors::{self, Search};
 use super::words::Words;
 use ottla_core::mutant::Mutant;
 use ottla_sim::campaign::mutant_of;
@@ -17,6 +18,7 @@ Usage: cargo sim corpus [OPTIONS]
 
   --workers N    number of threads (default: one per processor)
   --write        note in the plans' files the dice and the checks that kill their bugs now
+  --madsim       run the plans under madsim, each with up to 300 dice; nine in ten of the bugs must die
 
 A change of the broker shifts the timing of every run. So a plan may kill its bug with other dice than those of its `seed` line.
 That fails until `--write` has renewed the file. If a plan kills with none of 2,000 dice,
@@ -37,7 +39,13 @@ enum State {
 
 /// Takes the options of the command.
 pub fn parse(words: &mut Words) -> Result<Job, String> {
-    let (workers, writes) = (words.workers()?, words.flag("--write"));
+    let workers = words.workers()?;
+    if words.flag("--madsim") {
+        let bugs = Mutant::ALL.map(|(_, bug)| bug).into();
+        let search = Search { bugs, dice: survivors::DICE, seeds: 0..0, workers, writes: false };
+        return Ok(Box::new(move || if survivors::replay_corpus(workers)? { search.run() } else { Ok(1) }));
+    }
+    let writes = words.flag("--write");
     Ok(Box::new(move || {
         let entries = corpus::read()?;
         let (mut shifted, mut bad) = (0, 0);

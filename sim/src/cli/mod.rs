@@ -16,6 +16,7 @@ mod replay;
 mod run;
 mod shrink;
 mod source;
+mod survivors;
 mod why;
 mod words;
 
@@ -113,7 +114,8 @@ mod tests {
             "replay 1 2",
             "replay a.plan --plan b.plan",
             "replay 1 --timeline",
-            "replay 1 --madsim --timeline a",
+            "corpus --madsim --write",
+            "mutants --madsim --only 3 --write",
             "replay 1 --until 0",
             "replay 1 --until 5 --html a",
             "why 1",

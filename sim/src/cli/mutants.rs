@@ -6,6 +6,7 @@ mod table;
 
 use self::table::Row;
 use super::Job;
+use super::survivors::{self, Search};
 use super::words::{Words, number};
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;
@@ -30,11 +31,16 @@ Usage: cargo sim mutants [OPTIONS]
   --shrink-seconds N    shrink each bug for at most so long, 0 for not at all (default 60)
   --workers N           number of threads (default: one per processor)
   --write               renew the plans of these bugs in sim/plans, and their rows in the book
+  --madsim              under madsim: try each bug's plans, then search once, and shrink nothing; --write lists the survivors in
+                        the book
+  --dice N              with --madsim: run each plan with so many dice before the search (default 300)
 
 Exit code: 0 if every bug died, 1 if one survived or if a plan failed without a deliberate bug.
+Under madsim, one bug in ten may survive.
 
 Example:
   cargo sim mutants --only 3,42
+  cargo sim mutants --madsim --only 3
   cargo sim mutants --list";
 
 /// The searches for one bug begin so many seeds apart.
@@ -79,6 +85,15 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
     if words.flag("--list") {
         let lines: Vec<String> = hunt.bugs.iter().map(|bug| format!("{:>3}  {}\n", bug.number(), bug.description())).collect();
         return Ok(Box::new(move || super::print(&lines.concat())));
+    }
+    if words.flag("--madsim") {
+        let Hunt { bugs, base, seeds_max, workers, writes, .. } = hunt;
+        if writes && only.is_some() {
+            return Err("the book's list for madsim covers all bugs, so --write takes no --only".into());
+        }
+        let dice = words.number("--dice", survivors::DICE)?;
+        let search = Search { bugs, dice, seeds: base..base.saturating_add(seeds_max), workers, writes };
+        return Ok(Box::new(move || search.run()));
     }
     if hunt.writes && hunt.limit != Duration::from_secs(table::SHRINK_SECONDS) {
         return Err("the book's table has the default time to shrink, so --write takes no --shrink-seconds".into());

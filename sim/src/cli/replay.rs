@@ -6,7 +6,7 @@ use super::words::Words;
 use super::{Job, commit, print};
 use ottla_plan::Plan;
 use ottla_sim::files::say;
-use ottla_sim::{FailureKind, Options, Report, Stop, run_plan, run_plan_on_madsim, run_with_timeline};
+use ottla_sim::{FailureKind, Options, Report, Stop, World};
 
 /// `sim replay --help`.
 pub const HELP: &str = "\
@@ -34,7 +34,7 @@ Example:
 
 struct Replay {
     is_traced: bool,
-    is_madsim: bool,
+    world: World,
     timeline: Option<String>,
     html: Option<String>,
     edn: Option<String>,
@@ -46,17 +46,16 @@ struct Replay {
 pub fn parse(words: &mut Words) -> Result<Job, String> {
     let replay = Replay {
         is_traced: words.flag("--trace"),
-        is_madsim: words.flag("--madsim"),
+        world: World::of(words.flag("--madsim")),
         timeline: words.value("--timeline", "a file")?,
         html: words.value("--html", "a file")?,
         edn: words.value("--edn", "a file")?,
         until: words.optional_number("--until")?,
         source: Source::parse(words, "replay")?,
     };
-    let choices =
-        [replay.is_madsim, replay.timeline.is_some(), replay.html.is_some(), replay.edn.is_some(), replay.until.is_some()];
+    let choices = [replay.timeline.is_some(), replay.html.is_some(), replay.edn.is_some(), replay.until.is_some()];
     if choices.into_iter().filter(|is_chosen| *is_chosen).count() > 1 {
-        return Err("--html, --until, --timeline, --edn and --madsim exclude each other".to_owned());
+        return Err("--html, --until, --timeline and --edn exclude each other".to_owned());
     }
     if replay.until == Some(0) {
         return Err("--until needs the number of an event, and the first one is 1".to_owned());
@@ -74,19 +73,19 @@ impl Replay {
         }
         let report = match (&self.html, &self.timeline) {
             (Some(file), _) => {
-                let (report, text) = ottla_sim::page(&plan, &options).map_err(|error| error.to_string())?;
+                let (report, text) = self.world.page(&plan, &options).map_err(|error| error.to_string())?;
                 std::fs::write(file, text).map_err(|error| format!("the page can't be written to {file}: {error}"))?;
                 say(format_args!("page: open {file} in a browser"));
                 report
             }
             (None, Some(file)) => {
-                let (report, text) = run_with_timeline(&plan, &options).map_err(|error| error.to_string())?;
+                let (report, text) = self.world.run_with_timeline(&plan, &options).map_err(|error| error.to_string())?;
                 std::fs::write(file, text).map_err(|error| format!("the timeline can't be written to {file}: {error}"))?;
                 say(format_args!("timeline: choose \"Open a file\" on the console's screen Timeline, and pick {file}"));
                 report
             }
             (None, None) if let Some(file) = &self.edn => {
-                let (report, history) = ottla_sim::run_with_history(&plan, &options).map_err(|error| error.to_string())?;
+                let (report, history) = self.world.run_with_history(&plan, &options).map_err(|error| error.to_string())?;
                 std::fs::write(file, history.to_string())
                     .map_err(|error| format!("the history can't be written to {file}: {error}"))?;
                 if report.failure.is_some() {
@@ -95,13 +94,12 @@ impl Replay {
                 say(ottla_history::check(&history));
                 report
             }
-            (None, None) if self.is_madsim => run_plan_on_madsim(&plan, &options).map_err(|error| error.to_string())?,
-            (None, None) => run_plan(&plan, &options).map_err(|error| error.to_string())?,
+            (None, None) => self.world.run_plan(&plan, &options).map_err(|error| error.to_string())?,
         };
         say(&report);
         warn_of_spared(report.counters.spared);
         if report.failure.is_some() {
-            print_commands(&self.source, &report, self.is_madsim);
+            print_commands(&self.source, &report, self.world);
             say(format_args!("commit: {}", commit::commit()));
         }
         let counters: Vec<String> = report.counters.list().iter().map(|(name, n)| format!("{name}={n}")).collect();
@@ -110,9 +108,9 @@ impl Replay {
     }
 
     fn stop_after(&self, event: u64, plan: &Plan, options: &Options) -> Result<u8, String> {
-        let stop = ottla_sim::until(plan, options, usize::try_from(event).unwrap_or(usize::MAX));
+        let stop = self.world.until(plan, options, usize::try_from(event).unwrap_or(usize::MAX));
         let Stop { event, report, mut text } = stop.map_err(|error| error.to_string())?;
-        let command = |event: usize| format!("cargo sim replay {} --until {event}\n", self.source);
+        let command = |event: usize| format!("cargo sim replay {}{} --until {event}\n", self.source, self.world.option());
         text += "\n";
         if event > 1 {
             text += &format!("back:    {}", command(event - 1));
@@ -145,14 +143,12 @@ pub fn warn_of_spared(spared: u64) {
 }
 
 /// Prints the commands with which a person goes on after a failed run.
-pub fn print_commands(source: &Source, report: &Report, is_madsim: bool) {
-    let host = if is_madsim { " --madsim" } else { "" };
+pub fn print_commands(source: &Source, report: &Report, world: World) {
+    let host = world.option();
     // A person who runs the build of `cargo test` does not want to wait for that of `cargo sim`.
     let sim = std::env::args().next().filter(|path| path.ends_with("debug/sim")).unwrap_or_else(|| "cargo sim".into());
     say(format_args!("replay: {sim} replay {source}{host} --trace"));
-    if !is_madsim {
-        say(format_args!("look:   {sim} replay {source} --html run.html"));
-    }
+    say(format_args!("look:   {sim} replay {source}{host} --html run.html"));
     if report.failure.as_ref().is_some_and(|failure| failure.kind != FailureKind::Harness) {
         say(format_args!("shrink: {sim} shrink {source}{host}"));
     }

@@ -3,10 +3,10 @@
 use super::source::Source;
 use super::words::Words;
 use super::{Job, commit};
-use ottla_sim::Options;
 use ottla_sim::aim::Coverage;
 use ottla_sim::campaign::{self, Campaign};
 use ottla_sim::files::say;
+use ottla_sim::{Options, World};
 
 /// `sim run --help`.
 pub const HELP: &str = "\
@@ -76,7 +76,7 @@ fn run(
     };
     for report in &summary.failures {
         say(report);
-        super::replay::print_commands(&source_of(report.seed), report, campaign.is_madsim);
+        super::replay::print_commands(&source_of(report.seed), report, World::of(campaign.is_madsim));
         say(format_args!("commit: {}\n", commit::commit()));
     }
     if campaign.is_checked_twice {

@@ -4,7 +4,7 @@
 use super::source::Source;
 use super::words::Words;
 use super::{Job, print, replay};
-use ottla_sim::Options;
+use ottla_sim::{Options, World};
 
 /// `sim why --help`.
 pub const HELP: &str = "\
@@ -15,6 +15,7 @@ Usage: cargo sim why SEED|PLAN TOPIC-PARTITION@OFFSET [OPTIONS]
 
   --plan FILE        keep the lines of this plan, and draw only the others from the seed
   --mutant NUMBER    build this deliberate bug into the brokers, 0 for none (default: the plan's `bug` line)
+  --madsim           run the real network shell over madsim
 
 The events have the same numbers in `cargo sim replay` with --trace, --html and --until.
 
@@ -25,6 +26,7 @@ Example:
 
 /// Takes the options of the command.
 pub fn parse(words: &mut Words) -> Result<Job, String> {
+    let world = World::of(words.flag("--madsim"));
     let source = Source::parse(words, "why")?;
     let word = words.word().ok_or("why needs a record after the seed or plan, for example t0-0@5")?;
     let (partition, offset) =
@@ -32,7 +34,7 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
     Ok(Box::new(move || {
         let (plan, mutant) = source.load()?;
         let options = Options { mutant, ..Options::default() };
-        let (report, text) = ottla_sim::why(&plan, &options, &partition, offset).map_err(|error| error.to_string())?;
+        let (report, text) = world.why(&plan, &options, &partition, offset).map_err(|error| error.to_string())?;
         let broken =
             report.failure.as_ref().map(|one| format!("\nThe run ends because check {} fails. {}\n", one.check, one.what));
         print(&(replay::numbering(&plan) + &text + &broken.unwrap_or_default()))?;

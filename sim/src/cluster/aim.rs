@@ -81,6 +81,7 @@ impl Cluster {
     fn hit(&mut self, node: usize, after: Step, before: Step) -> Option<Blow> {
         let place = self.aims.waiting.iter().position(|aim| aim.after.has(after) && aim.before.has(before))?;
         let Aim { blow, kind, us, .. } = self.aims.waiting.remove(place);
+        self.hand_out(node);
         self.aims.update_wanted();
         self.aims.moments.hits(after, before, blow);
         self.counters.aimed += 1;
@@ -126,6 +127,7 @@ impl Cluster {
         let sync = this.aimed.last.take();
         let held = std::mem::take(&mut this.aimed.held);
         self.perform_in_order(node, held, None);
+        self.hand_out(node);
         let this = &mut self.nodes[node];
         this.aimed.last = sync.or(this.aimed.last);
         this.broker.is_some()

@@ -148,6 +148,9 @@ impl Cluster {
         if self.nodes[node].disk.is_rotten() || self.nodes[node].disk.misread > 0 {
             self.judge(promises::check_payload(node, &frame));
         }
+        if self.shells.is_some() {
+            return self.frame_to_shell(node, to, class, frame);
+        }
         let life = self.nodes[to].life;
         let fate = self.net.send_peer(self.now, node, to, lane, frame.len());
         self.tell_fate(node, to, &fate);

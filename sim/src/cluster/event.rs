@@ -1,8 +1,10 @@
 //! The simulator's queue of future events. Events run in the order of their time, and then of their creation.
 
+use crate::madsim_host::PipeId;
 use bytes::Bytes;
 use ottla_core::ids::{ConnectionId, DiskId};
 use ottla_core::log::{Compaction, TimeSearch};
+use ottla_core::output::Output;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -15,6 +17,8 @@ pub(super) enum Event {
     Searched { node: usize, life: u64, token: u64, search: TimeSearch },
     Computed { node: usize, life: u64, compaction: Box<Compaction> },
     Peer { from: usize, to: usize, life: u64, frame: Bytes },
+    Retransmit { pipe: PipeId },
+    ShellEnded { node: usize, life: u64, last: Box<Output> },
     Desync { from: usize, to: usize },
     Session { node: usize, peer: usize },
     ToBroker { connection: ConnectionId, bytes: Bytes },

@@ -116,6 +116,7 @@ impl Cluster {
                 }
                 self.tell(|recorder| recorder.started(node, &broker));
                 self.nodes[node].broker = Some(broker);
+                self.start_shell(node);
                 self.outputs = outputs;
                 self.perform(node);
                 self.arm_timer(node);
@@ -145,7 +146,11 @@ impl Cluster {
             cluster_id: "c2ltdWxhdGVkLWNsdXN0ZXI".to_string(),
             broker: broker_id(node),
             voters: (0..self.shape.founders).map(broker_id).filter(|_| !self.nodes[node].is_replaced).collect(),
-            profile: Profile { level_max: if self.is_outdated(node) { 0 } else { LEVEL_MAX }, ..Profile::default() },
+            profile: Profile {
+                level_max: if self.is_outdated(node) { 0 } else { LEVEL_MAX },
+                address: self.address(node),
+                ..Profile::default()
+            },
             upkeep: self.shape.upkeep,
             security: self.shape.security.clone(),
             listeners: ListenerEndpoint::alone(format!("broker-{node}"), 9092),
@@ -213,6 +218,7 @@ impl Cluster {
     }
 
     pub(super) fn end(&mut self, node: usize, kind: CrashKind, down_us: Option<u64>) {
+        self.kill_shell(node);
         if self.nodes[node].broker.take().is_none() {
             return;
         }
@@ -239,8 +245,9 @@ impl Cluster {
             self.sessions_soon(peer, node, 5_000);
         }
         let gone: Vec<ConnectionId> = self.links.iter().filter(|(_, l)| l.node == node).map(|(c, _)| *c).collect();
-        for connection in gone {
-            self.close_at_client(connection);
+        // Under madsim, the sockets of the process close by themselves.
+        if self.shells.is_none() {
+            gone.into_iter().for_each(|connection| self.close_at_client(connection));
         }
         if let Some(down) = down_us {
             self.schedule(self.now + down, Event::Restart { node, life });

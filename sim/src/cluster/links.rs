@@ -25,7 +25,7 @@ impl Cluster {
     }
 
     pub(super) fn session_check(&mut self, node: usize, peer: usize) {
-        if self.nodes[node].broker.is_none() {
+        if self.nodes[node].broker.is_none() || self.shells.is_some() {
             return;
         }
         let (a, b) = (End::Broker(node), End::Broker(peer));

@@ -18,7 +18,7 @@ use ottla_plan::Blow;
 impl Cluster {
     pub(super) fn input(&mut self, node: usize, input: Input, kind: u64, payload: &[u8]) {
         self.trace_input(node, kind, payload);
-        self.take_in(node, input);
+        if self.shells.is_some() { self.post(node, input) } else { self.take_in(node, input) }
     }
 
     pub(super) fn trace_input(&mut self, node: usize, kind: u64, payload: &[u8]) {
@@ -53,6 +53,9 @@ impl Cluster {
         if self.now < self.nodes[node].paused_until {
             let (at, life) = (self.nodes[node].paused_until, self.nodes[node].life);
             self.schedule(at, Event::Round { node, life });
+            return;
+        }
+        if !self.collect_inputs(node) {
             return;
         }
         let this = &mut self.nodes[node];
@@ -104,6 +107,7 @@ impl Cluster {
         let verdict = verdict.and_then(|()| self.counts(node));
         self.judge(verdict);
         self.perform(node);
+        self.hand_out(node);
         if self.nodes[node].broker.is_some() {
             self.arm_timer(node);
         }
@@ -121,6 +125,9 @@ impl Cluster {
     }
 
     pub(super) fn arm_timer(&mut self, node: usize) {
+        if self.shells.is_some() {
+            return;
+        }
         let this = &mut self.nodes[node];
         let Some(deadline) = this.broker.as_ref().and_then(Broker::next_deadline) else { return };
         if deadline.at == this.timer_for && (self.now + 2..u64::MAX).contains(&this.timer_at) {
@@ -182,7 +189,11 @@ impl Cluster {
             if let Some(timeline) = &mut self.trace.timeline {
                 timeline.hands_out(node, &output);
             }
-            self.perform_one(node, output);
+            if self.shells.is_some() {
+                self.perform_in_shell(node, output);
+            } else {
+                self.perform_one(node, output);
+            }
             if self.nodes[node].broker.is_none() || self.failure.is_some() {
                 return;
             }
@@ -193,6 +204,7 @@ impl Cluster {
     }
 
     pub(super) fn crash_in_round(&mut self, node: usize) {
+        self.hand_out(node);
         let mut dice = draw(self.seed, Stream::Buggify, &[n64(node), self.nodes[node].life, u64::MAX]);
         let kind = if dice.below(3) == 0 { CrashKind::Kill } else { CrashKind::PowerCut };
         let down = dice.log_between(self.shape.restart_us.0, self.shape.restart_us.1);

@@ -30,7 +30,7 @@ pub(super) struct Link {
     /// Whether bytes were lost. Then the connection delivers nothing more, and each end notices that by itself.
     pub(super) is_broken: bool,
     /// Whether an aimed cut broke it. The answers that the broker had sent before still arrive.
-    is_severed: bool,
+    pub(super) is_severed: bool,
 }
 
 impl Cluster {
@@ -56,7 +56,9 @@ impl Cluster {
             },
         );
         self.tell(|recorder| recorder.connected(connection, client, node));
-        if is_up {
+        if let Some(shells) = self.shells.as_mut().filter(|_| is_up) {
+            shells.clients.insert(connection, shells.madsim.connect(node, connection));
+        } else if is_up {
             self.input(node, Input::Opened { connection }, 44, &connection.0.to_le_bytes());
         } else {
             self.close_at_client(connection);
@@ -183,6 +185,9 @@ impl Cluster {
             self.break_stream(connection);
             return;
         }
+        if let Some(shells) = &self.shells {
+            return drop(shells.clients.get(&connection).map(|stream| stream.unbounded_send(Bytes::copy_from_slice(bytes))));
+        }
         let Some(link) = self.links.get_mut(&connection) else { return };
         link.connection.space().put_slice(bytes);
         loop {
@@ -247,7 +252,7 @@ impl Cluster {
         };
         self.judge(verdict);
         let Some(link) = self.links.get_mut(&connection) else { return };
-        if !link.is_open_at_broker {
+        if !link.is_open_at_broker || self.shells.is_some() {
             return;
         }
         let is_holding = !link.connection.wants_bytes();
@@ -278,23 +283,29 @@ impl Cluster {
         }
         link.connection.wrote();
         let is_over = link.connection.finished().is_some();
-        let (client, node) = (link.client, link.node);
-        if !bytes.is_empty() && !link.is_severed {
-            if std::mem::replace(&mut self.drop_reply[client], false) {
-                self.schedule(self.now + 100, Event::CloseClient { connection });
-                self.schedule(self.now + 100, Event::CloseBroker { connection });
-                return;
-            }
-            if let Some(at) = self.net.send_stream(self.now, End::Broker(node), End::Client(client), bytes.len()) {
-                self.schedule(at, Event::ToClient { connection, bytes: bytes.freeze() });
-            } else {
-                self.break_stream(connection);
-            }
+        if !bytes.is_empty() && !link.is_severed && !self.send_to_client(connection, bytes.freeze()) {
+            return;
         }
         if is_over {
             self.close_at_client(connection);
             self.schedule(self.now, Event::CloseBroker { connection });
         }
+    }
+
+    /// Puts bytes of a broker on the network. Returns false if they are dropped with their connection.
+    pub(super) fn send_to_client(&mut self, connection: ConnectionId, bytes: Bytes) -> bool {
+        let Some(&Link { client, node, .. }) = self.links.get(&connection) else { return false };
+        if std::mem::replace(&mut self.drop_reply[client], false) {
+            self.schedule(self.now + 100, Event::CloseClient { connection });
+            self.schedule(self.now + 100, Event::CloseBroker { connection });
+            return false;
+        }
+        if let Some(at) = self.net.send_stream(self.now, End::Broker(node), End::Client(client), bytes.len()) {
+            self.schedule(at, Event::ToClient { connection, bytes });
+        } else {
+            self.break_stream(connection);
+        }
+        true
     }
 
     pub(super) fn bytes_to_client(&mut self, connection: ConnectionId, bytes: &[u8]) -> Option<Happening> {

@@ -98,6 +98,11 @@ impl Recorder {
         self.latest
     }
 
+    /// The next event follows from this earlier one.
+    pub(crate) fn return_to(&mut self, event: Option<usize>) {
+        self.latest = event;
+    }
+
     /// A fault strikes one broker or the cluster.
     pub(crate) fn fault(&mut self, node: Option<usize>, what: &str) {
         let causes = if self.round.is_some() { self.latest } else { self.context };

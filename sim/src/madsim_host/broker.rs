@@ -1,144 +1,141 @@
-//! Runs one broker from its start until it stops or crashes: recovery, sockets and the real main loop.
+//! Runs the real main loop of one broker as a task, and lends it the broker for each round.
+//!
+//! ```text
+//! main loop                          cluster
+//! wakes up          -- Ready -->     waits for the round's time
+//! takes its inputs  <-- broker --
+//!                   -- inputs -->    runs the state machine and the checks; a fault may hold back outputs
+//! hands them out    <-- outputs --
+//!                   -- broker -->    gives the disk its operations
+//! ```
 
-use super::disk::MadDisk;
-use super::io::MadHost;
-use super::world::{HALTED_US, SharedWorld};
-use crate::dice::{Stream, draw};
-use crate::report::FailureKind;
-use madsim::net::TcpListener;
-use ottla_core::controller::ListenerEndpoint;
-use ottla_core::ids::BrokerId;
-use ottla_core::output::Outputs;
-use ottla_core::{BrokerConfig, Recovery, RecoveryStep};
-use ottla_net::{ClientLimits, Ended, Host, Inbox, Node, NodeSettings, PeerBook, Secret};
+use super::io::{Listener, MadHost};
+use super::{CLIENT_PORT, Notice, PEER_PORT, ip};
+use futures_channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
+use futures_util::StreamExt;
+use madsim::runtime::NodeHandle;
+use ottla_core::Broker;
+use ottla_core::disk::{DiskOp, FolderOrder};
+use ottla_core::input::Input;
+use ottla_core::output::{Output, Outputs};
+use ottla_core::time::{Instant, Now};
+use ottla_net::{ClientLimits, Inbox, Machine, Node, NodeSettings, PeerBook, Topology};
+use std::ops::{Deref, DerefMut};
 
-const CLUSTER_ID: &str = "c2ltdWxhdGVkLWNsdXN0ZXI";
+/// The broker on its way to the other side, with inputs or outputs.
+pub(crate) type Handed<T> = (Box<Broker>, Vec<T>);
 
-/// The address of a broker's listener.
-pub(super) fn address(node: usize, port: u16) -> String {
-    format!("10.0.0.{}:{port}", node + 1)
+/// The cluster's end of a broker's process.
+pub(crate) struct Process {
+    pub(crate) inbox: Inbox,
+    pub(crate) lend: UnboundedSender<Handed<Output>>,
+    pub(crate) returned: UnboundedReceiver<Handed<Input>>,
+    /// What the main loop has given to its disk.
+    pub(crate) disk: UnboundedReceiver<Output>,
 }
 
-/// One life of one broker.
-pub(super) async fn broker(world: SharedWorld, node: usize) {
-    let host = MadHost { world: world.clone(), node };
-    let (config, inventory, life, brokers, verdict) = {
-        let now = world.now_us();
-        let mut guard = world.lock();
-        let inner = &mut *guard;
-        let brokers = inner.shape.brokers;
-        let machine = &mut inner.machines[node];
-        machine.life += 1;
-        machine.is_up = true;
-        machine.has_ended = false;
-        machine.down_us = HALTED_US;
-        let life = machine.life;
-        machine.clock.boot(now, life);
-        let inventory = machine.disk.start();
-        let found = machine.disk.found();
-        let files = found.iter().map(|(name, data, durable)| (*name, data.as_ref(), *durable));
-        let verdict = inner.watch.looked(node, inventory.logs.iter().copied(), files);
-        inner.trace.line(now, &format!("b{node}"), &format!("starts, life {life}"));
-        let config = BrokerConfig {
-            cluster_id: CLUSTER_ID.to_string(),
-            broker: crate::cluster::broker_id(node),
-            voters: (0..brokers).map(crate::cluster::broker_id).collect(),
-            listeners: ListenerEndpoint::alone(format!("10.0.0.{}", node + 1), 9092),
-            rack: inner.shape.racks.get(node).cloned(),
-            seed: draw(inner.seed, Stream::Broker, &[u64::try_from(node).expect("few"), life]).next(),
-            raft: inner.shape.raft,
-            settings: inner.shape.settings.clone(),
-            first_producer_epoch: 0,
-            mutant: inner.shape.mutant,
-            profile: ottla_core::controller::Profile { address: address(node, 9093).to_string(), ..Default::default() },
-            // The checks see only disks here, and could not follow changing voters.
-            upkeep: ottla_core::broker::Upkeep { shrinks: false, ..inner.shape.upkeep },
-            security: Default::default(),
-        };
-        (config, inventory, life, brokers, verdict)
-    };
-    world.judge(verdict);
-    let mut outputs = Outputs::default();
-    let mut recovery = Recovery::new(config, inventory);
-    let broker = loop {
-        match recovery.poll() {
-            RecoveryStep::Read { file, position, length, is_from_disk } => {
-                let disk = &world.lock().machines[node].disk;
-                let data = match is_from_disk {
-                    true => disk.read_from_disk(file, position, length),
-                    false => disk.read_now(file, position, length),
-                };
-                match data {
-                    Ok(data) => recovery.read_done(data),
-                    Err(what) => {
-                        world.fail(
-                            FailureKind::Safety,
-                            "recovery",
-                            format!("Recovery reads only existing bytes, but not on broker {node}: {what}."),
-                        );
-                        return;
-                    }
-                }
-            }
-            RecoveryStep::Done => break recovery.finish(host.now(), &mut outputs),
-            RecoveryStep::Halt(fatal) => {
-                world.fail(
-                    FailureKind::Safety,
-                    "recovery",
-                    format!("A broker starts with any unsynced writes that a crash left, but broker {node} refuses: {fatal}."),
-                );
-                return;
-            }
-        }
-    };
-    let (Ok(clients), Ok(peers)) = (TcpListener::bind(address(node, 9092)).await, TcpListener::bind(address(node, 9093)).await)
-    else {
-        world.fail(FailureKind::Harness, "harness", format!("Broker {node} can't bind its addresses."));
-        return;
-    };
-    let (sender, receiver) = Inbox::new();
-    let disk = MadDisk::start(world.clone(), node, life, sender.clone());
-    // With a secret, brokers prove that they know it. Without one, they check each other's addresses.
-    let has_secret = world.lock().seed.is_multiple_of(2);
-    let secret = if has_secret { Secret::new("the secret of this world").expect("long enough") } else { Secret::default() };
-    let book = PeerBook {
-        address: address(node, 9093).to_string(),
-        bootstrap: Vec::new(),
-        cluster_id: CLUSTER_ID.to_string(),
-        broker: crate::cluster::broker_id(node),
-        boot: draw(life, Stream::Broker, &[u64::try_from(node).expect("few"), 77]).next(),
-        birth: broker.cluster_birth(),
-        seed: [life, u64::try_from(node).expect("few"), 0, 0],
-        secret,
-        peers: (0..brokers).filter(|n| *n != node).map(|n| (peer_id(n), address(n, 9093))).collect(),
-    };
+/// The main loop's end.
+struct Loan {
+    host: MadHost,
+    broker: Option<Box<Broker>>,
+    inputs: Vec<Input>,
+    lent: UnboundedReceiver<Handed<Output>>,
+    back: UnboundedSender<Handed<Input>>,
+}
+
+/// The main loop's end of the simulated disk.
+pub(super) struct MadDisk(UnboundedSender<Output>);
+
+impl Process {
+    pub(super) fn start(machine: &NodeHandle, host: impl FnOnce() -> MadHost + Send + 'static, book: PeerBook) -> Process {
+        let (inbox, (lend, lent), (back, returned), (submit, disk)) = (Inbox::new(), unbounded(), unbounded(), unbounded());
+        let process = Process { inbox: inbox.0.clone(), lend, returned, disk };
+        drop(machine.spawn(async move {
+            let host = host();
+            let loan = Loan { host: host.clone(), broker: None, inputs: Vec::new(), lent, back };
+            let (topology, settings) = ((Topology::with_secret(&book.secret), None), settings(host.node, book));
+            let node = Node::start_with(topology, host.clone(), (loan, Outputs::default()), MadDisk(submit), inbox, settings);
+            drop(madsim::task::spawn_local(async move {
+                let ended = node.run().await;
+                host.tell(Notice::Ended { node: host.node, ended });
+            }));
+        }));
+        process
+    }
+}
+
+fn settings(node: usize, book: PeerBook) -> NodeSettings<MadHost> {
     let log = slog::Logger::root(slog::Discard, slog::o!());
-    let limits = ClientLimits { connections_max: 100, ..ClientLimits::default() };
-    let settings = NodeSettings {
-        clients: vec![Some(clients)],
+    let listener = |port| Some(Listener::at((ip(node), port).into()));
+    NodeSettings {
+        clients: vec![listener(CLIENT_PORT)],
         threads: Vec::new(),
-        peers: Some(peers),
+        peers: listener(PEER_PORT),
         book,
-        limits,
+        limits: ClientLimits::default(),
         reception: Default::default(),
         audit: log.clone(),
         log,
-    };
-    world.lock().machines[node].inbox = Some(sender.clone());
-    world.tell_room(node);
-    let node_loop = Node::start(host, (broker, outputs), disk, (sender, receiver), settings);
-    let ended = node_loop.run().await;
-    if let Ended::Halted(fatal) = ended {
-        world.note_fault(format!("broker {node} halted: {fatal}"));
-        world.lock().counters.halts += 1;
-    } else {
-        world.lock().counters.stops += 1;
     }
-    world.lock().machines[node].has_ended = true;
-    // The supervisor restarts the broker.
-    std::future::pending::<()>().await;
 }
 
-fn peer_id(node: usize) -> BrokerId {
-    crate::cluster::broker_id(node)
+impl Loan {
+    async fn receive(&mut self) -> Vec<Output> {
+        let (broker, outputs) = self.lent.next().await.expect("the cluster kills a process before it forgets it");
+        self.broker = Some(broker);
+        outputs
+    }
+
+    fn give_back(&mut self) {
+        let broker = self.broker.take().expect(IN_ROUND);
+        drop(self.back.unbounded_send((broker, std::mem::take(&mut self.inputs))));
+    }
+}
+
+const IN_ROUND: &str = "the main loop touches its broker only in a round";
+
+impl Deref for Loan {
+    type Target = Broker;
+
+    fn deref(&self) -> &Broker {
+        self.broker.as_ref().expect(IN_ROUND)
+    }
+}
+
+impl DerefMut for Loan {
+    fn deref_mut(&mut self) -> &mut Broker {
+        self.broker.as_mut().expect(IN_ROUND)
+    }
+}
+
+impl Machine for Loan {
+    async fn begin_round(&mut self) {
+        self.host.tell(Notice::Ready { node: self.host.node });
+        self.receive().await;
+    }
+
+    fn take_in(&mut self, _: Now, input: Input, _: &mut Outputs) {
+        self.inputs.push(input);
+    }
+
+    async fn decide(&mut self, _: Now, outputs: &mut Outputs) {
+        self.give_back();
+        self.receive().await.into_iter().for_each(|output| outputs.push(output));
+    }
+
+    fn rest(&mut self) -> Option<Instant> {
+        let deadline = self.next_deadline().map(|deadline| deadline.at);
+        self.give_back();
+        deadline
+    }
+}
+
+impl ottla_net::Disk for MadDisk {
+    fn submit(&mut self, operations: Vec<DiskOp>) {
+        operations.into_iter().for_each(|operation| drop(self.0.unbounded_send(Output::Disk(operation))));
+    }
+
+    fn order(&mut self, order: FolderOrder) {
+        drop(self.0.unbounded_send(Output::Folders(order)));
+    }
 }

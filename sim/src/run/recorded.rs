@@ -4,6 +4,7 @@ use super::{Options, Run};
 use crate::look::Recorder;
 use crate::report::Report;
 use crate::timeline::Timeline;
+use crate::world::World;
 use ottla_plan::{Error, Plan};
 
 /// A run that is over.
@@ -15,8 +16,8 @@ pub(crate) struct Recorded {
     pub(crate) brokers: usize,
 }
 
-pub(crate) fn run_recorded(plan: &Plan, options: &Options, mut recorder: Recorder) -> Result<Recorded, Error> {
-    let mut run = Run::new(plan, options)?;
+pub(crate) fn run_recorded(world: World, plan: &Plan, options: &Options, mut recorder: Recorder) -> Result<Recorded, Error> {
+    let mut run = Run::new(world, plan, options)?;
     let brokers = run.cluster.shape.brokers;
     recorder.journal.is_printing = options.is_traced;
     run.cluster.record(recorder);

@@ -91,7 +91,7 @@ impl Run {
 }
 
 /// Describes the first difference between replicas of a log, or a folder that has another log on another broker.
-pub(crate) fn log_difference(disks: &[&SimDisk]) -> Option<String> {
+fn log_difference(disks: &[&SimDisk]) -> Option<String> {
     let mut labels: SortedMap<&str, (LogId, usize)> = SortedMap::new();
     for (node, disk) in disks.iter().enumerate() {
         for log_id in disk.logs() {

@@ -3,7 +3,7 @@
 
 use crate::campaign::Campaign;
 use crate::report::{Failure, Report};
-use crate::{Options, check_plan, run_plan_until};
+use crate::{Options, World, check_plan};
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;
 use ottla_plan::time::SECOND;
@@ -88,10 +88,8 @@ impl Judge {
         let is_same = |report: &Report| report.failure.as_ref().is_some_and(|failure| is_same(failure, &self.failure));
         if self.campaign.is_checked_twice {
             (0..DIFFERENCES).try_fold(None, |_, _| Some(self.campaign.judge(plan)).filter(is_same).map(Some))?
-        } else if self.campaign.is_madsim {
-            Some(self.campaign.judge(plan)).filter(is_same)
         } else {
-            run_plan_until(plan, &self.campaign.options, until_us).ok().filter(is_same)
+            World::of(self.campaign.is_madsim).run_plan_until(plan, &self.campaign.options, until_us).ok().filter(is_same)
         }
     }
 }

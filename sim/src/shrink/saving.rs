@@ -5,7 +5,7 @@ use super::{Shrunk, shrink};
 use crate::campaign::{Campaign, Summary};
 use crate::files::{self, shown};
 use crate::report::{FailureKind, Report};
-use crate::{draw_plan, page};
+use crate::{World, draw_plan};
 use ottla_plan::Plan;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -61,14 +61,12 @@ impl Shrunk {
         }
         lines.push(format!("{report}\n"));
         lines.extend(self.save_stray(path)?);
-        let arguments = format!("{}{}", shown(path), if campaign.is_madsim { " --madsim" } else { "" });
+        let world = World::of(campaign.is_madsim);
+        let arguments = format!("{}{}", shown(path), world.option());
         lines.push(format!("plan:     {}", shown(path)));
-        // The page shows runs on the event heap, which may pass where madsim fails.
-        if !campaign.is_madsim {
-            let (_, text) = page(plan, &campaign.options).map_err(|error| error.to_string())?;
-            files::write(&path.with_extension("html"), &text)?;
-            lines.push(format!("page:     {}", shown(&path.with_extension("html"))));
-        }
+        let (_, text) = world.page(plan, &campaign.options).map_err(|error| error.to_string())?;
+        files::write(&path.with_extension("html"), &text)?;
+        lines.push(format!("page:     {}", shown(&path.with_extension("html"))));
         let differs = report.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Nondeterminism);
         lines.push(format!(
             "replay:   cargo sim replay {arguments}{}",
