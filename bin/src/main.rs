@@ -7,6 +7,8 @@ mod deliberate_bug;
 mod dev;
 mod docs;
 mod probe;
+#[cfg(test)]
+mod released_tests;
 mod serve;
 
 /// The folders that `build.rs` embeds.

@@ -17,7 +17,7 @@ const PARTS: [(&str, &str); 4] = [
 
 #[test]
 fn the_book_lists_the_metrics() {
-    let page = scraped();
+    let page = scraped("reference");
     let mut rows: Vec<(&str, Vec<String>)> = page.split("# HELP ").skip(1).map(row).collect();
     rows.sort();
     let part_of = |name: &str| PARTS.iter().find(|(_, start)| name.starts_with(start)).map(|(title, _)| *title);
@@ -29,14 +29,14 @@ fn the_book_lists_the_metrics() {
 }
 
 /// The page when every family has samples, which show its labels.
-fn scraped() -> String {
+pub(super) fn scraped(test: &str) -> String {
     let (clients, encrypted, at) = (free_port(), free_port(), format!("127.0.0.1:{}", free_port()));
     let properties = format!(
         "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:{clients},SSL://127.0.0.1:{encrypted}\nottla.metrics.listener={at}\n\
          ssl.keystore.location={}/tests/fixtures/tls/broker.pem\ngroup.initial.rebalance.delay.ms=0\n",
         env!("CARGO_MANIFEST_DIR")
     );
-    let broker = Broker::start_with("reference", clients, ("broker.properties", &properties), &[]);
+    let broker = Broker::start_with(test, clients, ("broker.properties", &properties), &[]);
     broker.print(&["topic", "create", "orders"]);
     broker.feed(&["produce", "orders"], "one\ntwo\n");
     broker.print(&["consume", "orders", "--group", "billing", "--max-messages", "1"]);

@@ -7,6 +7,7 @@ mod errors;
 mod events;
 mod limits;
 mod metrics;
+mod released;
 mod settings;
 
 use std::path::{Path, PathBuf};

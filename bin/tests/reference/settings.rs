@@ -8,9 +8,7 @@ const COLUMNS: [&str; 3] = ["setting", "default", "meaning"];
 
 #[test]
 fn the_book_lists_the_settings() {
-    let output = ottla().args(["config", "explain", "--output", "json"]).output().expect("the program was built for this test");
-    let all: Value = serde_json::from_slice(&output.stdout).expect("the command prints JSON");
-    let all = all["settings"].as_array().expect("a list");
+    let all = explained();
     let is_own = |setting: &Value| text(setting, "setting").starts_with("ottla.");
     let rows = |of: &str, own: bool| -> Vec<Vec<String>> {
         all.iter().filter(|one| one["of"] == of && one["effect"] == true && is_own(one) == own).map(row).collect()
@@ -24,6 +22,13 @@ fn the_book_lists_the_settings() {
         + "## Settings without an effect\n\nThe broker accepts these, so that Kafka's files work.\n\n"
         + &idle.join(",\n");
     expect("settings.md", &with_generated("settings.md", &generated));
+}
+
+/// All settings, as the program explains them.
+pub(super) fn explained() -> Vec<Value> {
+    let output = ottla().args(["config", "explain", "--output", "json"]).output().expect("the program was built for this test");
+    let all: Value = serde_json::from_slice(&output.stdout).expect("the command prints JSON");
+    all["settings"].as_array().expect("a list").clone()
 }
 
 fn row(setting: &Value) -> Vec<String> {
