@@ -174,7 +174,6 @@ fn a_plan_passes_without_any_share_of_its_lines() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn many_plans_pass_without_any_share_of_their_lines() {
     subsets_pass(20..600);
 }

@@ -163,3 +163,15 @@ fn rewritten(path: &str, text: &str, page: &str) -> bool {
     }
     is_asked
 }
+
+#[test]
+fn plain_cargo_test_has_every_package_of_the_product() {
+    let tree = Tree::read();
+    let list = |key: &str| -> Vec<&str> {
+        let rest = tree.text("Cargo.toml").and_then(|text| text.split_once(&format!("\n{key} = ["))).expect(key).1;
+        rest.split(']').next().expect(key).split('"').skip(1).step_by(2).collect()
+    };
+    let (mut left_out, tested) = (list("members"), list("default-members"));
+    left_out.retain(|member| !tested.contains(member));
+    assert_eq!(left_out, ["core", "tests/oracle"], "add the new package to `default-members`");
+}

@@ -280,7 +280,6 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "slow; `.ci/run test` runs it"]
     fn an_answer_has_an_end_however_often_a_resource_is_named() {
         let cluster = state_of(&[Command::RegisterBroker(registration(1))]);
         let resource = Resources { resource_type: GROUP, resource_name: "g".into(), configuration_keys: None };

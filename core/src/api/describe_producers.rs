@@ -140,7 +140,6 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "slow; `.ci/run test` runs it"]
     fn an_answer_is_bounded_however_often_a_partition_is_named() {
         let mut rig = Rig::new();
         rig.topic("id", 2, &[]);

@@ -230,7 +230,6 @@ fn a_look_up_by_time_reads_so_much_at_once_and_a_larger_batch_whole() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn look_ups_by_time_of_one_request_have_a_bound() {
     const BATCH: usize = DECOMPRESSED_BYTES_MAX - (1 << 20);
     let partitions = i32::try_from(TIME_LOOKUP_BYTES_PER_REQUEST_MAX / BATCH + 2).expect("few");

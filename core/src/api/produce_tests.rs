@@ -353,7 +353,6 @@ fn listed(request: ProduceRequest, batches: &mut Vec<Result<CheckedBatch, BatchF
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn batches_of_one_request_have_a_bound_together_when_decompressed() {
     let mut bomb = BatchBuilder::new().codec(Codec::Zstd);
     bomb.push(START_MS, None, Some(&vec![0; DECOMPRESSED_BYTES_MAX - (1 << 20)]));

@@ -98,7 +98,6 @@ fn the_formats_of_access_keep_their_bytes() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn each_part_has_its_own_limit_and_a_full_one_still_takes_replacements() {
     let name = |number: usize| format!("{number:01000}");
     let credential = ScramCredential::new(ScramMechanism::Sha256, b"a", b"b", 4096);

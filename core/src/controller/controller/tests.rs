@@ -310,7 +310,6 @@ fn without_a_leader_requests_time_out() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn requests_that_wait_for_the_controller_have_a_bound() {
     let mut cluster = Cluster::new(3);
     cluster.cut = vec![BrokerId(1), BrokerId(2)];

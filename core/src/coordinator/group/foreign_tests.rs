@@ -267,7 +267,6 @@ impl Values {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_coordinator_goes_on_whatever_it_finds_in_its_log() {
     for seed in 0..300 {
         let mut rig = Rig::new(&[("group.initial.rebalance.delay.ms", "0"), ("offsets.retention.check.interval.ms", "5000")]);

@@ -141,7 +141,6 @@ fn records() -> impl Strategy<Value = Vec<(u8, Option<u8>)>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(60))]
     #[test]
-    #[ignore = "slow; `.ci/run test` runs it"]
     fn replicas_agree_whatever_their_segments_and_memory_are(
         rounds in proptest::collection::vec(proptest::collection::vec((0usize..5, records()), 1..12), 1..5),
     ) {

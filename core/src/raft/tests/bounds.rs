@@ -298,7 +298,6 @@ fn with_two_logs() -> Alone {
 const NEXT_GROUP: LogId = LogId(8);
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_follower_with_a_stalled_disk_bounds_its_memory_and_pauses_the_leader() {
     let mut alone = with_two_logs();
     let append = |index: u64| {

@@ -68,7 +68,6 @@ fn a_follower_that_lost_an_acknowledged_record_is_out_of_sync_and_gets_it_again(
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_follower_whose_disk_lost_fsynced_records_catches_up_without_a_new_write() {
     for seed in 0..20 {
         let mut cluster = Cluster::new(seed, 3, Mutant::None);

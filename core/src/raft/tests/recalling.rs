@@ -67,7 +67,6 @@ fn with_one_behind_and_one_wiped(seed: u64, mutant: Mutant) -> (Cluster, usize, 
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_broker_that_lost_its_disk_comes_back_whole() {
     for (seed, brokers) in (0..24).zip([3, 2, 3, 5].into_iter().cycle()) {
         let mut cluster = Cluster::new(seed, brokers, Mutant::None);
@@ -95,7 +94,6 @@ fn a_broker_that_lost_its_disk_comes_back_whole() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_replica_without_its_promises_waits_for_all_other_voters() {
     for seed in 0..12 {
         let (mut cluster, leader, behind, wiped) = with_one_behind_and_one_wiped(seed, Mutant::None);
@@ -118,7 +116,6 @@ fn a_replica_without_its_promises_waits_for_all_other_voters() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_replica_below_its_floor_votes_for_no_candidate_below_it() {
     for seed in 0..12 {
         let (mut cluster, leader, behind, wiped) = with_one_behind_and_one_wiped(seed, Mutant::None);
@@ -195,7 +192,6 @@ fn an_answer_to_a_question_from_before_a_restart_is_ignored() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn crashes_and_lost_disks_one_at_a_time_lose_nothing() {
     let mut recalled = 0;
     for seed in 0..16 {

@@ -390,7 +390,6 @@ fn a_leader_reads_ahead_for_a_follower_that_catches_up_unless_it_is_throttled() 
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn only_four_logs_of_a_broker_read_ahead_at_once() {
     let (mut alone, mut files) = (Alone::leader(), SortedMap::new());
     let logs: Vec<LogId> = (1..=6).map(|number| LogId(GROUP.0 + number)).collect();

@@ -38,7 +38,6 @@ fn delete(cluster: &mut Cluster, leader: usize, end: Offset) {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_follower_behind_the_log_start_catches_up_from_a_snapshot() {
     for seed in 0..10 {
         let (mut cluster, behind, _) = with_one_behind(seed);
@@ -54,7 +53,6 @@ fn a_follower_behind_the_log_start_catches_up_from_a_snapshot() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn a_snapshot_can_be_interrupted_at_any_point() {
     let mut snapshots = 0;
     for seed in 0..15 {
@@ -82,7 +80,6 @@ fn a_snapshot_can_be_interrupted_at_any_point() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn snapshots_in_chaos() {
     let mut snapshots = 0;
     for seed in 200..215 {

@@ -122,7 +122,6 @@ pub(super) fn chaos_with(seed: u64, mutant: Mutant, steps: usize, deletes: bool)
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn nothing_acknowledged_is_lost_in_chaos() {
     let mut truncations = 0;
     let mut acked = 0;
@@ -137,7 +136,6 @@ fn nothing_acknowledged_is_lost_in_chaos() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn log_starts_never_go_back_in_chaos() {
     let (mut moved, mut deleted) = (0, 0);
     for seed in 100..115 {
@@ -153,7 +151,6 @@ fn log_starts_never_go_back_in_chaos() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn the_same_seed_gives_the_same_trace() {
     for seed in [5, 6] {
         let (first, second) = (chaos(seed, Mutant::None, 20_000), chaos(seed, Mutant::None, 20_000));
@@ -190,7 +187,6 @@ fn assert_same_records(one: &RecordRun, other: &RecordRun) {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn records_come_back_as_they_were_written_from_memory_and_disk() {
     let mut cluster = Cluster::new(9, 1, Mutant::None);
     write(&mut cluster, 60);

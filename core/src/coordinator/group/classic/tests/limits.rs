@@ -20,7 +20,6 @@ fn ids_that_are_given_out_count_as_members() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/run test` runs it"]
 fn metadata_and_assignments_fit_into_one_record() {
     let mut rig = rig();
     let half = CLASSIC_GROUP_BYTES_MAX / 2 - 2000;

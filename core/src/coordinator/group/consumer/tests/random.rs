@@ -64,7 +64,6 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    #[ignore = "slow; `.ci/run test` runs it"]
     fn a_partition_never_has_two_owners(events in events()) {
         let mut rig = Rig::new(&[("group.initial.rebalance.delay.ms", "0")]);
         let mut topics = vec![rig.world.create_topic("t0", 3)];
