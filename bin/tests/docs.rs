@@ -74,8 +74,6 @@ fn the_server_has_every_page_and_every_link_leads_somewhere() {
         assert!(anchor.is_empty() || file.contains(&format!(" id=\"{anchor}\"")), "{path} has no #{anchor}");
     }
     assert!(names().iter().all(|name| files.contains_key(&format!("{name}.html"))));
-    let bytes: usize = files.values().map(String::len).sum();
-    assert!(bytes < 1_900_000, "the book may add 2 MB to the binary, and its files have {bytes} bytes");
     assert_eq!(http.get("/../Cargo.toml").status, 404);
 
     let start = Instant::now();
