@@ -77,7 +77,7 @@ def mirrormaker():
 
 
 def simulator():
-    """$SIMULATOR, or the build of the lane `sim`. `cargo sim` would compile everything again with its own profile."""
+    """$SIMULATOR, which `.ci/run` sets, or a release build. `cargo sim` would compile everything again with its own profile."""
     if "SIMULATOR" not in os.environ:
         catalogue.run("cargo build", ["cargo", "build", "--release", "--locked", "-p", "ottla-sim", "--bin", "sim"], cwd=ROOT)
         return {"SIMULATOR": os.path.join(os.path.dirname(BUILD), "release", "sim")}

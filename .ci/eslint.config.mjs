@@ -1,0 +1,9 @@
+// The rules for new JavaScript. `lint-new-files` applies them.
+import js from '@eslint/js';
+import globals from 'globals';
+
+export default [
+  js.configs.recommended,
+  { languageOptions: { globals: globals.browser } },
+  { files: ['tests/**'], languageOptions: { globals: globals.node } },
+];
