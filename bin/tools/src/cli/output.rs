@@ -1,7 +1,6 @@
 //! [`Report`]: the data that a tool prints: tables for people, or one JSON object for programs.
 //!
-//! The tools write their JSON output without a library, because it is simple. Each value is a number, a string, a boolean, a
-//! list of numbers or a list of pairs.
+//! Each value is a number, a string, a boolean, a list of numbers or a list of pairs.
 
 use crate::client::printable;
 use std::fmt::Write as _;
@@ -210,27 +209,24 @@ fn join(numbers: &[i32]) -> String {
     numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// A text as JSON, with quotes.
+/// A text as JSON, with quotes. It also escapes the control characters that JSON allows, because terminals obey them.
 pub fn json_text(text: &str) -> String {
-    let mut out = String::from("\"");
-    for letter in text.chars() {
-        match letter {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            control if control.is_control() => {
-                let _ = write!(out, "\\u{:04x}", u32::from(control));
-            }
-            other => out.push(other),
-        }
-    }
-    out.push('"');
-    out
+    let json = serde_json::Value::from(text).to_string();
+    let controls = ('\u{7f}'..='\u{9f}').filter(|control| text.contains(*control));
+    controls.fold(json, |json, control| json.replace(control, &format!("\\u{:04x}", u32::from(control))))
 }
 
 #[cfg(test)]
 mod tests {
     use super::{Cell, Format, Report, Section};
+
+    #[test]
+    fn json_text_keeps_every_letter_and_shows_no_control_character() {
+        let text: String = ('\0'..='\u{ff}').collect();
+        let json = super::json_text(&text);
+        assert!(!json.contains(char::is_control), "{json:?}");
+        assert_eq!(serde_json::from_str::<String>(&json).expect("JSON"), text);
+    }
 
     fn report() -> Report {
         let mut section = Section::new("topics", &["topic", "in sync", "leader"]);
@@ -251,7 +247,7 @@ mod tests {
     #[test]
     fn json_is_escaped() {
         let expected = concat!(
-            r#"{"topics":[{"topic":"a \"quoted\"\u0009name","in_sync":[1,2],"leader":null},"#,
+            r#"{"topics":[{"topic":"a \"quoted\"\tname","in_sync":[1,2],"leader":null},"#,
             r#"{"topic":"b","in_sync":[],"leader":3},"#,
             r#"{"topic":"c","in_sync":[{"key":"k","value":"v\\"},{"key":"k","value":null}],"leader":true}]}"#,
             "\n"
