@@ -25,9 +25,7 @@ unsafe extern "C" {
     safe fn mi_collect(force: bool);
 }
 
-/// As [`MiMalloc`], with less waste:
-/// - It asks for an alignment only if a block might lack it. mimalloc pads aligned blocks, often to its next size.
-/// - It moves a block that shrinks by a quarter. mimalloc keeps a block that shrinks by up to a half, as sorted maps do at each split.
+/// As [`MiMalloc`], but asks for an alignment only if a block might lack it. mimalloc pads aligned blocks, often to its next size.
 struct Allocator;
 
 // SAFETY: mimalloc aligns every block to a word. It frees and resizes blocks in the same way, whichever function allocated them.
@@ -48,19 +46,8 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        if size > layout.size() / 4 * 3 {
-            // SAFETY: the block came from mimalloc, with this layout.
-            return unsafe { MiMalloc.realloc(block, layout, size) };
-        }
-        // SAFETY: the caller guarantees that `size` is not zero. Both blocks have at least `size` bytes, and do not overlap.
-        unsafe {
-            let smaller = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
-            if !smaller.is_null() {
-                smaller.copy_from_nonoverlapping(block, size);
-                self.dealloc(block, layout);
-            }
-            smaller
-        }
+        // SAFETY: the block came from mimalloc, with this layout.
+        unsafe { MiMalloc.realloc(block, layout, size) }
     }
 }
 
@@ -83,15 +70,6 @@ pub fn start_returning_memory() -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_vector_that_shrinks_by_half_moves_to_a_smaller_block() {
-        let mut numbers: Vec<u64> = (0..192).collect();
-        let before = numbers.as_ptr().addr();
-        numbers.truncate(96);
-        numbers.shrink_to_fit();
-        assert!(numbers.as_ptr().addr() != before && numbers.into_iter().eq(0..96));
-    }
 
     #[test]
     fn every_block_has_its_alignment() {
