@@ -37,6 +37,7 @@ mod farewell;
 pub(crate) mod first_leaders;
 mod folders;
 mod group_lag;
+mod healing;
 mod intakes;
 mod joining;
 #[cfg(test)]
@@ -91,7 +92,7 @@ pub use store_checks::{StoreChange, StoreCheck};
 pub use totals::ReplicaTotals;
 
 pub use crate::coordinator::{CoordinatorChange, MemberName, Why};
-pub use crate::raft::{RaftSettings, Recalling, RecoveryStep};
+pub use crate::raft::{Damage, HealingNews, HealingTotals, RaftSettings, Recalling, RecoveryStep, ScrubPass, ScrubRules};
 
 use crate::api::fetch_session::FetchSessions;
 use crate::config::BrokerSettings;
@@ -336,7 +337,7 @@ impl Broker {
 
     /// All logs, for checkers, except those that a snapshot is replacing.
     pub fn logs(&self) -> impl Iterator<Item = (LogId, &ReplicaLog)> {
-        self.local.replicas.groups().filter(|raft| !raft.is_installing()).map(|raft| (raft.id(), raft.log()))
+        self.local.replicas.groups().filter(|raft| !raft.is_installing() && !raft.is_hollow()).map(|raft| (raft.id(), raft.log()))
     }
 
     /// One pass over everything that has work. Returns whether no work is left.
@@ -348,6 +349,7 @@ impl Broker {
         for (log_id, event) in events {
             self.log_event(now, log_id, event, out);
         }
+        self.serve_reopened(now, out);
         self.release_held(now, out);
         self.release_gated(now, out);
         self.host_coordinators(now, out);

@@ -88,6 +88,16 @@ pub enum FileName {
 }
 
 impl FileName {
+    /// The offset and the index in the name of a segment or an archived file.
+    pub(crate) fn numbers(self) -> Option<(Offset, Index)> {
+        match self {
+            FileName::Segment { base_offset, base_index, .. }
+            | FileName::Copy { base_offset, base_index, .. }
+            | FileName::Archive { base_offset, made_by: base_index, .. } => Some((base_offset, base_index)),
+            FileName::Meta(_) | FileName::Producers { .. } | FileName::Index { .. } => None,
+        }
+    }
+
     /// The log whose folder has it.
     #[must_use]
     pub fn log_id(self) -> Option<LogId> {
@@ -152,6 +162,25 @@ pub enum DiskAction {
         /// Whether the bytes are for a replica that catches up. The host need not add them to the page cache.
         is_cold: bool,
     },
+    /// Reads `length` bytes at `position` from the disk itself, to look for damage. Returns zeros for bytes that are missing or
+    /// unreadable.
+    Inspect {
+        /// The file.
+        file: FileName,
+        /// Bytes from the start of the file.
+        position: u64,
+        /// Number of bytes.
+        length: u32,
+    },
+    /// Writes over damaged bytes. Durable. Makes the file longer if it has lost its end, and creates it if it is missing.
+    Overwrite {
+        /// The file.
+        file: FileName,
+        /// Bytes from the start of the file.
+        position: u64,
+        /// The right bytes.
+        data: Bytes,
+    },
     /// Truncates `file` to `length` bytes. Durable.
     Truncate {
         /// The file.
@@ -178,6 +207,7 @@ impl DiskAction {
         match self {
             DiskAction::CreateLog { log_id, .. } | DiskAction::RemoveLog { log_id } => Some(*log_id),
             DiskAction::Append { file, .. } | DiskAction::Read { file, .. } | DiskAction::Truncate { file, .. } => file.log_id(),
+            DiskAction::Inspect { file, .. } | DiskAction::Overwrite { file, .. } => file.log_id(),
             DiskAction::Remove { files } => files.first()?.log_id(),
             DiskAction::Rename { files } => files.first()?.0.log_id(),
         }

@@ -171,6 +171,14 @@ pub const COMPACTED_ABORTS_MAX: usize = 500_000;
 pub const SNAPSHOT_LEASE_MS: u64 = 5_000;
 /// Milliseconds after which a follower repeats its question for a part of a snapshot.
 pub const SNAPSHOT_RETRY_MS: u64 = 1_000;
+/// Damaged places that a replica keeps track of. It finds further ones again when these are repaired or given up.
+pub const HOLES_PER_LOG_MAX: usize = 1_000;
+/// Reads and writes of repairs that a broker has open. Further repairs wait.
+pub const HEALING_OPERATIONS_MAX: usize = 8;
+/// Bytes of one read of a repair. Only a replica that found damage at its start reads more than one row of an index.
+pub const REPAIR_READ_BYTES_MAX: u32 = 100 * 1024 * 1024;
+/// Steps of repairs that wait for the broker's log. Further ones only count in the metrics.
+pub const HEALING_NEWS_MAX: usize = 1_000;
 /// Bytes of entries that all logs of a broker keep in memory. Above it, they keep fewer from the next tick on, and readers get
 /// the rest from the disk.
 pub const TAILS_BYTES_MAX: usize = 256 * 1024 * 1024;

@@ -274,6 +274,22 @@ catalogue! {
     OffsetBeforeOwnWrite = 170,
     /// A producer of old records expires as soon as another producer writes a new record.
     ProducersExpireByLogTime = 171,
+    /// A broker stops when a read for a client meets damage.
+    DamageStopsBroker = 180,
+    /// A leader sends the files of a snapshot unchecked, and the follower copies damaged ones again without a word.
+    LoanNotChecked = 181,
+    /// A replica that found damage at its start takes another replica's entries without a proof that its own were the same.
+    DonationNotProven = 182,
+    /// A replica waits for damaged bytes that the others have compacted or deleted.
+    DamageNeverCopied = 183,
+    /// The scrubber reads only the logs that its broker leads.
+    FollowersNotScrubbed = 184,
+    /// A read does not notice that the offset of a compacted batch has moved.
+    ShiftNotChecked = 185,
+    /// A replica that waits for a snapshot without its log votes.
+    HollowReplicaVotes = 186,
+    /// A start truncates damaged entries after the durable mark without asking the other replicas.
+    TailNotDoubted = 187,
 }
 
 impl Mutant {

@@ -198,7 +198,7 @@ impl FetchJob {
     /// A read of [`FetchJob::evaluate`] is done.
     ///
     /// # Errors
-    /// The log is damaged there, with a description. No consumer may get these bytes.
+    /// The log is damaged there, with a description. That partition is answered with an error.
     pub fn read_done(&mut self, view: &View<'_>, part: usize, data: &ReadBytes) -> Result<(), String> {
         let answers = self.due.as_mut().expect("only a due fetch reads");
         let Records::Disk(read) = std::mem::take(&mut answers[part].records) else {
@@ -211,7 +211,8 @@ impl FetchJob {
                 answers[part] = Answer::failed(ErrorCode::OffsetOutOfRange, None);
             }
             Some((partition, raft)) => {
-                let run = raft.log().finish_read(read.from, read.end, read.bytes_max, read.stretch, data, view.mutant)?;
+                let run = raft.log().finish_read(read.from, read.end, read.bytes_max, read.stretch, data, view.mutant);
+                let run = run.inspect_err(|_| answers[part] = Answer::failed(being_repaired(self.version), None))?;
                 answers[part].records = cut(run, read.bytes_max, read.whole_first);
                 if self.isolation == READ_COMMITTED {
                     answers[part].aborted = Some(aborted_in(partition, read.from, &answers[part].records, view.mutant));
@@ -221,6 +222,11 @@ impl FetchJob {
             None => answers[part] = Answer::failed(view.why_no_replica(read.log_id), Some(Vec::new())),
         }
         Ok(())
+    }
+
+    /// The log and the first record of an open read.
+    pub(crate) fn place_of(&self, part: usize) -> Option<(LogId, Offset)> {
+        if let Records::Disk(read) = &self.due.as_ref()?[part].records { Some((read.log_id, read.from)) } else { None }
     }
 
     /// Whether the answer can be made.
@@ -301,6 +307,9 @@ impl FetchJob {
         let limit = i64::from(wanted.bytes_max).min(left).max(0);
         if from >= end || (limit == 0 && !is_first) {
             return Ok(answer);
+        }
+        if let Some(hole) = log.hole_at(from) {
+            return Err(if hole.is_lost { ErrorCode::CorruptMessage } else { being_repaired(self.version) });
         }
         let bytes_max = u32::try_from(limit).expect("a limit of 0 to i32::MAX fits");
         let records = match log.plan_read(from, end, bytes_max) {
@@ -396,6 +405,11 @@ impl Records {
             Records::Disk(read) => usize::try_from(read.length).unwrap_or(usize::MAX),
         }
     }
+}
+
+/// The error for damaged records, after which clients try again. Those before version 6 don't know KAFKA_STORAGE_ERROR.
+fn being_repaired(version: i16) -> ErrorCode {
+    if version < 6 { ErrorCode::NotLeaderOrFollower } else { ErrorCode::KafkaStorageError }
 }
 
 impl Answer {

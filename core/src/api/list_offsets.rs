@@ -225,6 +225,13 @@ impl ListOffsetsJob {
         Ok(self.advance(view))
     }
 
+    /// Fails the look-up whose read has met damage. Returns its log and first record.
+    pub(crate) fn fail_read(&mut self) -> Option<(LogId, Offset)> {
+        let lookup = self.lookup()?;
+        self.found(Found::failed(ErrorCode::KafkaStorageError));
+        Some((lookup.log_id, lookup.from))
+    }
+
     /// A search is done. Returns the next step, as [`ListOffsetsJob::advance`] does. The leader or the log start may have changed
     /// during the search.
     pub fn searched(&mut self, view: &View<'_>, done: TimeSearched) -> Option<LookupStep> {

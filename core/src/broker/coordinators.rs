@@ -36,13 +36,16 @@ macro_rules! kinds {
             $($(#[$only])* pub(super) $field: OfKind<$kind>,)*
             /// Logs that this broker may have to host a coordinator for.
             candidates: SortedSet<LogId>,
+            /// Logs whose coordinator has met damage, and loads again after the repair.
+            damaged: SortedSet<LogId>,
             /// The askers that wait for a marker in a coordinator's log, by log and number of the write.
             pub(super) markers: SortedMap<(LogId, u64), Asker>,
         }
 
         impl Coordinators {
             pub(super) fn new(mutant: Mutant) -> Coordinators {
-                Coordinators { $($(#[$only])* $field: OfKind::new(mutant),)* candidates: SortedSet::new(), markers: SortedMap::new() }
+                let (candidates, damaged, markers) = Default::default();
+                Coordinators { $($(#[$only])* $field: OfKind::new(mutant),)* candidates, damaged, markers }
             }
 
             /// When a timer of a coordinator is due.
@@ -246,6 +249,18 @@ impl Broker {
         }
     }
 
+    /// Lets coordinators load again whose log is repaired.
+    pub(super) fn reload_repaired(&mut self, now: Now, out: &mut Outputs) {
+        for log_id in self.coordinators.damaged.clone() {
+            if self.local.replicas.group(log_id).is_none_or(|raft| !raft.log().is_damaged()) {
+                self.coordinators.damaged.remove(&log_id);
+                if !self.coordinators.logs().contains(&log_id) {
+                    self.look_at_coordinator(now, log_id, out);
+                }
+            }
+        }
+    }
+
     fn resign<C: Kind>(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
         let effects = C::of_kind(&mut self.coordinators).runtime.resign(log_id);
         self.perform::<C>(now, log_id, effects, out);
@@ -402,7 +417,11 @@ impl Broker {
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         match raft.log().finish_read(from, end, COORDINATOR_LOAD_BYTES, stretch, data, self.config.mutant) {
             Ok(run) => self.loaded::<C>(now, log_id, number, &run.slices, out),
-            Err(damage) => out.push(Output::Halt(Fatal::Corrupt(damage))),
+            Err(damage) => {
+                self.read_is_damaged((log_id, from), data.data().len(), damage, out);
+                self.coordinators.damaged.insert(log_id);
+                self.resign::<C>(now, log_id, out);
+            }
         }
     }
 

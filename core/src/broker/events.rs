@@ -238,7 +238,7 @@ impl Broker {
                 } else {
                     self.local.replicas.create(replica, preferred, out);
                 }
-                if self.local.replicas.group(log_id).is_none() {
+                if self.local.replicas.group(log_id).is_none() || self.local.replicas.is_offline(log_id) {
                     return;
                 }
                 let segment_bytes = u64::try_from(settings.segment_bytes).unwrap_or(u64::MAX);

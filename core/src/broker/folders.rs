@@ -38,7 +38,7 @@ impl Broker {
 
     fn take_offline(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
         assert!(log_id != LogId::CONTROLLER, "the controller's log is in the first folder");
-        let Some(raft) = self.local.replicas.group(log_id) else { return };
+        let Some(raft) = self.local.replicas.group(log_id) else { return self.local.replicas.take_offline(log_id) };
         if raft.is_leader() {
             let in_sync = raft.in_sync(now, self.settings.replica_lag_time_max_ms);
             self.local.leaders.observe(log_id, Leadership { term: raft.term(), leader: None, in_sync }, Tell::Nobody);

@@ -20,7 +20,6 @@
 use super::Broker;
 use crate::coordinator::group::{Groups, belongs_to};
 use crate::disk::ReadBytes;
-use crate::error::Fatal;
 use crate::ids::{BrokerId, LogId, Offset};
 use crate::limits::{METRICS_PARTITIONS_MAX, TIME_LOOKUP_BYTES_PER_REQUEST_MAX};
 use crate::log::{ReadPlan, RecordRun, SearchEnd, Sought, Stretch, TimeSearch, TimeSearched};
@@ -304,7 +303,7 @@ impl Broker {
                     self.send_group_lag(now, from, answer.freeze(), out);
                 }
             }
-            Err(damage) => out.push(Output::Halt(Fatal::Corrupt(damage))),
+            Err(damage) => self.read_is_damaged((log_id, start), data.data().len(), damage, out),
         }
     }
 

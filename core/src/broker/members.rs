@@ -17,7 +17,10 @@ impl Broker {
     pub(super) fn change_members(&mut self, now: Now, log_id: LogId, members: &Members, out: &mut Outputs) {
         if self.local.replicas.is_offline(log_id) {
             let since = |members: &Members| members.since(self.config.broker);
-            if self.local.replicas.recorded_members(log_id).is_some_and(|own| since(own) < since(members)) {
+            self.local.replicas.tell_held(log_id, members);
+            if log_id != LogId::CONTROLLER
+                && self.local.replicas.recorded_members(log_id).is_some_and(|own| since(own) < since(members))
+            {
                 self.remove_replica(now, log_id, out);
             }
             return;

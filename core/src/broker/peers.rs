@@ -40,7 +40,10 @@ impl Broker {
                 Some(MessageKind::UncleanElections) => self.unclean_message(now, message.body),
                 Some(MessageKind::Offline) => self.local.offline.merge(now.monotonic, from, message.body),
                 // Raft has taken its own; others are of a later version, and nothing here depends on them.
-                Some(MessageKind::Copy | MessageKind::Recall | MessageKind::Members | MessageKind::Sleep) | None => {}
+                Some(
+                    MessageKind::Copy | MessageKind::Repair | MessageKind::Recall | MessageKind::Members | MessageKind::Sleep,
+                )
+                | None => {}
             }
         }
     }

@@ -91,7 +91,10 @@ impl Recovery {
                         let what = format!(
                             "the snapshot of the cluster's state up to entry {index} of the controller's log is damaged, or a later version wrote it"
                         );
-                        self.fault = Some(Fatal::Corrupt(what));
+                        self.cluster = RecoveredState::default();
+                        if !self.replicas.reject_snapshot(what.clone(), self.config.profile.level_max) {
+                            self.fault = Some(Fatal::Corrupt(what));
+                        }
                     }
                 }
             }
@@ -114,7 +117,9 @@ impl Recovery {
             seed: self.config.seed,
             settings: self.settings.clone(),
             profile: self.config.profile.clone(),
-            voters: replicas.group(LogId::CONTROLLER).map_or_else(|| self.config.voters.clone(), |raft| raft.voters()),
+            voters: replicas
+                .recorded_members(LogId::CONTROLLER)
+                .map_or_else(|| self.config.voters.clone(), |it| it.voters().collect()),
             mutant: self.config.mutant,
         };
         let mut controller = Controller::new(now, controller);

@@ -16,7 +16,6 @@ use crate::api::write_txn_markers::MarkersJob;
 use crate::api::{Ask, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions};
 use crate::coordinator::Caller;
 use crate::coordinator::group::Client;
-use crate::error::Fatal;
 use crate::ids::{ConnectionId, LogId, Offset, RequestNumber};
 use crate::output::{Output, Outputs};
 use crate::partition::{Acks, Asker, Traffic};
@@ -190,13 +189,21 @@ impl Broker {
                     self.answer_produce(now, reply, job, out);
                 }
             }
-            (Work::Fetch(job), Told::Read(data)) => match job.read_done(&self.local.view(now), part, &data) {
-                Ok(()) => self.answer_fetch_if_ready(now, number, out),
-                Err(damage) => out.push(Output::Halt(Fatal::Corrupt(damage))),
-            },
+            (Work::Fetch(job), Told::Read(data)) => {
+                if let (Some(place), Err(damage)) = (job.place_of(part), job.read_done(&self.local.view(now), part, &data)) {
+                    self.read_is_damaged(place, data.data().len(), damage, out);
+                }
+                self.answer_fetch_if_ready(now, number, out);
+            }
             (Work::ListOffsets(job), Told::Read(data)) => match job.read_done(&self.local.view(now), &data) {
                 Ok(step) => self.go_on_looking(number, step, out),
-                Err(damage) => out.push(Output::Halt(Fatal::Corrupt(damage))),
+                Err(damage) => {
+                    let (place, step) = (job.fail_read(), job.advance(&self.local.view(now)));
+                    if let Some(place) = place {
+                        self.read_is_damaged(place, data.data().len(), damage, out);
+                    }
+                    self.go_on_looking(number, step, out);
+                }
             },
             (Work::ListOffsets(job), Told::Searched(found)) => {
                 let step = job.searched(&self.local.view(now), found);

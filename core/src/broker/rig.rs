@@ -449,6 +449,14 @@ impl Rig {
                     return;
                 }
             }
+            DiskAction::Overwrite { file, position, data } => {
+                let content = self.files.get_mut(&file).expect("it exists");
+                content[usize::try_from(position).expect("small files")..][..data.len()].copy_from_slice(&data);
+            }
+            DiskAction::Inspect { file, position, length } => {
+                let data = &self.files[&file][usize::try_from(position).expect("small files")..][..length as usize];
+                stage = DiskStage::Read(Bytes::copy_from_slice(data).into());
+            }
             DiskAction::Read { file, position, length, .. } => {
                 self.reads.push(length);
                 let position = usize::try_from(position).expect("small files");

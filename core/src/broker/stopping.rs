@@ -82,6 +82,7 @@ impl Broker {
         let is_needed = self.is_needed(now, progress.attempts);
         if now.monotonic >= progress.end || !is_needed && !self.awaits_fence(now, progress.wants_fence) {
             self.stopping = Stopping::Done;
+            self.local.replicas.mark_all(out);
             return out.push(Output::Stopped);
         }
         if now.monotonic >= progress.retry {

@@ -22,6 +22,7 @@ impl Broker {
         self.tell_folder_rules(out);
         self.spread_offline(now);
         self.rest_partitions();
+        self.reload_repaired(now, out);
         self.expire_producers(now);
         self.ask_about_unknown_topics(now);
         let requests = self.renew_lost(now, out);

@@ -21,7 +21,7 @@ pub const LEVEL_MAX: u16 = 3;
 /// The first level with ACLs, users, tokens and quotas.
 pub const ACCESS_LEVEL: u16 = 2;
 /// The first level with the formats for compaction in pieces and for the repair of damage.
-pub const HEALING_LEVEL: u16 = 3;
+pub const HEALING_LEVEL: u16 = crate::raft::HEALING_LEVEL;
 /// Kafka's tools show the level as a feature with this name.
 pub const LEVEL_FEATURE: &str = "ottla.version";
 

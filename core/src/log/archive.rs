@@ -34,6 +34,8 @@ pub(crate) struct ArchivedRow {
     pub max_timestamp: i64,
     /// CRC-32C of the first batch as stored. Shows whether the disk returns another batch.
     pub crc: u32,
+    /// The hash of the file up to the end of the row, which covers the offsets. Index files have it from level 3 on.
+    pub chain: Option<u64>,
 }
 
 /// A file of the archive, with its index.
@@ -59,13 +61,20 @@ impl ArchivedFile {
         let (position, length) = (self.range.length, batch.length as u64);
         if self.rows.last().is_none_or(|row| position - row.position >= ROW_BYTES) {
             let (offset, end) = (batch.base_offset, batch.end_offset);
-            self.rows.push(ArchivedRow { offset, end, position, max_timestamp: -1, crc: batch.crc });
+            self.rows.push(ArchivedRow { offset, end, position, max_timestamp: -1, crc: batch.crc, chain: None });
         }
         let row = self.rows.last_mut().expect("pushed above if there was none");
         row.end = batch.end_offset;
         row.max_timestamp = row.max_timestamp.max(batch.max_timestamp);
         self.range.length += length;
         self.range.chain = digest(self.range.chain, batch);
+        row.chain = Some(self.range.chain);
+    }
+
+    /// The hash of the file before and after these rows, if both are known.
+    pub(crate) fn chains(&self, rows: core::ops::Range<usize>) -> Option<(u64, u64)> {
+        let before = rows.start.checked_sub(1).map_or(Some(0), |before| self.rows[before].chain);
+        before.zip(self.rows[rows.end - 1].chain.or((rows.end == self.rows.len()).then_some(self.range.chain)))
     }
 
     /// Offset after the last batch.

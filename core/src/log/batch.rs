@@ -33,6 +33,8 @@ pub(crate) struct Batch {
     pub producer_id: i64,
     /// Whether it takes no offset.
     pub is_private: bool,
+    /// Whether it stands for a damaged batch that the operator has given up.
+    pub is_filler: bool,
 }
 
 /// Why bytes are not a batch.
@@ -88,6 +90,7 @@ impl Batch {
             max_timestamp: header.max_timestamp,
             producer_id: header.producer_id,
             is_private: header.is_private(),
+            is_filler: header.is_filler(),
         })
     }
 
@@ -111,6 +114,9 @@ pub(crate) fn encode_private(kind: PrivateKind, base_offset: Offset, term: Term,
 
 /// Kind and payload of a private batch. `None` if this version does not write such batches.
 pub(crate) fn private_payload(batch: &Bytes) -> Option<(PrivateKind, Bytes)> {
+    if Batch::parse(batch).is_ok_and(|batch| batch.is_filler && batch.is_private) {
+        return Some((PrivateKind::Noop, Bytes::new()));
+    }
     let (kind, range) = decode_private(batch).ok()?;
     match kind {
         PrivateKind::Noop | PrivateKind::Command => Some((kind, batch.slice(range))),

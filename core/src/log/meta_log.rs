@@ -146,6 +146,15 @@ impl MetaLog {
         !self.buffer.is_empty()
     }
 
+    /// Continues in a new file with the next flush, so that damage in the present one does no harm.
+    pub(crate) fn renew(&mut self) {
+        if !core::mem::replace(&mut self.must_start_file, true) {
+            self.old.push((self.round, FileName::Meta(self.file)));
+            self.file += 1;
+        }
+        self.is_urgent = true;
+    }
+
     /// Makes the records in the buffer urgent.
     pub(crate) fn hurry(&mut self) {
         self.is_urgent = true;
@@ -162,9 +171,7 @@ impl MetaLog {
             return None;
         }
         if !self.must_start_file && self.position + self.buffer.len() as u64 > self.bytes_max {
-            self.old.push((self.round, FileName::Meta(self.file)));
-            self.file += 1;
-            self.must_start_file = true;
+            self.renew();
         }
         if self.must_start_file {
             self.start_file();
@@ -218,6 +225,11 @@ impl MetaLog {
             }
         }
         self.round_durable > before
+    }
+
+    /// The last round that has a record for which a group waits.
+    pub(crate) fn round_awaited(&self) -> u64 {
+        self.round - u64::from(!self.wants_flush())
     }
 
     /// The last round whose records are all durable.

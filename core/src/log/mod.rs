@@ -10,6 +10,7 @@
 //! | `checked_block` | checks CRCs once for all consumers that share a read |
 //! | `members` | which brokers have a replica of a log, and which of them vote |
 //! | `scan` | reads a log back at startup |
+//! | `survey` | finds the damaged batches of a file, and the bytes that repair them |
 //! | `archive`, `archive_index`, `archive_list` | the older part of a log that was compacted |
 //! | `compaction`, `compact_command` | computes a new archive; the entry with which a leader asks for that |
 //! | `manifest` | a snapshot of a log, for a follower that is far behind |
@@ -38,9 +39,10 @@ mod replica_log;
 mod scan;
 mod segment;
 mod segment_index;
+mod survey;
 mod tail;
 mod time_search;
-pub(crate) use archive::Archive;
+pub(crate) use archive::{Archive, digest};
 #[cfg(test)]
 pub(crate) use archive_list::ArchiveList;
 #[cfg(test)]
@@ -60,8 +62,10 @@ pub use producer_entry::{EntryKind, ProducerEntry};
 pub use producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 pub use producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, sequence_plus};
 pub(crate) use promises::{Position, Promises};
+pub(crate) use replica_log::Hole;
 pub(crate) use replica_log::{CatchUpPlan, CompactionNeeds, Truncation, Write, walk_run};
 pub use replica_log::{ReadPlan, RecordRun, ReplicaLog, Stretch, TimedStretch};
 pub use scan::ControllerRecord;
-pub(crate) use scan::{LogScan, ScanStep, Scanned};
+pub(crate) use scan::{Donation, LogScan, ScanStep, Scanned};
+pub(crate) use survey::{Part, Patch, Span, SpanEnd};
 pub use time_search::{SearchEnd, Sought, TimeSearch, TimeSearched, TimedRecord};

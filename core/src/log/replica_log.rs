@@ -21,13 +21,16 @@ mod archived;
 mod by_time;
 mod checked;
 mod copy;
+mod holes;
 mod reading;
 mod recovery_point;
 mod sealed;
+mod spans;
 mod start;
 
 pub(crate) use archived::CompactionNeeds;
 pub use by_time::TimedStretch;
+pub(crate) use holes::Hole;
 pub(crate) use reading::CatchUpPlan;
 pub use reading::{ReadPlan, RecordRun, Stretch};
 
@@ -97,6 +100,7 @@ pub struct ReplicaLog {
     /// How many segments, from the first, have an index file (see `sealed`).
     indexed: usize,
     recovery_point: Option<Box<RecoveryPoint>>,
+    holes: Option<Box<holes::Holes>>,
 }
 
 impl ReplicaLog {
@@ -127,6 +131,7 @@ impl ReplicaLog {
             written_index: before,
             indexed: 0,
             recovery_point: None,
+            holes: None,
         }
     }
 
@@ -360,6 +365,7 @@ impl ReplicaLog {
         }
         self.tail.truncate(from, end);
         self.truncate_recovery_point(from);
+        self.truncate_holes(from);
         let log_id = self.log_id;
         if let Some(segment) = self.segments.last_mut() {
             let length = self.unsettled.back().map_or(self.settled_position_end, |entry| entry.position_end);

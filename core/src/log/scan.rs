@@ -2,7 +2,7 @@
 //!
 //! At startup, the scan reads the segments in order. It checks each batch for its structure, its CRC, gaps in the offsets, and
 //! ascending Raft terms. The first error ends the log:
-//! - If the error is at or below the *durable mark*, the disk is damaged, and the broker must not start.
+//! - If the error is at or below the *durable mark*, the disk is damaged. The scan waits for a repair (see `stuck`).
 //! - Above the durable mark, a crash has interrupted writes that the broker never acknowledged (a *torn tail*). The scan
 //!   truncates them and everything after them.
 //!
@@ -24,9 +24,13 @@
 mod archive;
 mod indexes;
 mod repairs;
+mod stuck;
+
+pub(crate) use stuck::Donation;
 
 use self::archive::ArchiveScan;
 use self::repairs::{Found, Repairs};
+use self::stuck::Stuck;
 use super::batch::{Batch, BatchError, private_payload};
 use super::compact_command::CompactCommand;
 use super::log_start::StartCommand;
@@ -37,7 +41,7 @@ use super::producer_entry::ProducerEntry;
 use super::producer_table::{ProducerRules, ProducerTable};
 use super::replica_log::ReplicaLog;
 use crate::disk::FileName;
-use crate::ids::{Index, LogId, Offset};
+use crate::ids::{Index, LogId, Offset, Term};
 use crate::mutant::Mutant;
 use crate::record::PrivateKind;
 use crate::sorted::SortedMap;
@@ -90,6 +94,9 @@ pub(crate) struct Scanned {
     pub producers: ProducerTable,
     /// Later entries with a producer id, in index order.
     pub produced: Vec<ProducerEntry>,
+    /// The last entry that the file with the producer state includes.
+    pub producers_file: Option<Index>,
+    pub has_fillers: bool,
 }
 
 /// The scan of one log.
@@ -117,6 +124,11 @@ pub(crate) struct LogScan {
     /// Whether reads bypass the page cache, because no record says that the next entries are durable.
     is_from_disk: bool,
     corrupt: Option<String>,
+    stuck: Option<Stuck>,
+    doubts_tail: bool,
+    has_fillers: bool,
+    /// The replica's term. No entry up to the durable mark has a later one.
+    term: Term,
     truncate: Vec<(FileName, u64)>,
     remove: Vec<FileName>,
     rename: Vec<(FileName, FileName)>,
@@ -127,7 +139,7 @@ pub(crate) struct LogScan {
     snapshot: Option<Bytes>,
     producers: ProducerTable,
     /// The file with the producer state, which is read first, and its length.
-    producers_file: Option<(FileName, u64)>,
+    producers_file: Option<(FileName, u32)>,
     /// The last entry that this file includes.
     producers_last: Index,
     producer_rules: ProducerRules,
@@ -203,19 +215,19 @@ impl LogScan {
         let mut scan = LogScan::begin(log_id, meta, found, segment_bytes_max, tail_bytes_max, producers, mutant);
         scan.archive = ArchiveScan::new(log_id, &meta.archive, &meta.start, files, &mut indexes, &mut repairs);
         scan.indexes = indexes;
-        if let Some(index) = meta.producers {
-            scan.producers_last = index;
-            scan.producers_file = producers_file;
-            if producers_file.is_none() {
-                scan.corrupt = Some(format!(
-                    "log {log_id} ({}): the file with the producer state up to entry {index} is missing",
-                    meta.label
-                ));
-            }
-        }
         scan.truncate = repairs.truncate;
         scan.remove = repairs.remove;
         scan.rename = repairs.rename;
+        if let Some(index) = meta.producers {
+            scan.producers_last = index;
+            scan.producers_file = producers_file.and_then(|(file, length)| Some((file, u32::try_from(length).ok()?)));
+            if scan.producers_file.is_none() {
+                let label = &meta.label;
+                scan.reject_producers(format!(
+                    "log {log_id} ({label}): the file with the producer state up to entry {index} is missing"
+                ));
+            }
+        }
         scan
     }
 
@@ -239,7 +251,7 @@ impl LogScan {
         let mut scan = LogScan::begin(log_id, &meta, found, segment_bytes_max, tail_bytes_max, rules, Mutant::None);
         scan.producers = producers;
         scan.producers_last = manifest.last;
-        scan.is_copying = true;
+        (scan.is_copying, scan.term) = (true, manifest.term);
         scan.archive = ArchiveScan::of_copy(log_id, &manifest.archive);
         scan
     }
@@ -270,6 +282,10 @@ impl LogScan {
             is_over: false,
             is_from_disk: false,
             corrupt: None,
+            stuck: None,
+            doubts_tail: false,
+            has_fillers: false,
+            term: meta.term,
             truncate: Vec::new(),
             remove: Vec::new(),
             rename: Vec::new(),
@@ -304,10 +320,6 @@ impl LogScan {
                 return ScanStep::Corrupt(what.clone());
             }
             if let Some((file, length)) = self.producers_file {
-                let Ok(length) = u32::try_from(length) else {
-                    self.corrupt = Some(format!("{file:?} has {length} bytes, which is more than the broker ever writes"));
-                    continue;
-                };
                 return ScanStep::Read { file, position: 0, length, is_from_disk: false };
             }
             if let Some(step) = self.archive.poll(&self.label) {
@@ -315,7 +327,7 @@ impl LogScan {
             }
             if self.is_over || self.at == self.files.len() {
                 if !self.is_over && self.log.last_index() < self.durable {
-                    self.stop("the files end");
+                    self.stop("the files end", false);
                     continue;
                 }
                 return ScanStep::Done;
@@ -330,7 +342,7 @@ impl LogScan {
                     return ScanStep::Read { file, position: 0, length, is_from_disk: false };
                 }
                 if !self.log.found_segment(found.base_offset, found.base_index) {
-                    self.stop("the segment does not continue the one before it");
+                    self.stop("the segment does not continue the one before it", false);
                     continue;
                 }
                 self.is_open = true;
@@ -347,7 +359,7 @@ impl LogScan {
                 return ScanStep::Read { file: self.name(self.at), position: have, length, is_from_disk };
             }
             if !self.rest.is_empty() {
-                self.stop("the file ends within a batch");
+                self.stop("the file ends within a batch", false);
                 continue;
             }
             self.next_file();
@@ -380,7 +392,7 @@ impl LogScan {
             }
             match decode_producers(data, self.producer_rules) {
                 Some(producers) => self.producers = producers,
-                None => self.corrupt = Some(format!("{file:?} is damaged, although it was durable")),
+                None => self.reject_producers(format!("{file:?} is damaged, although it was durable")),
             }
             return;
         }
@@ -411,8 +423,8 @@ impl LogScan {
             match self.parse(&data) {
                 Ok(batch) => {
                     let bytes = data.split_to(batch.length);
-                    if let Err(what) = self.take(&batch, &bytes) {
-                        self.stop(what);
+                    if let Err(what) = self.check_term(&batch, &data).and_then(|()| self.take(&batch, &bytes)) {
+                        self.stop(what, true);
                         return;
                     }
                     self.taken += batch.length as u64;
@@ -422,7 +434,7 @@ impl LogScan {
                     break;
                 }
                 Err(BatchError::Invalid(what)) => {
-                    self.stop(what);
+                    self.stop(what, !super::survey::is_zeros(&data));
                     return;
                 }
             }
@@ -446,9 +458,7 @@ impl LogScan {
         if batch.base_offset != self.log.log_end() {
             return Err("its base offset does not continue the log");
         }
-        if batch.term < self.log.last_term() {
-            return Err("its leader epoch is older than the one before it");
-        }
+        self.has_fillers |= batch.is_filler;
         let index = Index(self.log.last_index().0 + 1);
         if batch.is_private {
             match private_payload(bytes) {
@@ -499,24 +509,6 @@ impl LogScan {
         self.truncate_from.is_some_and(|from| from.0 <= self.log.last_index().0 + 1)
     }
 
-    /// Ends the log at a damaged place. The damage is fatal if the entries were durable.
-    fn stop(&mut self, what: &str) {
-        let last = self.log.last_index();
-        if last < self.durable && !self.mutant.is(Mutant::TruncateAtAnyDamage) {
-            let place = if self.at < self.files.len() {
-                format!("{:?} position {}", self.name(self.at), self.taken)
-            } else {
-                "its last segment".to_owned()
-            };
-            self.corrupt = Some(format!(
-                "log {} ({}), {place}: {what}, although entries up to {} were durable and only {last} is readable",
-                self.log_id, self.label, self.durable
-            ));
-        } else {
-            self.end_here();
-        }
-    }
-
     /// Ends the log here and truncates the rest.
     fn end_here(&mut self) {
         if self.at < self.files.len() {
@@ -556,6 +548,8 @@ impl LogScan {
         self.producers.forget_aborted_before(self.log.log_start());
         self.log.rest();
         Scanned {
+            producers_file: self.producers_last(),
+            has_fillers: self.has_fillers,
             log: self.log,
             truncate: self.truncate,
             remove: self.remove,

@@ -3,6 +3,7 @@
 use super::MessageKind;
 use super::copy_message::CopyMessage;
 use super::frame::{PeerMessage, decode};
+use super::repair_message::RepairMessage;
 use crate::ids::{BrokerId, LogId};
 use bytes::Bytes;
 
@@ -13,6 +14,9 @@ pub fn is_only_metadata(frame: &Bytes) -> bool {
         PeerMessage::Raft(log_id, _) => log_id == LogId::CONTROLLER,
         PeerMessage::Other(message) if message.kind == MessageKind::Copy.number() => {
             CopyMessage::decode(message.body).is_some_and(|(name, _)| name.log_id == LogId::CONTROLLER)
+        }
+        PeerMessage::Other(message) if message.kind == MessageKind::Repair.number() => {
+            RepairMessage::decode(message.body).is_some_and(|(log_id, _)| log_id == LogId::CONTROLLER)
         }
         PeerMessage::Other(message) => {
             !matches!(MessageKind::of(message.kind), Some(MessageKind::Markers | MessageKind::Verification))

@@ -26,6 +26,7 @@ mod drive;
 mod events;
 mod lending;
 mod membership;
+mod mending;
 mod next_change;
 mod only_voter;
 mod probing;
@@ -38,6 +39,7 @@ mod start;
 mod vacancy;
 
 pub use events::{LogEvent, LogView, Proposal, ProposeError, Proposed, Role};
+pub(crate) use mending::Finding;
 pub use next_change::{Goal, NextChange, VoterChange};
 
 use self::commit_news::CommitNews;
@@ -212,6 +214,7 @@ pub struct RaftGroup {
     /// Ticks for which the preferred leader keeps running for leader.
     eager: usize,
     vacancy: Option<Box<Vacancy>>,
+    mending: Option<Box<mending::Mending>>,
     commit_news: CommitNews,
     sleep: Sleep,
     /// The last term whose leader asked this replica to take over.
@@ -227,9 +230,9 @@ pub struct RaftGroup {
     pub(crate) counted: usize,
 }
 
-// Each idle partition has one. The allocator's next size is 1,280 bytes.
+// Each idle partition has one. The allocator's next size is 1,536 bytes.
 // Put state that few replicas need into an `OnDemand`.
-const _: () = assert!(size_of::<RaftGroup>() <= 1024);
+const _: () = assert!(size_of::<RaftGroup>() <= 1280);
 
 impl core::fmt::Debug for RaftGroup {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
@@ -297,6 +300,7 @@ impl RaftGroup {
             imposed: ((0, StateRole::Follower, 0), 0),
             eager: if start.campaign { config.raft.election_ticks } else { 0 },
             vacancy: None,
+            mending: None,
             commit_news: CommitNews::default(),
             sleep: Sleep::default(),
             handed_in: None,
@@ -495,6 +499,6 @@ impl RaftGroup {
     /// The view of a group that takes part in raft.
     #[must_use]
     pub fn view_if_open(&self) -> Option<LogView> {
-        (self.is_open() && !self.is_installing()).then(|| self.view())
+        (self.is_open() && !self.is_installing() && !self.is_hollow()).then(|| self.view())
     }
 }

@@ -33,6 +33,8 @@ pub enum MessageKind {
     Offline = 14,
     /// Idle partitions that sleep, and the signs of life that replace their heartbeats.
     Sleep = 15,
+    /// Bytes that are damaged on the disk of a replica.
+    Repair = 40,
 }
 
 impl MessageKind {
@@ -65,6 +67,7 @@ impl MessageKind {
             UncleanElections,
             Offline,
             Sleep,
+            MessageKind::Repair,
         ]
         .into_iter()
         .find(|kind| kind.number() == number)

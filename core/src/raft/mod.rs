@@ -15,12 +15,14 @@
 //! | `sleepers` | which idle groups sleep, and what wakes them |
 //! | `lag`, `quorum` | which followers are in sync, and what DescribeQuorum shows |
 //! | `recovery`, `term_repair` | loads the groups at startup; lowers Raft terms that no election can reach |
+//! | `damage`, `repair_message` | what the operator and the other replicas hear of damaged files |
 //! | `recalls`, `recall` | a broker that lost its disk asks the others which votes and acknowledgements it may have given |
 
 #![allow(clippy::field_reassign_with_default, reason = "protobuf's types carry fields that are not ours to name")]
 
 mod cleaner;
 mod copy_message;
+mod damage;
 mod disk_queue;
 mod frame;
 mod frame_scope;
@@ -36,6 +38,7 @@ mod quorum;
 mod recall;
 mod recalls;
 mod recovery;
+mod repair_message;
 mod replicas;
 mod settings;
 mod sleepers;
@@ -46,6 +49,8 @@ mod term_repair;
 mod tests;
 mod throttle;
 pub use cleaner::CleanerLimits;
+pub(crate) use damage::HEALING_LEVEL;
+pub use damage::{Damage, HealingNews, HealingTotals, ScrubPass, ScrubRules};
 pub use frame_scope::is_only_metadata;
 pub use group::{Goal, LogEvent, LogView, NextChange, Proposal, ProposeError, Proposed, RaftGroup, Role, VoterChange};
 pub use message_kind::MessageKind;

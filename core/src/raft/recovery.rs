@@ -9,14 +9,15 @@
 //! them. So the broker reads its file of Raft state, and all entries above each log's durable mark, directly from the disk. See
 //! `core/decisions/2026-12-17-a-start-reads-past-the-page-cache.md`.
 
-use super::group::Start;
+use super::damage::HEALING_LEVEL;
 use super::replicas::Offline;
 use super::term_repair::is_impossible;
 use super::{NewReplica, Replicas, ReplicasConfig};
-use crate::disk::{DiskAction, FileName, Inventory};
+use crate::disk::{FileName, Inventory};
 use crate::error::Fatal;
 use crate::ids::{LogId, Term};
 use crate::log::{ControllerRecord, LogScan, Members, MetaFault, MetaLog, MetaState, ScanStep, Scanned, read_meta_file};
+use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::random::keyed;
 use crate::sorted::{SortedMap, SortedSet};
@@ -40,7 +41,7 @@ pub enum RecoveryStep {
     },
     /// Recovery is complete: call `finish`.
     Done,
-    /// Durable data is damaged: the broker must not start.
+    /// Durable data is damaged that no other broker can replace: the broker must not start.
     Halt(Fatal),
 }
 
@@ -48,6 +49,8 @@ pub enum RecoveryStep {
 const FOLDER: u64 = 0x666f_6c64_6572_0a0a;
 /// Bytes of one read.
 const CHUNK_BYTES: u64 = 1024 * 1024;
+
+type Files = Vec<(FileName, u64)>;
 
 #[derive(Debug)]
 enum Stage {
@@ -77,6 +80,8 @@ pub struct ReplicasRecovery {
     queue: VecDeque<LogId>,
     scan: Option<(LogId, LogScan)>,
     scanned: SortedMap<LogId, Box<Scanned>>,
+    /// Scans that have met damage, with the files of their logs.
+    held: Vec<(LogId, LogScan, Files)>,
     /// Whether a later step repairs terms that no election reaches.
     takes_any_term: bool,
 }
@@ -114,6 +119,7 @@ impl ReplicasRecovery {
             queue: VecDeque::new(),
             scan: None,
             scanned: SortedMap::new(),
+            held: Vec::new(),
             takes_any_term: false,
         }
     }
@@ -164,16 +170,33 @@ impl ReplicasRecovery {
                         ScanStep::Read { file, position, length, is_from_disk } => {
                             return RecoveryStep::Read { file, position, length, is_from_disk };
                         }
-                        ScanStep::Corrupt(what) => self.stage = Stage::Halt(Fatal::Corrupt(what)),
+                        ScanStep::Corrupt(what) => self.hold(what),
                         ScanStep::Done => {
                             let log_id = *log_id;
                             let (_, scan) = self.scan.take().expect("it was just polled");
+                            self.files.remove(&log_id);
                             self.scanned.insert(log_id, Box::new(scan.finish()));
                         }
                     }
                 }
             }
         }
+    }
+
+    /// Leaves a damaged log to the running broker, which can ask the other replicas.
+    fn hold(&mut self, what: String) {
+        let (log_id, scan) = self.scan.take().expect("it was just polled");
+        if self.takes_any_term || log_id == LogId::CONTROLLER && self.state.logs[&log_id].members.list.len() == 1 {
+            self.stage = Stage::Halt(Fatal::Corrupt(what));
+        } else {
+            self.held.push((log_id, scan, self.files.remove(&log_id).unwrap_or_default()));
+        }
+    }
+
+    /// The snapshot that [`ReplicasRecovery::take_record`] has returned is unreadable. False if the folder is above this level.
+    pub(crate) fn reject_snapshot(&mut self, what: String, level_max: u16) -> bool {
+        let scan = self.scan.as_mut().filter(|_| self.state.level <= level_max);
+        scan.map(|(_, scan)| scan.reject_producers(what)).is_some()
     }
 
     fn begin_logs(&mut self) {
@@ -205,10 +228,14 @@ impl ReplicasRecovery {
             None => self.stage = Stage::Done,
             Some(log_id) => {
                 let meta = &self.state.logs[&log_id];
-                let files = self.files.remove(&log_id).unwrap_or_default();
+                let files = self.files.get(&log_id).map_or(&[][..], Vec::as_slice);
                 let ReplicasConfig { segment_bytes_max, raft, producers, .. } = &self.config;
-                let scan =
-                    LogScan::new(log_id, meta, &files, *segment_bytes_max, raft.tail_bytes_max, *producers, self.config.mutant);
+                let mut scan =
+                    LogScan::new(log_id, meta, files, *segment_bytes_max, raft.tail_bytes_max, *producers, self.config.mutant);
+                let has_donors = self.state.level >= HEALING_LEVEL && meta.members.voters().nth(1).is_some();
+                if has_donors && !self.takes_any_term && !self.config.mutant.is(Mutant::TailNotDoubted) {
+                    scan.doubt_tail();
+                }
                 self.scan = Some((log_id, scan));
             }
         }
@@ -254,6 +281,7 @@ impl ReplicasRecovery {
         let old = self.meta_files.iter().map(|(number, _)| FileName::Meta(*number)).collect();
         let meta = MetaLog::new(self.state, newest + 1, old, self.config.seed, self.config.raft.meta_bytes_max);
         let mut replicas = Replicas::new(now, self.config.clone(), meta);
+        replicas.found_files(&self.inventory.files);
         for log_id in &self.inventory.logs {
             if replicas.meta_state().is_removed(*log_id) {
                 replicas.remove_folder(*log_id, out);
@@ -269,45 +297,10 @@ impl ReplicasRecovery {
             }
         }
         for (log_id, scanned) in self.scanned {
-            let meta = &replicas.meta_state().logs[&log_id];
-            let has_folder = self.config.raft.starts_without_writes && scanned.log.segments() > 0;
-            let mut repairs = Vec::from_iter((!has_folder).then(|| DiskAction::CreateLog { log_id, label: meta.label.clone() }));
-            repairs.extend(scanned.truncate.into_iter().map(|(file, length)| DiskAction::Truncate { file, length }));
-            if !scanned.remove.is_empty() {
-                repairs.push(DiskAction::Remove { files: scanned.remove });
-            }
-            if !scanned.rename.is_empty() {
-                repairs.push(DiskAction::Rename { files: scanned.rename });
-            }
-            let operations = repairs.len();
-            let start = Start {
-                log: scanned.log,
-                term: meta.term,
-                vote: meta.vote,
-                commit: meta.commit,
-                members: meta.members.clone(),
-                starts: scanned.starts,
-                compacts: scanned.compacts,
-                commands: scanned.commands,
-                producers: Some(scanned.producers).filter(|producers| !producers.is_empty()),
-                produced: scanned.produced,
-                truncations: meta
-                    .truncations
-                    .iter()
-                    .map(|(number, _)| *number)
-                    .chain(meta.install.as_ref().map(|i| i.number))
-                    .collect(),
-                producers_file: meta.producers,
-                operations,
-                round: 1,
-                campaign: false,
-                promises: meta.promises,
-                born_with: meta.born_with.clone(),
-            };
-            for action in repairs {
-                replicas.repair(log_id, action, out);
-            }
-            replicas.add(log_id, start);
+            replicas.open_scanned(log_id, *scanned, false, out);
+        }
+        for (log_id, scan, files) in self.held {
+            replicas.hold(log_id, scan, files);
         }
         // A broker that is none of the first voters gets its replica when it has joined.
         if is_empty && self.config.voters.contains(&self.config.broker) {

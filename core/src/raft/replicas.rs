@@ -12,7 +12,9 @@
 mod cleaning;
 mod completing;
 mod connections;
+mod healing;
 mod making;
+mod marking;
 mod members;
 mod offline;
 mod recalling;
@@ -135,6 +137,7 @@ pub struct Replicas {
     dropped: Dropped,
     recalls: Recalls,
     recalling: Recalling,
+    healing: healing::Healing,
     /// The first term of replicas without other voters whose log was lost. `None` until the controller has sent it.
     lost_term: Option<Term>,
 }
@@ -148,6 +151,7 @@ impl Replicas {
             throttle: Throttle::default(),
             reading_ahead: Vec::new(),
             tails: TailBudget::new(config.raft.tail_bytes_max),
+            healing: healing::Healing::default(),
             lost_term: None,
             node_settings: NodeSettings::new(&config),
             config,
@@ -189,11 +193,6 @@ impl Replicas {
     /// The Raft state of all logs, as the meta log has it.
     pub(super) fn meta_state(&self) -> &MetaState {
         self.meta.state()
-    }
-
-    /// Starts a repair of a group's files. The group waits for it before its first append.
-    pub(crate) fn repair(&mut self, log_id: LogId, action: DiskAction, out: &mut Outputs) {
-        self.disk.issue(Owner::Group(log_id), action, out);
     }
 
     /// The birth number of the cluster that the data folder belongs to. 0 for an empty folder.
@@ -333,6 +332,9 @@ impl Replicas {
                 PeerMessage::Other(message) if message.kind == MessageKind::Sleep.number() => {
                     self.sleep_message(from, message.body)
                 }
+                PeerMessage::Other(message) if message.kind == MessageKind::Repair.number() => {
+                    self.repair_message(now, from, message.body)
+                }
                 PeerMessage::Other(message) => others.push(message),
                 PeerMessage::Raft(id, message) if self.is_throttled(id, from) && Held::is_answer(&message) => {
                     self.throttle.hold(id, from, Held::Answer(Box::new(message)));
@@ -429,6 +431,7 @@ impl Replicas {
         }
         self.release_throttled(now);
         self.tick_recalls(now);
+        self.tick_healing(now);
         if self.next_lazy <= now.monotonic {
             self.next_lazy = now.monotonic.plus_ms(LAZY_MS_MAX);
             if self.meta.has_lazy() {
@@ -492,6 +495,9 @@ impl Replicas {
             if group.promises() != Promises::Known && group.is_made() {
                 made.push(id);
             }
+            if let Some(findings) = group.take_findings() {
+                findings.into_iter().for_each(|finding| self.take_finding(id, finding));
+            }
         }
         self.intake.end_round();
         dirty.clear();
@@ -499,16 +505,10 @@ impl Replicas {
         self.forget_removed();
         self.begin_asking(now, &made);
         self.ask_to_recall(now);
-        if let Some(append) = self.meta.flush(self.disk.next_id()) {
-            let action = DiskAction::Append {
-                file: append.file,
-                position: append.position,
-                data: vec![append.data],
-                is_awaited: true,
-                is_cold: false,
-            };
-            self.disk.issue(Owner::Meta, action, out);
+        if self.healing.has_work {
+            self.heal(now, out);
         }
+        self.flush_meta(out);
         self.outbox.flush(out);
         events
     }
@@ -516,7 +516,11 @@ impl Replicas {
     /// Whether a group, the meta log or a message to a peer waits for [`Replicas::end_round`].
     #[must_use]
     pub fn has_work(&self) -> bool {
-        !self.dirty.is_empty() || self.meta.wants_flush() || !self.outbox.is_empty() || self.recalls.has_questions()
+        !self.dirty.is_empty()
+            || self.meta.wants_flush()
+            || !self.outbox.is_empty()
+            || self.recalls.has_questions()
+            || self.healing.has_work
     }
 
     /// When the caller has to call [`Replicas::tick`].

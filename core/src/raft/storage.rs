@@ -135,12 +135,13 @@ impl Storage for Store {
         Ok(self.log.last_index().0)
     }
 
-    fn snapshot(&self, _request_index: u64, to: u64) -> Result<Snapshot> {
+    fn snapshot(&self, request_index: u64, to: u64) -> Result<Snapshot> {
         let mut catchup = self.catchup.borrow_mut();
         match &catchup.snapshot {
-            Some(snapshot) => Ok(Snapshot::clone(snapshot)),
-            None => {
-                catchup.snapshot_wanted.insert(to);
+            Some(snapshot) if snapshot.get_metadata().index >= request_index => Ok(Snapshot::clone(snapshot)),
+            Some(_) | None => {
+                // Raft asks again when the follower answers.
+                catchup.snapshot_wanted.extend((self.log.settled().0 >= request_index).then_some(to));
                 Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable))
             }
         }

@@ -22,6 +22,7 @@ mod batch;
 mod builder;
 mod check;
 mod compression;
+mod filler;
 mod intake;
 mod marker;
 mod private;
@@ -39,6 +40,7 @@ pub use batch::{
 pub use builder::{BatchBuilder, Draft};
 pub use check::{BatchFault, CheckLimits, CheckedBatch, Recoded, RecordError, RecordFacts, check};
 pub use compression::{CompressionFault, compress, compress_at, decompress, decompress_body};
+pub(crate) use filler::{filler, shown_filler};
 pub use intake::{Intakes, TopicIntake};
 pub use marker::EndMarker;
 pub use private::{PrivateFault, PrivateKind, decode_private, encode_private, private_length};

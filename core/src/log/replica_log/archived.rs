@@ -43,14 +43,11 @@ impl ReplicaLog {
         let last = file.rows.partition_point(|row| row.offset < end);
         let useful = file.row_end(last - 1) - row.position;
         let length = (file.row_end(number) - row.position + u64::from(bytes_max)).min(useful);
-        let length = u32::try_from(length).unwrap_or(u32::MAX);
-        let rows_read = file.rows.partition_point(|other| other.position < row.position + u64::from(length));
-        Some(ReadPlan::Disk {
-            file: file.range.file(self.log_id),
-            position: row.position,
-            length,
-            stretch: Stretch::archived(row, file.rows[rows_read - 1].end),
-        })
+        // Only whole rows can be compared with their hash.
+        let rows_read = file.rows.partition_point(|other| other.position < row.position + length);
+        let length = u32::try_from(file.row_end(rows_read - 1) - row.position).unwrap_or(u32::MAX);
+        let stretch = Stretch::archived(row, file.rows[rows_read - 1].end, file.chains(number..rows_read));
+        Some(self.read_around_holes(from, (file.range.file(self.log_id), row.position, length), stretch))
     }
 
     /// The archive's files and the epochs before the live part, for a log that starts there. Empty if consumers begin in the live
@@ -186,10 +183,10 @@ impl ReplicaLog {
     }
 
     /// The index file of the first archived file that has none. The log counts it as written.
-    pub(crate) fn write_archive_index(&mut self) -> Option<(FileName, Bytes)> {
+    pub(crate) fn write_archive_index(&mut self, with_chains: bool) -> Option<(FileName, Bytes)> {
         let log_id = self.log_id;
         let file = self.archive.files.iter_mut().find(|file| !file.is_indexed).filter(|_| !self.archive.is_hidden)?;
         file.is_indexed = true;
-        Some((file.index_file(log_id), encode_archive_index(file)))
+        Some((file.index_file(log_id), encode_archive_index(file, with_chains)))
     }
 }

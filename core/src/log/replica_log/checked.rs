@@ -5,9 +5,10 @@ use super::reading::RunBudget;
 use super::{CatchUpPlan, RecordRun, ReplicaLog, Stretch};
 use crate::disk::ReadBytes;
 use crate::ids::{Index, Offset};
+use crate::log::archive::digest;
 use crate::log::batch::{Batch, BatchError};
 use crate::mutant::Mutant;
-use crate::record::verify_crc;
+use crate::record::{shown_filler, verify_crc};
 use bytes::Bytes;
 use core::ops::Range;
 
@@ -80,6 +81,13 @@ impl ReplicaLog {
             let first = stretch.offset;
             return Err(format!("log {}, a compacted batch from offset {first} on is damaged: its offset is wrong", self.log_id));
         }
+        let is_other = |(before, after)| hash_of(read, before).is_some_and(|hash| hash != after);
+        if stretch.chains.is_some_and(is_other) && !mutant.is(Mutant::ShiftNotChecked) {
+            return Err(format!(
+                "log {}, the compacted batches from offset {} on have another hash",
+                self.log_id, stretch.offset
+            ));
+        }
         // Neighbouring batches share one slice, so the response need not copy or list each of them.
         let mut parts: Vec<Range<usize>> = Vec::new();
         let (mut at, mut next) = (0, stretch.offset);
@@ -104,6 +112,10 @@ impl ReplicaLog {
             at += data.len();
             next = batch.end_offset;
             if batch.end_offset <= from || batch.is_private {
+                // In the archive, no later batch would contradict a wrong last offset.
+                if stretch.archived_end.is_some() && !bytes.is_checked_until(at) && !verify_crc(data) {
+                    return Err(damage("its CRC does not match"));
+                }
                 continue;
             }
             if data.len() < batch.length {
@@ -115,6 +127,10 @@ impl ReplicaLog {
                 return Err(damage("its leader epoch is wrong"));
             } else if !mutant.is(Mutant::ReadNotChecked) && !bytes.is_checked_until(at) && !verify_crc(data) {
                 return Err(damage("its CRC does not match"));
+            }
+            if batch.is_filler {
+                let Some(shown) = shown_filler(data).filter(|_| parts.is_empty()) else { break };
+                return Ok(RecordRun { bytes: shown.len(), slices: vec![shown] });
             }
             let Some(length) = run.take(data.len(), batch.end_offset) else { break };
             match parts.last_mut() {
@@ -146,11 +162,20 @@ fn has_ascending_offsets(read: &[u8], offsets: Range<Offset>) -> bool {
     true
 }
 
+/// The hash of an archived file after these batches. `None` if one is a filler.
+fn hash_of(read: &[u8], before: u64) -> Option<u64> {
+    let (mut at, mut hash) = (0, before);
+    while let Some(Ok(batch)) = read.get(at..).map(Batch::parse) {
+        (at, hash) = (at + batch.length, (!batch.is_filler).then(|| digest(hash, &batch))?);
+    }
+    Some(hash)
+}
+
 /// Whether the disk returned a batch from another place. Looks at the first batch that is no no-op, once per read (`is_known`).
 fn is_elsewhere(stretch: &Stretch, at: usize, batch: &Batch, is_known: &mut bool) -> bool {
-    let is_first = !*is_known && (!batch.is_noop() || stretch.is_marked_by(at));
+    let is_first = !*is_known && (!batch.is_noop() || batch.is_filler || stretch.is_marked_by(at));
     *is_known |= is_first;
-    is_first && !stretch.may_begin_with(at, batch.crc)
+    is_first && !batch.is_filler && !stretch.may_begin_with(at, batch.crc)
 }
 
 #[cfg(test)]

@@ -27,12 +27,24 @@ impl ReplicaLog {
         Some(Manifest { start, last, term, end, chain, files, archive: self.archive_list(&start, &self.archive), producers })
     }
 
-    /// Whether this log, all of it committed, is the one that the manifest describes.
-    pub(crate) fn is_listed_by(&self, manifest: &Manifest) -> bool {
+    /// Whether this log, all of it committed, is the one that the manifest describes. Fillers change the hashes.
+    pub(crate) fn is_listed_by(&self, manifest: &Manifest, has_fillers: bool) -> bool {
         let same_chains =
             self.segments.iter().map(|segment| segment.base_chain).eq(manifest.files.iter().map(|range| range.chain));
-        let here = (self.settled, self.last_index, self.last_term(), self.log_end, self.settled_chain);
-        same_chains && here == (manifest.last, manifest.last, manifest.term, manifest.end, manifest.chain)
+        let here = (self.settled, self.last_index, self.last_term(), self.log_end);
+        (has_fillers || same_chains && self.settled_chain == manifest.chain)
+            && here == (manifest.last, manifest.last, manifest.term, manifest.end)
+    }
+
+    /// The first segment after which the hash differs from the manifest's, or else the last one.
+    pub(crate) fn first_unlisted(&self, manifest: &Manifest) -> Option<FileName> {
+        let alike = self.segments.iter().zip(&manifest.files).take_while(|(segment, range)| segment.base_chain == range.chain);
+        alike.last().map(|(_, range)| range.file(self.log_id))
+    }
+
+    /// A log with the same start and settings, but without entries.
+    pub(crate) fn emptied(&self) -> ReplicaLog {
+        ReplicaLog::resumed(self.log_id, self.start, self.segment_bytes_max, self.tail.bytes_max())
     }
 
     /// The log's files.

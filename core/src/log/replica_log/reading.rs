@@ -8,6 +8,7 @@ use crate::disk::FileName;
 use crate::ids::{Index, Offset};
 use crate::log::archive::ArchivedRow;
 use crate::log::segment::{Mark, Row};
+use crate::record::shown_filler;
 use bytes::Bytes;
 
 /// Records for a Fetch response: whole batches, of which the last may be cut short. Without private control batches.
@@ -49,15 +50,22 @@ pub struct Stretch {
     mark: Option<Mark>,
     /// Only for a range in the archive, where offsets have gaps: none of its batches ends after this offset.
     pub(super) archived_end: Option<Offset>,
+    /// In the archive: the hash of the file before and after the range, if both are known.
+    pub(super) chains: Option<(u64, u64)>,
 }
 
 impl Stretch {
-    pub(super) fn archived(row: &ArchivedRow, end: Offset) -> Stretch {
-        Stretch { offset: row.offset, length: 0, mark: Some(Mark { at: 0, crc: row.crc }), archived_end: Some(end) }
+    pub(super) fn archived(row: &ArchivedRow, end: Offset, chains: Option<(u64, u64)>) -> Stretch {
+        Stretch { offset: row.offset, length: 0, mark: Some(Mark { at: 0, crc: row.crc }), archived_end: Some(end), chains }
+    }
+
+    /// The rest of the range, from a batch on that begins no row.
+    pub(super) fn beginning_at(self, offset: Offset) -> Stretch {
+        Stretch { offset, archived_end: self.archived_end, ..Stretch::default() }
     }
 
     fn of(row: &Row, end: u64) -> Stretch {
-        Stretch { offset: row.offset, length: end.saturating_sub(row.position), mark: row.mark, archived_end: None }
+        Stretch { offset: row.offset, length: end.saturating_sub(row.position), mark: row.mark, ..Stretch::default() }
     }
 
     /// Whether the first batch that is no no-op begins `at` bytes after the beginning, or earlier.
@@ -96,14 +104,24 @@ impl ReplicaLog {
         let row = segment.rows[number];
         let first_end = segment.row_end(number);
         let length = (first_end - row.position).max(bytes_max).min(segment.written - row.position);
-        CatchUpPlan {
+        let mut plan = CatchUpPlan {
             file: segment.file(self.log_id),
             position: row.position,
             length: u32::try_from(length).expect("reads are bounded by a message or a stretch"),
             first: row.index,
             is_to_end: row.position + length == segment.written,
             stretch: Stretch::of(&row, first_end.min(segment.written)),
-        }
+        };
+        let range = (plan.file, &mut plan.position, &mut plan.length);
+        let moved = self.avoid_holes(range, &mut plan.stretch, |border, is_sure| is_sure && border.index <= low);
+        CatchUpPlan { first: moved.map_or(plan.first, |border| border.index), ..plan }
+    }
+
+    /// A read of the records from `from` on, within this range of a file.
+    pub(super) fn read_around_holes(&self, from: Offset, range: (FileName, u64, u32), mut stretch: Stretch) -> ReadPlan {
+        let (file, mut position, mut length) = range;
+        self.avoid_holes((file, &mut position, &mut length), &mut stretch, |border, _| border.offset <= from);
+        ReadPlan::Disk { file, position, length, stretch }
     }
 
     /// Plans a read of the records from `from` on, which ends before `end` (high watermark or last stable offset). The first
@@ -125,8 +143,10 @@ impl ReplicaLog {
         if let Some(entries) = self.tail.at_offset(from) {
             let (mut run, mut slices) = (RunBudget::new(end, bytes_max), Vec::new());
             for entry in entries.filter(|entry| entry.end > from && !entry.is_private) {
-                let Some(length) = run.take(entry.data.len(), entry.end) else { break };
-                slices.push(entry.data.slice(..length));
+                let filler = shown_filler(&entry.data);
+                let data = filler.as_ref().unwrap_or(&entry.data);
+                let Some(length) = run.take(data.len(), entry.end) else { break };
+                slices.push(data.slice(..length));
                 if run.is_full() {
                     break;
                 }
@@ -149,7 +169,7 @@ impl ReplicaLog {
             0 => ReadPlan::Empty,
             length => {
                 let stretch = Stretch::of(&segment.rows[number], first_end.min(segment.written));
-                ReadPlan::Disk { file: segment.file(self.log_id), position, length, stretch }
+                self.read_around_holes(from, (segment.file(self.log_id), position, length), stretch)
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Reads the compacted part of a log (the *archive*) at startup, or while the broker copies it from another broker.
 //!
-//! The compacted files were durable before the broker recorded their names, so any damage in them is fatal. At startup, the
+//! The compacted files were durable before the broker recorded their names, so the scan waits at any damage. At startup, the
 //! broker reads their index files instead, if those exist. It deletes compacted files that it has no record of: a compaction left
 //! them behind, or was about to delete them.
 
@@ -27,6 +27,8 @@ struct Wanted {
     range: FileRange,
     /// Its present name.
     name: FileName,
+    /// How much of it is on the disk.
+    length: u64,
     /// Length of its index file, if that can be read instead.
     index: Option<u32>,
 }
@@ -46,6 +48,8 @@ pub(super) struct ArchiveScan {
     /// Index files that don't fit. The broker writes them again.
     unusable: Vec<FileName>,
     damage: Option<String>,
+    /// Whether the file that is being read has a filler, which changes its hash.
+    has_filler: bool,
 }
 
 impl ArchiveScan {
@@ -62,17 +66,20 @@ impl ArchiveScan {
         let listed = &list.files[ArchiveList::gone(&bases, start.offset, start.base_offset)..];
         let mut scan = ArchiveScan { log_id, ..ArchiveScan::default() };
         for range in listed {
-            let is_there = |name: FileName| files.iter().any(|(file, length)| *file == name && *length == range.length);
             let copy = range.copy(log_id);
             let is_copy = repairs.rename.iter().any(|(from, _)| *from == copy);
             let name = if is_copy { copy } else { range.file(log_id) };
-            if !is_there(name) {
-                scan.damage = Some(format!("the archived file {name:?} is missing, or does not have {} bytes", range.length));
+            let length = files.iter().find(|(file, _)| *file == name).map_or(0, |(_, length)| *length);
+            if length > range.length {
+                // A crash has interrupted a piece of a compaction.
+                repairs.truncate.push((name, range.length));
             }
             let index = indexes.remove(&(range.base_index, range.base_offset)).and_then(|length| u32::try_from(length).ok());
-            scan.wanted.push_back(Wanted { range: *range, name, index });
+            scan.wanted.push_back(Wanted { range: *range, name, length: length.min(range.length), index });
         }
-        let is_listed = |file: &FileName| scan.wanted.iter().any(|wanted| wanted.name == *file);
+        // A copy replaces the file that has its final name.
+        let is_listed =
+            |file: &FileName| scan.wanted.iter().any(|wanted| [wanted.name, wanted.range.file(log_id)].contains(file));
         let archived = files.iter().map(|(file, _)| *file).filter(|file| matches!(file, FileName::Archive { .. }));
         repairs.remove.extend(archived.filter(|file| file.log_id() == Some(log_id) && !is_listed(file)));
         scan
@@ -80,7 +87,8 @@ impl ArchiveScan {
 
     /// Reads an archive while it is copied. The caller gives each file the name of the copy.
     pub(super) fn of_copy(log_id: LogId, list: &ArchiveList) -> ArchiveScan {
-        let wanted = list.files.iter().map(|range| Wanted { range: *range, name: range.file(log_id), index: None });
+        let wanted =
+            list.files.iter().map(|range| Wanted { range: *range, name: range.file(log_id), length: range.length, index: None });
         ArchiveScan { log_id, wanted: wanted.collect(), ..ArchiveScan::default() }
     }
 
@@ -91,12 +99,16 @@ impl ArchiveScan {
         }
         let wanted = self.wanted.front()?;
         self.is_reading = true;
-        let FileRange { base_offset, base_index, length, .. } = wanted.range;
+        let (FileRange { base_offset, base_index, .. }, length) = (wanted.range, wanted.length);
         if let Some(length) = wanted.index {
             let file = FileName::Index { log_id: self.log_id, base_offset, base_index };
             return Some(ScanStep::Read { file, position: 0, length, is_from_disk: false });
         }
         let have = self.present.as_ref().map_or(0, |file| file.range.length) + self.rest.len() as u64;
+        if have == length {
+            self.damaged("it has lost its end");
+            return self.poll(label);
+        }
         let size = (length - have).min(CHUNK_BYTES.max(self.need.saturating_sub(self.rest.len() as u64)));
         let size = u32::try_from(size).expect("batches are below 4 GiB");
         Some(ScanStep::Read { file: wanted.name, position: have, length: size, is_from_disk: false })
@@ -113,7 +125,7 @@ impl ArchiveScan {
         let Some(wanted) = self.wanted.front_mut() else { return };
         let range = wanted.range;
         if wanted.index.take().is_some() {
-            if let Some(file) = decode_archive_index(data, &range) {
+            if let Some(file) = decode_archive_index(data, &range).filter(|_| wanted.length == range.length) {
                 self.done.push(file);
                 self.wanted.pop_front();
             } else {
@@ -129,6 +141,7 @@ impl ArchiveScan {
             match Batch::parse_whole(&data) {
                 Ok(batch) if batch.base_offset >= file.end() && !batch.is_private => {
                     file.add(&batch);
+                    self.has_filler |= batch.is_filler;
                     let _ = data.split_to(batch.length);
                 }
                 Err(BatchError::Short(need)) => {
@@ -142,7 +155,14 @@ impl ArchiveScan {
         // Does not keep the whole read in memory for a few bytes.
         self.rest = BytesMut::from(&data[..]).freeze();
         if file.range.length + self.rest.len() as u64 == range.length {
+            if !self.rest.is_empty() {
+                return self.damaged("it ends within a batch");
+            }
+            if core::mem::take(&mut self.has_filler) {
+                file.range.chain = range.chain;
+            }
             if file.range != range {
+                self.present = None;
                 return self.damaged("it has other batches than were written");
             }
             self.done.extend(self.present.take());
@@ -150,7 +170,31 @@ impl ArchiveScan {
         }
     }
 
+    /// The damaged file, its bytes from the damage on, and their least offset.
+    pub(super) fn stuck(&self) -> Option<(FileName, core::ops::Range<u64>, Offset)> {
+        let wanted = self.wanted.front().filter(|_| self.damage.is_some())?;
+        let (position, offset) =
+            self.present.as_ref().map_or((0, wanted.range.base_offset), |file| (file.range.length, file.end()));
+        Some((wanted.name, position..wanted.length, offset))
+    }
+
+    /// The length that this file should have.
+    pub(super) fn listed_length(&self) -> Option<u64> {
+        self.wanted.front().map(|wanted| wanted.range.length)
+    }
+
+    /// A repair has written into it up to `end`.
+    pub(super) fn grown(&mut self, end: u64) {
+        self.wanted.iter_mut().take(1).for_each(|wanted| wanted.length = end.clamp(wanted.length, wanted.range.length));
+    }
+
+    /// Reads again from the damage on.
+    pub(super) fn go_on(&mut self) {
+        (self.damage, self.rest, self.need) = (None, Bytes::new(), 0);
+    }
+
     fn damaged(&mut self, what: &str) {
+        self.is_reading = false;
         let name = self.wanted.front().map(|wanted| wanted.name);
         self.damage = Some(format!("the archived file {name:?} is damaged: {what}"));
     }

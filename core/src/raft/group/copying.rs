@@ -199,6 +199,10 @@ impl RaftGroup {
         if self.copies.now.as_ref().is_some_and(|copying| copying.name == name) {
             return true;
         }
+        if self.refuses_snapshots(now) || self.is_renewed_by(&manifest) == Some(false) {
+            self.said.push((from, name, CopyMessage::Over { is_done: false }));
+            return true;
+        }
         if !self.needs(&manifest) {
             self.decline(config, name, from, message);
             return true;
@@ -231,10 +235,10 @@ impl RaftGroup {
         true
     }
 
-    /// Whether the leader has deleted the first entry that this replica may lack.
+    /// Whether the leader has deleted the first entry that this replica may lack, or the snapshot replaces a damaged log.
     fn needs(&self, manifest: &Manifest) -> bool {
         let commit = self.node.committed();
-        manifest.last.0 > commit && commit + 1 < manifest.start.index.0
+        self.is_renewed_by(manifest).unwrap_or(manifest.last.0 > commit && commit + 1 < manifest.start.index.0)
     }
 
     /// Whether this replica has a later log start than the snapshot. A log start never goes back, and the leader's will soon be
@@ -334,6 +338,16 @@ impl RaftGroup {
         }
     }
 
+    /// Abandons a copy that is damaged at this place. The files before it stay for the next one, unless that fails too.
+    fn refuse_snapshot(&mut self, leader: BrokerId, name: SnapshotName, place: Option<(FileName, u64)>, round: &mut Round<'_>) {
+        self.said.push((leader, name, CopyMessage::Over { is_done: false }));
+        let first = place.and_then(|(file, _)| file.numbers()).filter(|_| !self.has_refused_snapshot());
+        let pause_end = place.map_or(round.now.monotonic, |place| self.refuse_copy(leader, place, round));
+        self.leave_copy(pause_end);
+        let files: Vec<Place> = self.copies.files.keys().copied().filter(|other| Some(*other) >= first).collect();
+        self.drop_copies(&files, round);
+    }
+
     /// Deletes copied segments.
     fn drop_copies(&mut self, places: &[Place], round: &mut Round<'_>) {
         if places.is_empty() {
@@ -395,12 +409,8 @@ impl RaftGroup {
                     false
                 }
                 ScanStep::Corrupt(_) => {
-                    // The copied segments are damaged. Another leader may have better ones.
-                    let (leader, name) = (copying.leader, copying.name);
-                    self.said.push((leader, name, CopyMessage::Over { is_done: false }));
-                    self.leave_copy(now);
-                    let files: Vec<Place> = self.copies.files.keys().copied().collect();
-                    self.drop_copies(&files, round);
+                    let (leader, name, span) = (copying.leader, copying.name, copying.scan.stuck_span(0));
+                    self.refuse_snapshot(leader, name, span.map(|span| (span.file, span.position)), round);
                     false
                 }
                 ScanStep::Done => {
@@ -470,10 +480,8 @@ impl RaftGroup {
         let Some(copying) = self.copies.now.take() else { return };
         let Copying { leader, name, mut message, manifest, producers, scan, .. } = *copying;
         let scanned = scan.finish();
-        if !scanned.log.is_listed_by(&manifest) {
-            self.said.push((leader, name, CopyMessage::Over { is_done: false }));
-            self.copies.until = Some(now);
-            return;
+        if !scanned.log.is_listed_by(&manifest, scanned.has_fillers) {
+            return self.refuse_snapshot(leader, name, scanned.log.first_unlisted(&manifest).map(|file| (file, 0)), round);
         }
         if !self.needs(&manifest) {
             self.decline(round.config, name, leader, message);
@@ -487,7 +495,10 @@ impl RaftGroup {
             return;
         }
         message.mut_snapshot().mut_metadata().set_conf_state(self.node.raw().raft.store().conf_state());
+        // Otherwise raft keeps a log that has the snapshot's last entry.
+        self.node.raw().raft.pending_request_snapshot = if self.wants_snapshot() { manifest.last.0 } else { 0 };
         let _ = self.node.raw().step(message);
+        self.node.raw().raft.pending_request_snapshot = 0;
         self.impose_timeout(round.config);
         if self.node.raw().snap().is_some() {
             self.copies.taken = Some(Box::new(Taken { leader, name, manifest, producers, scanned }));
@@ -512,6 +523,7 @@ impl RaftGroup {
         let recorded = round.meta.record(&MetaRecord::InstallOpened { log_id, install });
         round.waiting.push_back((recorded, log_id));
         let mut old = self.log().files();
+        old.extend(self.end_mending());
         old.extend(self.forget_starts());
         old.extend(self.forget_compactions(scanned.compacts));
         old.retain(|file| !names.iter().any(|(_, name)| name == file));

@@ -226,7 +226,7 @@ impl RaftGroup {
     }
 
     pub(super) fn may_lead(&self) -> bool {
-        self.promises == Promises::Known && self.members.is_voter(self.me) && !self.is_in_wrong_folder()
+        self.promises == Promises::Known && self.members.is_voter(self.me) && !self.is_in_wrong_folder() && !self.abstains()
     }
 
     /// Runs for leader now, if the replica may.
@@ -259,13 +259,13 @@ impl RaftGroup {
         }
     }
 
-    pub(super) fn record_mark(&mut self, meta: &mut MetaLog, mutant: Mutant) {
+    pub(crate) fn record_mark(&mut self, meta: &mut MetaLog, mutant: Mutant) {
         let durable = self.pipeline.durable();
         // Uses the commit index of the last visit, not raft's. Raft's may already include entries that will replace others when
         // the next visit truncates the log. A crash can keep this record and lose the one of the truncation.
         let commit = if mutant.is(Mutant::CommitMarkedEarly) { Index(self.node.committed()) } else { self.shown_commit };
         let commit = commit.min(durable);
-        if (durable, commit) != self.marked {
+        if (durable, commit) != self.marked && !self.is_hollow() {
             self.marked = (durable, commit);
             meta.record_lazily(&MetaRecord::Mark { log_id: self.id, durable, commit });
         }
@@ -273,7 +273,7 @@ impl RaftGroup {
 
     // Completions of disk operations.
 
-    pub(super) fn log_mut(&mut self) -> &mut ReplicaLog {
+    pub(crate) fn log_mut(&mut self) -> &mut ReplicaLog {
         self.node.log_mut()
     }
 
@@ -326,25 +326,21 @@ impl RaftGroup {
         self.pipeline.read_done(id);
     }
 
-    /// Hands out entries that were read for a follower. The error describes damage in one sentence.
-    pub(crate) fn catch_up_read_done(
-        &mut self,
-        config: &ReplicasConfig,
-        id: DiskId,
-        data: &Bytes,
-        may_read_ahead: bool,
-    ) -> Result<(), String> {
+    /// Hands out entries that were read for a follower.
+    pub(crate) fn catch_up_read_done(&mut self, config: &ReplicasConfig, id: DiskId, data: &Bytes, may_read_ahead: bool) {
         self.pipeline.read_done(id);
-        let Some(at) = self.catch_up_reads.iter().position(|(fetch, ..)| *fetch == id) else { return Ok(()) };
+        let Some(at) = self.catch_up_reads.iter().position(|(fetch, ..)| *fetch == id) else { return };
         let (_, low, term, plan) = self.catch_up_reads.swap_remove(at);
         if !self.is_leader() || self.node.term() != term {
-            return Ok(());
+            return;
         }
         if plan.first < self.log().first_index() {
             // Retention has deleted the entries. The follower gets a snapshot.
-            return Ok(());
+            return;
         }
-        let entries = self.log().parse_catch_up(&plan, low, data, config.mutant)?;
+        let Ok(entries) = self.log().parse_catch_up(&plan, low, data, config.mutant) else {
+            return self.found_damage(plan.file, plan.position..plan.position + u64::from(plan.length));
+        };
         let peers: Vec<u64> = self.members.brokers().map(BrokerId::peer).filter(|peer| *peer != self.me.peer()).collect();
         self.node.raw().raft.store().catchup.borrow_mut().ready = Some((low, entries));
         for peer in peers {
@@ -357,7 +353,6 @@ impl RaftGroup {
         }
         self.node.raw().raft.store().catchup.borrow_mut().ready = None;
         self.impose_timeout(config);
-        Ok(())
     }
 
     /// Whether several appends are on their way to a follower whose next entries are only on the disk. An append counts from when

@@ -280,13 +280,16 @@ impl RaftGroup {
         }
     }
 
-    /// Encodes the message with a part that was read. `None` if the loan has ended.
-    pub(crate) fn part_read(&mut self, id: DiskId, to: BrokerId, data: Bytes) -> Option<Bytes> {
+    /// Encodes the message with a part that was read. `None` if the loan has ended, or the part is damaged.
+    pub(crate) fn part_read(&mut self, id: DiskId, to: BrokerId, data: Bytes, mutant: Mutant) -> Option<Bytes> {
         self.pipeline.read_done(id);
         let loan =
             self.lending.loans.iter_mut().find(|loan| loan.to == to && loan.reading.is_some_and(|(read, _)| read == id))?;
         let (_, part) = loan.reading.take()?;
+        let (name, is_last) = (loan.name, part.position + data.len() as u64 == part.range.length);
+        let file = part.range.file(self.id);
+        let data = if mutant.is(Mutant::LoanNotChecked) { data } else { self.check_loan(file, part.position, data, is_last)? };
         let message = CopyMessage::Part { base_index: part.range.base_index, position: part.position, data };
-        Some(message.encode(loan.name))
+        Some(message.encode(name))
     }
 }

@@ -15,7 +15,7 @@
 
 use super::RaftGroup;
 use crate::ids::{BrokerId, Term};
-use crate::log::{Promises, majority};
+use crate::log::majority;
 use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
 use crate::sorted::SortedSet;
@@ -99,12 +99,12 @@ impl RaftGroup {
     /// For how many election timeouts the replica has had no leader. `None` if it could not lead itself.
     pub(crate) fn timeouts_without_leader(&self, config: &ReplicasConfig) -> Option<u64> {
         let ticks = self.ticks - self.membership.led_at.max(self.membership.changed_at);
-        (self.is_open && self.promises == Promises::Known && !self.is_leader()).then(|| ticks / config.raft.election_ticks as u64)
+        (self.knows_its_log() && !self.is_leader()).then(|| ticks / config.raft.election_ticks as u64)
     }
 
     /// Whether the members may name this data folder. The only voter has to lead first: another folder may have its records.
     pub(crate) fn is_recovered(&self) -> bool {
-        self.is_open && self.promises == Promises::Known && (self.is_leader() || !self.members.depends_on(self.me))
+        self.knows_its_log() && (self.is_leader() || !self.members.depends_on(self.me))
     }
 
     /// The next step towards a goal. `is_urgent`: a dead voter gets no time for a restart.
@@ -115,7 +115,7 @@ impl RaftGroup {
         goal: &Goal<'_>,
         is_urgent: bool,
     ) -> Option<NextChange> {
-        if !self.is_open || self.promises != Promises::Known {
+        if !self.knows_its_log() {
             return None;
         }
         let (timeout, voters) = (config.raft.election_ticks as u64, self.members.voters().count());

@@ -21,6 +21,11 @@ impl RaftGroup {
         !self.pipeline.is_waiting()
     }
 
+    /// Whether the replica takes part with all entries that it has acknowledged.
+    pub(super) fn knows_its_log(&self) -> bool {
+        self.is_open && self.promises == Promises::Known && !self.is_hollow()
+    }
+
     /// The last entry on disk, as raft counts it.
     pub(crate) fn durable_end(&self) -> Index {
         Index(self.node.persisted())
@@ -29,6 +34,11 @@ impl RaftGroup {
     /// Whether the message would make this replica vote or run against an entry that it may have acknowledged. The caller drops
     /// such a message.
     pub(super) fn could_break_a_promise(&self, config: &ReplicasConfig, message: &Message) -> bool {
+        if self.is_hollow() {
+            let is_for_copy = matches!(message.get_msg_type(), MessageType::MsgHeartbeat | MessageType::MsgSnapshot);
+            let is_vote = matches!(message.get_msg_type(), MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
+            return !(is_for_copy || is_vote && config.mutant.is(Mutant::HollowReplicaVotes));
+        }
         let Promises::Bounded(floor) = self.promises else { return self.promises == Promises::Unknown };
         let kind = message.get_msg_type();
         let is_vote = kind == MessageType::MsgRequestVote || kind == MessageType::MsgRequestPreVote;
@@ -55,7 +65,7 @@ impl RaftGroup {
             let is_new = self.id == crate::ids::LogId::CONTROLLER && !has_past;
             return Some(if is_new { Told::Nothing } else { Told::Past });
         }
-        if !self.is_open {
+        if !self.is_open || self.is_hollow() {
             return None;
         }
         let mut last = Position { term: Term(self.node.last_term()), index: self.last_proposed() };

@@ -2,9 +2,9 @@
 //! crash-safe order. The code calls one pass over this work a *visit*.
 
 use super::{LogEvent, RaftGroup, Round, Ticket};
-use crate::disk::DiskAction;
+use crate::disk::{DiskAction, FileName};
 use crate::ids::{BrokerId, Index, LogId, Term};
-use crate::log::{MetaRecord, ProducerEntry, Promises, encode_private, private_payload};
+use crate::log::{Hole, MetaRecord, ProducerEntry, Promises, encode_private, private_payload};
 use crate::mutant::Mutant;
 use crate::raft::disk_queue::Owner;
 use crate::record::{PrivateKind, patch_offset_and_epoch};
@@ -312,6 +312,11 @@ impl RaftGroup {
         for low in wanted {
             let is_under_way = self.catch_up_reads.iter().any(|(_, fetch, ..)| *fetch == low);
             if is_under_way || low > self.log().last_index() || low < self.log().first_index() || self.log().has_in_tail(low) {
+                continue;
+            }
+            let has_it =
+                |hole: &Hole| matches!(hole.file, FileName::Segment { .. }) && (hole.first.index..hole.end.index).contains(&low);
+            if self.log().holes().iter().any(has_it) {
                 continue;
             }
             let waits = |peer: &BrokerId| self.node.progress(peer.peer()).is_some_and(|progress| progress.next_idx == low.0);

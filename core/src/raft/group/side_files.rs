@@ -111,6 +111,16 @@ impl SideFiles {
 }
 
 impl RaftGroup {
+    /// The scrubber has deleted a damaged file with producer state.
+    pub(crate) fn producers_deleted(&mut self, index: Index) {
+        self.side_files.producers.remove(&index);
+    }
+
+    /// Whether the replica has to write that file again.
+    pub(super) fn lacks_producers(&self) -> bool {
+        self.producers_file.is_some_and(|index| !self.side_files.producers.contains(&index))
+    }
+
     /// A file beside the segments is durable.
     pub(crate) fn side_file_done(&mut self, id: DiskId) {
         if self.side_files.index.take_if(|index| *index == id).is_some() {

@@ -95,6 +95,7 @@ impl RaftGroup {
             && self.promises == Promises::Known
             && self.shown_commit == self.last_proposed()
             && self.tickets.is_empty()
+            && !self.wants_snapshot()
             && self.late.is_none()
             && self.membership.recording.is_none()
             && self.copies.is_idle()

@@ -104,6 +104,10 @@ impl RaftGroup {
         if !self.is_start_settled() || self.truncations != self.truncations_closed || self.side_files.is_index_under_way() {
             return;
         }
+        if self.log().is_bridged() {
+            return;
+        }
+        let with_chains = round.meta.state().level >= crate::raft::HEALING_LEVEL;
         let (durable, is_controller) = (self.pipeline.durable(), self.id == LogId::CONTROLLER);
         let is_recorded = |last: Index| {
             self.starts.front().is_none_or(|(index, _)| *index > last) && self.compacting.is_done_until(last) && last <= durable
@@ -111,7 +115,8 @@ impl RaftGroup {
         let is_due = self.log().index_due().is_some_and(|last| is_recorded(last) && !is_controller);
         let is_point_due =
             self.log().recovery_point_due().is_some_and(|last| is_recorded(last) && self.producers_file >= Some(last));
-        let mut index = self.log_mut().write_archive_index().or_else(|| if is_due { self.log_mut().write_index() } else { None });
+        let mut index =
+            self.log_mut().write_archive_index(with_chains).or_else(|| if is_due { self.log_mut().write_index() } else { None });
         let mut outdated = self.log_mut().take_outdated_recovery_point();
         if is_point_due
             && index.is_none()
@@ -129,7 +134,7 @@ impl RaftGroup {
 
     /// Decides and records the new start, from log start entries that are committed and durable on this broker.
     pub(super) fn decide_start(&mut self, round: &mut Round<'_>) {
-        if self.copies.is_installing() {
+        if self.copies.is_installing() || self.is_hollow() {
             return;
         }
         if self.start_due.is_none() {
@@ -190,7 +195,7 @@ impl RaftGroup {
             }
         }
         let end = self.log().recovery_point_due().filter(|point| *point <= last).unwrap_or_else(|| self.log().sealed_end());
-        let is_index_due = end <= last && end > self.producers_file.unwrap_or(before.index);
+        let is_index_due = end <= last && end > self.producers_file.unwrap_or(before.index) || self.lacks_producers();
         if start == before && !is_index_due {
             return;
         }
@@ -207,7 +212,7 @@ impl RaftGroup {
     /// segment if the segment is large.
     fn plan_snapshot(&mut self, last: Index) {
         let end = self.log().sealed_end();
-        if end > last || end <= self.producers_file.unwrap_or(Index::BIRTH) {
+        if end > last || end <= self.producers_file.unwrap_or(Index::BIRTH) && !self.lacks_producers() {
             return;
         }
         let first = if self.log().is_sealed_large() { Index(end.0 + 1) } else { end };

@@ -15,7 +15,7 @@ const READING_AHEAD_LOGS: usize = 4;
 
 impl Replicas {
     /// Handles the progress of a disk operation. The host reports all operations here. A failed operation stops the broker.
-    pub fn disk_done(&mut self, _now: Now, done: DiskDone, out: &mut Outputs) -> Option<ReadDone> {
+    pub fn disk_done(&mut self, now: Now, done: DiskDone, out: &mut Outputs) -> Option<ReadDone> {
         match done.stage {
             DiskStage::Failed(what) => {
                 out.push(Output::Halt(Fatal::Disk(what)));
@@ -31,10 +31,10 @@ impl Replicas {
                 None
             }
             DiskStage::Durable => {
-                self.durable(done.id, out);
+                self.durable(now, done.id, out);
                 None
             }
-            DiskStage::Read(data) => self.read_done(done.id, data, out),
+            DiskStage::Read(data) => self.read_done(now, done.id, data, out),
             DiskStage::Abandoned => {
                 let owner = self.disk.take(done.id)?;
                 let log_id = owner.group()?;
@@ -46,7 +46,7 @@ impl Replicas {
         }
     }
 
-    fn durable(&mut self, id: DiskId, out: &mut Outputs) {
+    fn durable(&mut self, now: Now, id: DiskId, out: &mut Outputs) {
         match self.disk.take(id) {
             Some(Owner::Append(log_id)) => match self.groups.get_mut(&log_id) {
                 Some(replica) => {
@@ -77,6 +77,7 @@ impl Replicas {
                 }
                 None => self.operation_of_removed(log_id, out),
             },
+            Some(Owner::Healing(log_id)) => self.healing_done(now, log_id, id, Bytes::new(), out),
             Some(Owner::Meta) => {
                 if self.meta.durable(id) {
                     self.meta_durable(out);
@@ -122,7 +123,7 @@ impl Replicas {
         has_place
     }
 
-    fn read_done(&mut self, id: DiskId, read: ReadBytes, out: &mut Outputs) -> Option<ReadDone> {
+    fn read_done(&mut self, now: Now, id: DiskId, read: ReadBytes, out: &mut Outputs) -> Option<ReadDone> {
         match self.disk.take(id) {
             Some(Owner::Client { log_id, token }) => {
                 if let Some(log_id) = log_id {
@@ -140,9 +141,7 @@ impl Replicas {
                 let may_read_ahead = self.may_read_ahead(log_id);
                 match self.groups.get_mut(&log_id) {
                     Some(replica) => {
-                        if let Err(what) = replica.catch_up_read_done(&self.config, id, read.data(), may_read_ahead) {
-                            out.push(Output::Halt(Fatal::Corrupt(what)));
-                        }
+                        replica.catch_up_read_done(&self.config, id, read.data(), may_read_ahead);
                         self.touch(log_id);
                     }
                     None => self.operation_of_removed(log_id, out),
@@ -153,10 +152,14 @@ impl Replicas {
                 self.copy_done(log_id, id, Some(read.data().clone()), out);
                 None
             }
+            Some(Owner::Healing(log_id)) => {
+                self.healing_done(now, log_id, id, read.data().clone(), out);
+                None
+            }
             Some(Owner::Loan { log_id, to }) => {
                 match self.groups.get_mut(&log_id) {
                     Some(replica) => {
-                        if let Some(part) = replica.part_read(id, to, read.data().clone()) {
+                        if let Some(part) = replica.part_read(id, to, read.data().clone(), self.config.mutant) {
                             self.outbox.bulk(to, MessageKind::Copy.number(), part);
                         }
                         self.touch(log_id);

@@ -10,6 +10,7 @@ impl Replicas {
     /// holds.
     pub fn peer_up(&mut self, now: Now, peer: BrokerId) {
         self.recalls.peer_up(peer);
+        self.donor_changed(now, peer, true);
         self.sleepers.peer_up(peer, &mut self.outbox);
         self.wake_partners_of(peer);
         let mut led: Vec<LogId> = Vec::new();
@@ -26,6 +27,7 @@ impl Replicas {
     /// next input is that the peer is up, which ends that before any answer can count.
     pub fn peer_down(&mut self, now: Now, peer: BrokerId) {
         self.sleepers.peer_down(peer);
+        self.donor_changed(now, peer, false);
         self.wake_partners_of(peer);
         let mut vacant: Vec<LogId> = Vec::new();
         for (log_id, group) in &mut self.groups {

@@ -6,9 +6,9 @@
 //! remember the deleted topic's epochs would reject lower ones.
 
 use super::Replicas;
-use crate::disk::DiskAction;
-use crate::ids::{Index, LogId, Term};
-use crate::log::{Members, MetaRecord, Promises, ReplicaLog};
+use crate::disk::{DiskAction, FileName};
+use crate::ids::{DiskId, Index, LogId, Term};
+use crate::log::{LogMeta, Members, MetaRecord, Promises, ReplicaLog, Scanned};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::disk_queue::Owner;
@@ -67,6 +67,67 @@ impl Replicas {
         let is_asking = promises == Promises::Unknown;
         let round = self.meta.record(&MetaRecord::Created { log_id, label, members, is_asking, term });
         self.begin_empty(log_id, round, campaign, out);
+    }
+
+    /// Notes the files that startup has found.
+    pub(crate) fn found_files(&mut self, files: &[(FileName, u64)]) {
+        files.iter().for_each(|(file, length)| self.disk.note_file(*file, *length, DiskId(0)));
+    }
+
+    /// Adds the group of a log that was read from the disk. It takes part after the repairs that the scan has planned.
+    pub(crate) fn open_scanned(&mut self, log_id: LogId, scanned: Scanned, is_hollow: bool, out: &mut Outputs) {
+        let LogMeta { start, commit, producers, archive, .. } = &*self.meta.state().logs[&log_id];
+        if *producers != scanned.producers_file && !is_hollow {
+            // The scan has done without a damaged producer state.
+            self.meta.record(&MetaRecord::Started {
+                log_id,
+                start: *start,
+                commit: *commit,
+                producers: None,
+                archive: archive.clone(),
+            });
+        }
+        let round = self.meta.round_awaited();
+        let meta = &self.meta_state().logs[&log_id];
+        let has_folder = self.config.raft.starts_without_writes && scanned.log.segments() > 0;
+        let mut repairs = Vec::from_iter((!has_folder).then(|| DiskAction::CreateLog { log_id, label: meta.label.clone() }));
+        repairs.extend(scanned.truncate.into_iter().map(|(file, length)| DiskAction::Truncate { file, length }));
+        if !scanned.remove.is_empty() {
+            repairs.push(DiskAction::Remove { files: scanned.remove });
+        }
+        if !scanned.rename.is_empty() {
+            repairs.push(DiskAction::Rename { files: scanned.rename });
+        }
+        let operations = repairs.len();
+        let start = Start {
+            log: scanned.log,
+            term: meta.term,
+            vote: meta.vote,
+            commit: meta.commit,
+            members: meta.members.clone(),
+            starts: scanned.starts,
+            compacts: scanned.compacts,
+            commands: scanned.commands,
+            producers: Some(scanned.producers).filter(|producers| !producers.is_empty()),
+            produced: scanned.produced,
+            truncations: meta
+                .truncations
+                .iter()
+                .map(|(number, _)| *number)
+                .chain(meta.install.as_ref().map(|i| i.number))
+                .filter(|_| !is_hollow)
+                .collect(),
+            producers_file: scanned.producers_file,
+            operations,
+            round,
+            campaign: false,
+            promises: meta.promises,
+            born_with: meta.born_with.clone(),
+        };
+        for action in repairs {
+            self.disk.issue(Owner::Group(log_id), action, out);
+        }
+        self.add(log_id, start);
     }
 
     /// Creates the folder and the group of a log that is empty since this round of the meta log.

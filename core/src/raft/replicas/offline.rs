@@ -20,6 +20,8 @@ use crate::output::Outputs;
 pub(crate) enum Offline {
     /// Its folder has failed.
     Failed,
+    /// Startup could not read its log: see `healing/holding.rs`.
+    Damaged,
     /// Its folder is given up. `told` is the epoch of the members in its first request to the controller.
     Lost { told: Option<u64> },
     /// This round of the meta log records that its log is empty.
@@ -40,7 +42,7 @@ pub enum Renewal {
 impl Replicas {
     /// Stops a replica whose folder has failed. Does nothing if there is no replica.
     pub fn take_offline(&mut self, log_id: LogId) {
-        if self.drop_group(log_id) {
+        if self.drop_group(log_id) || self.offline.get(&log_id) == Some(&Offline::Damaged) {
             self.offline.insert(log_id, Offline::Failed);
         }
     }
@@ -90,7 +92,7 @@ impl Replicas {
                 self.begin_empty(log_id, round, false, out);
                 Renewal::Done
             }
-            Some(Offline::Emptied { .. } | Offline::Failed) | None => Renewal::Wait,
+            Some(Offline::Emptied { .. } | Offline::Failed | Offline::Damaged) | None => Renewal::Wait,
         }
     }
 }

@@ -53,7 +53,8 @@ impl Replicas {
     }
 
     fn end(&mut self, log_id: LogId, record: &MetaRecord, out: &mut Outputs) {
-        if !self.drop_group(log_id) && self.offline.remove(&log_id).is_none() {
+        let was_offline = self.offline.remove(&log_id).is_some();
+        if !self.drop_group(log_id) && !was_offline {
             return;
         }
         self.unrecorded.remove(&log_id);
@@ -64,6 +65,7 @@ impl Replicas {
 
     /// Ends all work of a group. Returns whether there was one.
     pub(super) fn drop_group(&mut self, log_id: LogId) -> bool {
+        self.healing.end(log_id);
         let Some(dropped) = self.groups.remove(&log_id) else { return false };
         self.intake.recount(dropped.counted, 0);
         self.sleepers.remove(&self.config, &dropped, &mut self.outbox);

@@ -98,7 +98,7 @@ pub(super) struct Cluster {
     seed: u64,
     pub mutant: Mutant,
     leaders: SortedMap<(LogId, Term), BrokerId>,
-    chains: SortedMap<(LogId, Index), u64>,
+    pub chains: SortedMap<(LogId, Index), u64>,
     pub acked: SortedMap<Index, Term>,
     pub commands: Vec<Vec<Bytes>>,
     /// The highest log start that each broker ever reported.

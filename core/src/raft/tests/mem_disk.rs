@@ -83,7 +83,15 @@ impl MemDisk {
                 self.syncs.push((op.id, file, mem.data.len()));
                 DiskStage::Written
             }
-            DiskAction::Read { file, position, length, .. } => {
+            DiskAction::Overwrite { file, position, data } => {
+                let (mem, from) = (self.files.entry(file).or_default(), usize::try_from(position).expect("small"));
+                assert!(from <= mem.data.len(), "{file:?} is overwritten beyond its end");
+                mem.data.resize(mem.data.len().max(from + data.len()), 0);
+                mem.data[from..][..data.len()].copy_from_slice(&data);
+                mem.durable = mem.data.clone();
+                DiskStage::Durable
+            }
+            DiskAction::Read { file, position, length, .. } | DiskAction::Inspect { file, position, length } => {
                 let data = &self.files[&file].data;
                 let from = usize::try_from(position).expect("small");
                 let read = &data[from..from + usize::try_from(length).expect("small")];

@@ -4,6 +4,7 @@
 mod bounds;
 mod cluster;
 mod copying;
+mod healing;
 mod mem_disk;
 mod members;
 mod only_voter;

@@ -1,0 +1,75 @@
+//! The operator's way to damaged files, their repair and the scrubber. `raft/replicas/healing.rs` does the work.
+
+use super::Broker;
+use crate::controller::HEALING_LEVEL;
+use crate::disk::FileName;
+use crate::error::Fatal;
+use crate::ids::{LogId, Offset};
+use crate::mutant::Mutant;
+use crate::output::{Output, Outputs};
+use crate::raft::{Damage, HealingNews, HealingTotals, ScrubRules};
+use crate::time::Now;
+
+impl Broker {
+    /// The damage that this broker knows of, by log and file.
+    pub fn damage(&self) -> impl Iterator<Item = Damage> {
+        self.local.replicas.damage()
+    }
+
+    /// Counters of repairs, and the state of the scrubber.
+    pub fn healing_totals(&self) -> HealingTotals {
+        self.local.replicas.healing_totals()
+    }
+
+    /// Takes the steps of repairs and scrubs, for the operator's log.
+    pub fn take_healing_news(&mut self) -> Vec<HealingNews> {
+        self.local.replicas.take_healing_news()
+    }
+
+    /// Sets the pace of the scrubber.
+    pub fn set_scrub_rules(&mut self, rules: ScrubRules) {
+        self.local.replicas.set_scrub_rules(rules);
+    }
+
+    /// Reads all files now, as fast as the disk allows. Returns the number of that pass.
+    pub fn scrub_now(&mut self) -> u64 {
+        self.local.replicas.scrub_now()
+    }
+
+    /// Gives up the records of the damage that begins at this position, for good. The broker first asks the other replicas once
+    /// more. The damage then leaves [`Broker::damage`], or [`HealingNews::NotGivenUp`] says why not.
+    ///
+    /// # Errors
+    /// Why the broker refuses, in one sentence.
+    pub fn give_up(&mut self, file: FileName, position: u64) -> Result<(), &'static str> {
+        if file.log_id() == Some(LogId::CONTROLLER) {
+            Err("the cluster's metadata can't be given up; restore the file from a backup")
+        } else if self.cluster().level() < HEALING_LEVEL {
+            Err("the cluster's upgrade is not complete; run `ottla cluster finalize` first")
+        } else if self.local.replicas.give_up(file, position) {
+            Ok(())
+        } else {
+            Err("the broker knows of no damaged records there")
+        }
+    }
+
+    /// A read of so many bytes for the records from `from` on has met damage.
+    pub(super) fn read_is_damaged(&mut self, (log_id, from): (LogId, Offset), bytes: usize, what: String, out: &mut Outputs) {
+        if self.config.mutant.is(Mutant::DamageStopsBroker) {
+            out.push(Output::Halt(Fatal::Corrupt(what)));
+        }
+        self.local.replicas.suspect_read(log_id, from, bytes);
+    }
+
+    /// Serves the replicas that were offline because of damage.
+    pub(super) fn serve_reopened(&mut self, now: Now, out: &mut Outputs) {
+        while let Some(log_id) = self.local.replicas.take_reopened() {
+            if log_id == LogId::CONTROLLER {
+                self.local.replicas.set_segment_bytes(log_id, self.config.raft.controller_segment_bytes_min);
+            } else {
+                self.postponed.insert(log_id);
+                self.create_postponed(now, out);
+            }
+        }
+    }
+}

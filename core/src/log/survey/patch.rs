@@ -1,0 +1,130 @@
+//! Computes the bytes that close a gap: from the batches of another replica, or from fillers.
+
+use super::{Border, Part, Span};
+use crate::ids::{Index, Offset, Term};
+use crate::log::batch::Batch;
+use crate::record::{BatchHeader, filler};
+use bytes::{Bytes, BytesMut};
+
+/// Two copies of a row of the archive may differ in so many whole batches. The repair tries each choice between them.
+const CHOICES_MAX: u32 = 4;
+
+/// Bytes to write over a part of a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Patch {
+    pub position: u64,
+    pub data: Bytes,
+}
+
+impl Patch {
+    pub(crate) fn end(&self) -> u64 {
+        self.position + self.data.len() as u64
+    }
+}
+
+impl Span {
+    fn patch(&self, at: usize, batches: &[Bytes]) -> Patch {
+        Patch { position: self.position + at as u64, data: batches.concat().into() }
+    }
+
+    /// Closes a gap of an indexed segment from its beginning, or else from its end. Entries with the same index and term are the
+    /// same on all replicas (Raft section 5.3). `None` if these entries change nothing.
+    pub(crate) fn place(&self, own: &Bytes, gap: &Part, entries: &[(Index, Bytes)]) -> Option<Patch> {
+        let entry = |index: Index| {
+            let (_, data) = &entries[entries.binary_search_by_key(&index, |(index, _)| *index).ok()?];
+            let batch = Batch::parse_whole(data).ok().filter(|batch| batch.length == data.len() && self.may_have(batch))?;
+            (self.term_of(index) == Some(batch.term)).then(|| (batch, data.clone()))
+        };
+        let (mut run, mut at, mut next, mut has_filler) = (Vec::new(), gap.bytes.start, gap.first, false);
+        while gap.is_first_sure
+            && at < gap.bytes.end
+            && let Some((batch, data)) = entry(next.index)
+            && batch.base_offset == next.offset
+            && at + batch.length <= own.len()
+        {
+            (at, next) = (at + batch.length, Border { index: Index(next.index.0 + 1), offset: batch.end_offset });
+            has_filler |= batch.is_filler;
+            run.push(data);
+        }
+        // Fillers never replace a whole batch.
+        let fits = !has_filler || (at, next.offset) == (gap.bytes.end, gap.end.offset);
+        let front = self.patch(gap.bytes.start, &run);
+        if fits && front.data != own[gap.bytes.start..at] {
+            return Some(front);
+        }
+        (run, at, next) = (Vec::new(), gap.bytes.end, gap.end);
+        while gap.is_end_sure
+            && let Some((batch, data)) = entry(Index(next.index.0 - 1))
+            && batch.end_offset == next.offset
+            && !batch.is_filler
+            && gap.bytes.start + batch.length <= at
+        {
+            (at, next) = (at - batch.length, Border { index: Index(next.index.0 - 1), offset: batch.base_offset });
+            run.push(data);
+        }
+        run.reverse();
+        Some(self.patch(at, &run)).filter(|back| back.data != own[at..gap.bytes.end])
+    }
+
+    /// Takes the whole batches of another replica's copy of this span of the archive. `None` if they change nothing.
+    pub(crate) fn merge(&self, own: &Bytes, other: &Bytes) -> Option<Patch> {
+        let other = &other.slice(..if self.border_after().is_some() { other.len().min(own.len()) } else { other.len() });
+        let (first, choices) = self.choose(own, other, 0);
+        let all = (0..1 << choices.min(CHOICES_MAX)).chain([u32::MAX]).map(|choice| self.choose(own, other, choice).0);
+        let merged = all.into_iter().find(|merged| !self.survey(merged).iter().any(Part::is_gap)).unwrap_or(first);
+        let differs = |at: &usize| own.get(*at) != merged.get(*at);
+        let (from, last) = ((0..merged.len()).find(differs)?, (0..merged.len()).rfind(differs)?);
+        Some(self.patch(from, &[merged.slice(from..=last)]))
+    }
+
+    /// Merges two copies. Where both have a whole batch and these differ, the next bit of `choice` says whether the other one
+    /// wins. Also returns how often that was so.
+    fn choose(&self, own: &Bytes, other: &Bytes, choice: u32) -> (Bytes, u32) {
+        let starts = |bytes| self.survey(bytes).into_iter().filter(|part| !part.is_gap()).map(|part| part.bytes.start);
+        let (mut merged, mut choices, mut islands) = (BytesMut::from(&own[..]), 0, None);
+        let (mut at, mut next) = (0, self.first);
+        while at <= merged.len() && at < other.len() {
+            let whole = |bytes| self.batch_at(bytes, at, *self.terms.start()).filter(|it| self.continues(it, at, next, false));
+            let (batch, is_other) = match (whole(own), whole(other)) {
+                (Some(mine), Some(its)) if mine != its && (!its.is_filler || choice == u32::MAX) => {
+                    let is_other = choice.rotate_right(choices) & 1 == 1;
+                    choices += 1;
+                    (if is_other { its } else { mine }, is_other)
+                }
+                (Some(mine), _) => (mine, false),
+                (None, Some(its)) => (its, true),
+                (None, None) => {
+                    let islands: &Vec<usize> = islands.get_or_insert_with(|| starts(own).chain(starts(other)).collect());
+                    at = islands.iter().copied().filter(|start| *start > at).min().unwrap_or(usize::MAX);
+                    continue;
+                }
+            };
+            let end = at + batch.length;
+            if is_other {
+                merged.resize(merged.len().max(end), 0);
+                merged[at..end].copy_from_slice(&other[at..end]);
+            }
+            (at, next.offset) = (end, batch.end_offset);
+        }
+        (merged.freeze(), choices)
+    }
+
+    /// Fillers for a gap, one for each of its entries. They have the terms that the log knows, or else `term`. `None` if they
+    /// don't fit.
+    pub(crate) fn fill(&self, gap: &Part, term: Term) -> Option<Patch> {
+        let entries = if self.is_archived() { 1 } else { gap.entries() };
+        let mut padding = gap.bytes.len().checked_sub(usize::try_from(entries).ok()?.checked_mul(BatchHeader::SIZE)?)?;
+        let (mut fillers, mut offset) = (Vec::new(), gap.first.offset);
+        for index in (gap.first.index.0..).take(usize::try_from(entries).ok()?).map(Index) {
+            let is_later =
+                |(_, first, base): &(Term, Index, Offset)| if self.is_archived() { *base > offset } else { *first > index };
+            let (begun, later) = self.epochs.split_at(self.epochs.partition_point(|epoch| !is_later(epoch)));
+            let end =
+                later.first().filter(|_| !self.is_archived()).map_or(gap.end.offset, |(.., base)| gap.end.offset.min(*base));
+            let term = begun.last().map_or(term, |(term, ..)| *term).max(Term(Term::BIRTH.0 + 1));
+            fillers.push(filler(offset..end, term.leader_epoch(), BatchHeader::SIZE + core::mem::take(&mut padding))?);
+            offset = end;
+        }
+        (entries > 0 && offset == gap.end.offset).then(|| self.patch(gap.bytes.start, &fillers))
+    }
+}

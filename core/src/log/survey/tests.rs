@@ -1,0 +1,143 @@
+//! Damages each byte and each sector of a row, and checks what the survey finds and what closes the gaps.
+
+use super::*;
+use crate::ids::LogId;
+use crate::log::archive::{Archive, ArchivedFile};
+use crate::log::batch::{encode_private, test_batch};
+use crate::log::{ReadPlan, ReplicaLog};
+use crate::mutant::Mutant;
+use crate::record::{PrivateKind, patch_offset_and_epoch};
+
+fn records(offset: i64, term: u64, bytes: usize) -> Bytes {
+    let mut batch = test_batch(2, bytes, -1, 1_000 + offset);
+    patch_offset_and_epoch(&mut batch, Offset(offset), Term(term).leader_epoch());
+    batch.freeze()
+}
+
+/// A log of two terms, each with a no-op and `count` batches.
+fn log_of(count: usize) -> (ReplicaLog, Span, Bytes, Vec<(Index, Bytes)>) {
+    let (mut log, mut writes, mut entries) = (ReplicaLog::born(LogId(7), 1 << 30, 0), Vec::new(), Vec::new());
+    for (term, number) in [2, 5].into_iter().flat_map(|term| (0..=count).map(move |number| (term, number))) {
+        let noop = encode_private(PrivateKind::Noop, log.log_end(), Term(term), &[]);
+        let data = if number == 0 { noop } else { records(log.log_end().0, term, 10 + 7 * (number % 5)) };
+        log.append(data.clone(), &mut writes);
+        entries.push((log.last_index(), data));
+    }
+    log.written(writes[0].file, writes[0].end, log.last_index());
+    log.rest();
+    let span = log.span_at(writes[0].file, 0).expect("it is written");
+    (log, span, writes[0].data.concat().into(), entries)
+}
+
+fn changed(bytes: &Bytes, change: impl FnOnce(&mut [u8])) -> Bytes {
+    let mut copy = bytes.to_vec();
+    change(&mut copy);
+    copy.into()
+}
+
+fn patched(bytes: &Bytes, patch: &Patch) -> Bytes {
+    changed(bytes, |all| all[patch.position as usize..][..patch.data.len()].copy_from_slice(&patch.data))
+}
+
+fn gaps(span: &Span, bytes: &Bytes) -> Vec<Part> {
+    span.survey(bytes).into_iter().filter(Part::is_gap).collect()
+}
+
+#[test]
+fn each_flipped_byte_is_one_gap_of_one_entry_that_a_donation_closes() {
+    let (_, span, whole, entries) = log_of(4);
+    assert_eq!(gaps(&span, &whole), []);
+    for (at, mask) in (0..whole.len()).flat_map(|at| [(at, 1), (at, 0x80)]) {
+        let bad = changed(&whole, |bytes| bytes[at] ^= mask);
+        let [gap] = &gaps(&span, &bad)[..] else { panic!("byte {at}: {:?}", gaps(&span, &bad)) };
+        assert!(gap.bytes.contains(&at) && gap.entries() == 1 && gap.is_first_sure && gap.is_end_sure, "byte {at}: {gap:?}");
+        assert_eq!(patched(&bad, &span.place(&bad, gap, &entries).expect("a patch")), whole, "byte {at}");
+    }
+}
+
+#[test]
+fn entries_of_another_term_close_no_gap() {
+    let (_, span, whole, entries) = log_of(4);
+    let bad = changed(&whole, |bytes| bytes[entries[0].1.len() + entries[1].1.len() + 65] ^= 1);
+    assert_eq!(span.place(&bad, &gaps(&span, &bad)[0], &[(entries[2].0, records(2, 3, 24))]), None);
+}
+
+#[test]
+fn a_gap_whose_first_entry_is_lost_shrinks_from_its_end() {
+    let (_, span, whole, mut entries) = log_of(8);
+    let bad = changed(&whole, |bytes| bytes[200..600].fill(0));
+    let gap = &gaps(&span, &bad)[0];
+    entries.retain(|(index, _)| *index != gap.first.index);
+    let better = patched(&bad, &span.place(&bad, gap, &entries).expect("a patch"));
+    assert_eq!((gap.entries() > 3, gaps(&span, &better)[0].entries()), (true, 1));
+}
+
+#[test]
+fn fillers_close_any_two_gaps_and_keep_all_other_batches() {
+    let (_, span, whole, entries) = log_of(10);
+    for (one, other) in
+        (0..whole.len() - 300).step_by(53).flat_map(|one| (one..whole.len() - 300).step_by(97).map(move |o| (one, o)))
+    {
+        let mut bytes = changed(&whole, |bytes| [one, other].into_iter().for_each(|at| bytes[at..at + 300].fill(0)));
+        let kept = span.survey(&bytes).iter().filter(|part| !part.is_gap()).count();
+        for _ in 0..gaps(&span, &bytes).len() {
+            bytes = patched(&bytes, &span.fill(&gaps(&span, &bytes)[0], Term::BIRTH).unwrap_or_else(|| panic!("{one} {other}")));
+        }
+        let batches: Vec<Batch> = span.survey(&bytes).iter().filter_map(|part| part.batch).collect();
+        assert_eq!((batches.len(), batches.iter().filter(|it| !it.is_filler).count()), (entries.len(), kept), "{one} {other}");
+    }
+}
+
+#[test]
+fn only_the_records_of_a_lost_hole_are_unreadable_and_a_filler_reads_as_an_empty_batch() {
+    let (mut log, span, whole, _) = log_of(8);
+    let bad = changed(&whole, |bytes| bytes[300..500].fill(0));
+    let hole = log.note_survey(&span, &span.survey(&bad)).expect("a hole");
+    log.set_lost(hole.key());
+    let read = |log: &ReplicaLog, disk: &Bytes, from| {
+        let ReadPlan::Disk { position, length, stretch, .. } = log.plan_read(from, log.log_end(), 10_000) else {
+            panic!("in memory")
+        };
+        let data = disk.slice(position as usize..position as usize + length as usize);
+        log.finish_read(from, log.log_end(), 10_000, stretch, &data.into(), Mutant::None)
+    };
+    for from in (0..log.log_end().0).map(Offset) {
+        assert_eq!(read(&log, &bad, from).is_err(), (hole.first.offset..hole.end.offset).contains(&from), "{from}");
+    }
+    let filled = patched(&bad, &span.fill(&gaps(&span, &bad)[0], Term::BIRTH).expect("fillers"));
+    log.note_survey(&span, &span.survey(&filled));
+    let shown = Batch::parse_whole(&read(&log, &filled, hole.first.offset).expect("no damage").slices[0]).expect("a batch");
+    assert_eq!((shown.length, shown.end_offset, shown.is_filler), (BatchHeader::SIZE, hole.end.offset, false));
+}
+
+#[test]
+fn a_log_notes_a_bounded_number_of_holes() {
+    use crate::limits::HOLES_PER_LOG_MAX;
+    let (mut log, span, whole, _) = log_of(3 * HOLES_PER_LOG_MAX);
+    let bad = changed(&whole, |bytes| bytes.iter_mut().step_by(400).for_each(|byte| *byte ^= 1));
+    let mut at = 0;
+    while let Some(span) = log.span_at(span.file, at) {
+        at = span.positions().end;
+        log.note_survey(&span, &span.survey(&bad.slice(span.position as usize..at as usize)));
+    }
+    assert_eq!(log.holes().len(), HOLES_PER_LOG_MAX);
+}
+
+#[test]
+fn two_damaged_copies_of_an_archived_row_make_a_whole_one_and_no_read_takes_a_moved_offset() {
+    let (mut log, ..) = log_of(40);
+    let batches = [0, 16, 32, 48].map(|offset| records(offset, 2, 19));
+    let mut file = ArchivedFile::new(Offset(0), Index(9));
+    batches.iter().for_each(|batch| file.add(&Batch::parse(batch).expect("a batch")));
+    let name = file.range.file(LogId(7));
+    log.set_archive(Archive { files: vec![file], ..Archive::default() });
+    let (span, whole) = (log.span_at(name, 0).expect("a row"), Bytes::from(batches.concat()));
+    let ReadPlan::Disk { stretch, .. } = log.plan_read(Offset(0), Offset(50), 1_000) else { panic!("in memory") };
+    for at in 0..whole.len() {
+        let own = changed(&whole, |bytes| bytes[at] ^= 1);
+        assert!(log.finish_read(Offset(0), Offset(50), 1_000, stretch, &own.clone().into(), Mutant::None).is_err(), "byte {at}");
+        assert_ne!(gaps(&span, &own), [], "byte {at}");
+        let other = changed(&whole, |bytes| bytes[(at + 80) % whole.len()] ^= 1);
+        assert_eq!(patched(&own, &span.merge(&own, &other).expect("a patch")), whole, "byte {at}");
+    }
+}
