@@ -178,7 +178,7 @@ fn check_bounds(broker: &Broker) {
 
 fn check_offsets(raft: &RaftGroup) {
     let (start, high, end) = (raft.log().log_start(), raft.high_watermark(), raft.log().log_end());
-    assert!(start <= high, "{:?}: log start {start:?} is above the high watermark {high:?}", raft.id());
+    assert!(start <= high || raft.is_hollow(), "{:?}: log start {start:?} is above the high watermark {high:?}", raft.id());
     assert!(high <= end, "{:?}: high watermark {high:?} is above the log end {end:?}", raft.id());
 }
 

@@ -81,7 +81,7 @@ impl ReplicaLog {
             let first = stretch.offset;
             return Err(format!("log {}, a compacted batch from offset {first} on is damaged: its offset is wrong", self.log_id));
         }
-        let is_other = |(before, after)| hash_of(read, before).is_some_and(|hash| hash != after);
+        let is_other = |(before, after)| hash_of(read, before).is_some_and(|found| found != (after, read.len()));
         if stretch.chains.is_some_and(is_other) && !mutant.is(Mutant::ShiftNotChecked) {
             return Err(format!(
                 "log {}, the compacted batches from offset {} on have another hash",
@@ -162,13 +162,13 @@ fn has_ascending_offsets(read: &[u8], offsets: Range<Offset>) -> bool {
     true
 }
 
-/// The hash of an archived file after these batches. `None` if one is a filler.
-fn hash_of(read: &[u8], before: u64) -> Option<u64> {
+/// The hash of an archived file after these batches, and their size. `None` if one is a filler.
+fn hash_of(read: &[u8], before: u64) -> Option<(u64, usize)> {
     let (mut at, mut hash) = (0, before);
     while let Some(Ok(batch)) = read.get(at..).map(Batch::parse) {
         (at, hash) = (at + batch.length, (!batch.is_filler).then(|| digest(hash, &batch))?);
     }
-    Some(hash)
+    Some((hash, at))
 }
 
 /// Whether the disk returned a batch from another place. Looks at the first batch that is no no-op, once per read (`is_known`).

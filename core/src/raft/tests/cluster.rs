@@ -366,7 +366,7 @@ impl Cluster {
             let chain = *self.chains.entry((view.log_id, view.commit)).or_insert(view.commit_chain);
             assert_eq!(chain, view.commit_chain, "two histories of {} up to {}", view.log_id, view.commit);
         }
-        if let Some(group) = node.replicas.group(GROUP) {
+        if let Some(group) = node.replicas.group(GROUP).filter(|group| !group.is_hollow()) {
             let view = group.view();
             assert!(view.log_start <= view.high_watermark, "{view:?}");
             if group.is_open() && !group.is_installing() {

@@ -105,6 +105,8 @@ pub(super) struct Repair {
     is_filling: bool,
     has_handed_over: bool,
     renew_at: Instant,
+    /// When a leader that wants a snapshot tries again to become a follower.
+    hand_over_at: Instant,
 }
 
 impl Repair {
@@ -398,8 +400,8 @@ impl Replicas {
         if let Some(leader) = group.renewer() {
             repair.renew_at = now.monotonic.plus_ms(RENEW_MS);
             self.outbox.other(leader, MessageKind::Repair.number(), RepairMessage::Renew.encode(log_id));
-        } else if group.is_leader() && repair.unplaced.is_some() {
-            repair.renew_at = now.monotonic.plus_ms(LOST_PAUSE_MS);
+        } else if group.is_leader() && repair.unplaced.is_some() && repair.hand_over_at <= now.monotonic {
+            repair.hand_over_at = now.monotonic.plus_ms(LOST_PAUSE_MS);
             self.hand_over(log_id, group.voters().into_iter());
         }
     }
