@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Debug;
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -190,6 +191,10 @@ impl Flusher {
         }
         let clean = || Dirty { file: file.clone(), new: None, appends: Vec::new(), is_awaited: false, is_cold, is_queued: false };
         let dirty = state.dirty.entry(name).or_insert_with(clean);
+        // A repair has created a deleted file again.
+        if !Arc::ptr_eq(&dirty.file, file) && dirty.file.metadata().is_ok_and(|old| old.nlink() == 0) {
+            dirty.file = file.clone();
+        }
         dirty.new = dirty.new.take().or(new);
         dirty.appends.push(append);
         let is_news = dirty.appends.len() == 1 || (is_awaited && !dirty.is_awaited);

@@ -5,14 +5,14 @@
 //! power cut loses them. File names and lengths need no such care: a file system that fails to write them becomes read-only
 //! until it is mounted again.
 //!
-//! The broker refuses to start if a read fails with EIO during log recovery, because that error has two possible causes. One is
+//! The broker refuses to start if such a read fails with EIO, because that error has two possible causes. One is
 //! an earlier failed write: some kernels then return EIO for the unwritten blocks until the volume is mounted again (seen with
 //! ext4 on Linux 7.3). The other is a bad sector that holds acknowledged records, which the broker would lose if it truncated
-//! the log there.
+//! the log there. In the durable part of a log, a bad sector reads as zeros, and the broker repairs it.
 
 use super::parallel::in_parts;
 use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
-use super::{Layout, Links, META, PathError, ignore_missing, read_exact, sync_folder};
+use super::{Layout, Links, META, PathError, ignore_missing, read_exact, salvage, sync_folder};
 use crate::platform::open_past_cache;
 use bytes::Bytes;
 use ottla_core::RecoveryStep;
@@ -22,11 +22,8 @@ use rustix::io::Errno;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// Bytes to which `O_DIRECT` aligns positions, lengths and buffers. No disk has larger blocks.
-const BLOCK: usize = 4096;
 /// Startup reads the files of logs up to this size in advance, on several threads.
 const SMALL_BYTES_MAX: u32 = 16 << 10;
 /// Total bytes of those files.
@@ -110,7 +107,12 @@ impl<'a> FoundDisk<'a> {
             }
         };
         let read = if *is_direct { read_aligned(file, position, length) } else { read_exact(file, position, length) };
-        read.or_else(|error| Err(explained(&self.path(name)?, &error)))
+        read.or_else(|error| {
+            let (path, is_durable) = (self.path(name)?, !is_from_disk && name.log_id().is_some());
+            let rest =
+                if is_durable && salvage::is_damage(&error) { salvage::read(Some(&path), position, length) } else { Err(error) };
+            rest.map_err(|error| explained(&path, &error))
+        })
     }
 
     fn path(&self, name: FileName) -> io::Result<PathBuf> {
@@ -145,52 +147,8 @@ fn explained(path: &Path, error: &io::Error) -> io::Error {
 
 /// Reads whole blocks around the range into an aligned buffer.
 fn read_aligned(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
-    let length = usize::try_from(length).map_err(io::Error::other)?;
-    let before = usize::try_from(position % BLOCK as u64).map_err(io::Error::other)?;
-    let wanted = before + length;
-    let mut buffer = vec![0; wanted.next_multiple_of(BLOCK) + BLOCK];
-    let start = buffer.as_ptr().align_offset(BLOCK);
-    let blocks = &mut buffer[start..start + wanted.next_multiple_of(BLOCK)];
-    let mut read = 0;
-    while read < wanted {
-        if !read.is_multiple_of(BLOCK) {
-            // Only the end of the file ends a read within a block.
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        match file.read_at(&mut blocks[read..], position - before as u64 + read as u64) {
-            Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
-            Ok(count) => read += count,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(Bytes::from(buffer).slice(start + before..start + wanted))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::scratch::Scratch;
-
-    #[test]
-    fn only_an_error_of_the_disk_gets_the_advice_to_mount_again() {
-        let text = |errno: Errno| explained(Path::new("orders-0/0.log"), &errno.into()).to_string();
-        assert!(text(Errno::IO).starts_with("orders-0/0.log can't be read") && text(Errno::IO).contains("mount it again"));
-        assert!(!text(Errno::ACCESS).contains("mount"));
-    }
-
-    #[test]
-    fn reads_past_the_page_cache_give_any_range() {
-        let folder = Scratch::new();
-        let path = folder.path().join("file");
-        let data: Vec<u8> = (0..20_001_u32).map(|n| n.to_le_bytes()[0] ^ n.to_le_bytes()[1]).collect();
-        std::fs::write(&path, &data).expect("writable");
-        let file = open_past_cache(&path).expect("readable");
-        for (from, to) in [(0, 1), (0, 20_001), (4_095, 4_097), (4_096, 8_192), (8_191, 20_001), (20_000, 20_001)] {
-            let read = read_aligned(&file, from, u32::try_from(to - from).expect("small")).expect("it is there");
-            let place = usize::try_from(from).expect("small")..usize::try_from(to).expect("small");
-            assert!(read == data[place], "{from}..{to}");
-        }
-        assert_eq!(read_aligned(&file, 20_000, 2).expect_err("it ends").kind(), io::ErrorKind::UnexpectedEof);
-    }
+    salvage::in_blocks(position, length as usize, |blocks, at| {
+        let end = at + salvage::read_up_to(file, blocks, at)? as u64;
+        if end < position + u64::from(length) { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
+    })
 }

@@ -18,6 +18,7 @@ mod found;
 mod handles;
 mod layout;
 mod links;
+mod overwrite;
 mod parallel;
 mod path_error;
 mod plain_file;
@@ -25,6 +26,7 @@ mod preallocation;
 mod reads;
 mod report;
 mod room;
+mod salvage;
 mod uncached;
 mod whole_volume;
 
@@ -43,6 +45,7 @@ use flush::{Flusher, Hints, NewFile, Syncs};
 use handles::Handles;
 use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName, ReadBytes};
 use ottla_core::ids::{DiskId, LogId};
+use overwrite::{Overwrite, Overwrites};
 use preallocation::Preallocation;
 use reads::Reads;
 use report::Report;
@@ -72,6 +75,7 @@ struct FileDisk {
     preallocation: Preallocation,
     flusher: Flusher,
     reads: Reads,
+    overwrites: Overwrites,
     pool: Sender<(DiskId, Job, Arc<()>)>,
     /// Each job since the last fence has a clone of it.
     era: Arc<()>,
@@ -99,6 +103,8 @@ impl From<String> for Trouble {
 #[derive(Debug)]
 enum Job {
     Read { name: FileName, path: PathBuf, position: u64, length: u32, is_cold: bool },
+    Inspect { path: Option<PathBuf>, position: u64, length: u32 },
+    Overwrite(Overwrite),
     SyncFolder(PathBuf),
     RemoveFolder { log_id: LogId, folder: PathBuf, parent: PathBuf },
     Truncate { path: PathBuf, length: u64 },
@@ -137,9 +143,9 @@ impl FileDisk {
             let (jobs, report, handles) = (jobs.clone(), report.clone(), handles.clone());
             thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
         }
-        let (lengths, waiting, era, reads) = Default::default();
+        let (lengths, waiting, era, reads, overwrites) = Default::default();
         let preallocation = Preallocation::new(handles_max);
-        Ok(FileDisk { layout, report, handles, lengths, preallocation, flusher, reads, pool, era, room, waiting })
+        Ok(FileDisk { layout, report, handles, lengths, preallocation, flusher, reads, overwrites, pool, era, room, waiting })
     }
 
     /// The only folder of a test.
@@ -231,6 +237,10 @@ impl FileDisk {
                 let path = self.path(*file)?;
                 self.hand(id, Job::Read { name: *file, path, position: *position, length: *length, is_cold: *is_cold })
             }
+            DiskAction::Inspect { file, position, length } => {
+                self.hand(id, Job::Inspect { path: self.layout.path(*file), position: *position, length: *length })
+            }
+            DiskAction::Overwrite { file, position, data } => self.overwrite(id, *file, *position, data),
             DiskAction::CreateLog { log_id, label } => {
                 let is_known = self.layout.log_folder(*log_id).is_some();
                 let folder = self.layout.add_log(*log_id, label);
@@ -275,6 +285,8 @@ impl FileDisk {
     }
 
     fn append(&mut self, id: DiskId, name: FileName, position: u64, data: &[Bytes], hints: Hints) -> io::Result<()> {
+        let lock = self.overwrites.lock_of(name);
+        let _no_repair = lock.as_deref().map(Mutex::lock);
         self.preallocation.before_append(name)?;
         let mut new = None;
         let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(name);
@@ -330,6 +342,8 @@ impl FileDisk {
     }
 
     fn read_at_once(&mut self, name: FileName, position: u64, length: u32) -> Option<ReadBytes> {
+        // The cache would keep the damaged bytes.
+        self.overwrites.lock_of(name).is_none().then_some(())?;
         // Later appends replace the zeros beyond the end, so the cache must not keep them.
         let end = self.lengths.get(&name).copied().unwrap_or(u64::MAX);
         self.reads.at_once(name, position, usize::try_from(length).ok()?, end, || {
@@ -441,11 +455,22 @@ fn work(jobs: &Mutex<Receiver<(DiskId, Job, Arc<()>)>>, report: &Report, handles
         if report.has_failed() {
             continue;
         }
-        match run(&job, handles) {
+        match run(&job, handles).or_else(|error| read_around_damage(&job, error)) {
             Ok(stage) => report.all(std::iter::once((id, stage))),
             Err(error) => report.failed(id, format!("{job:?}: {error}")),
         }
     }
+}
+
+/// Completes a read that has failed because a file of a log is damaged.
+fn read_around_damage(job: &Job, error: io::Error) -> io::Result<DiskStage> {
+    if let Job::Read { name, path, position, length, .. } = job
+        && name.log_id().is_some()
+        && salvage::is_damage(&error)
+    {
+        return Ok(DiskStage::Read(salvage::read(Some(path), *position, *length)?.into()));
+    }
+    Err(error)
 }
 
 fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
@@ -463,6 +488,10 @@ fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
             }
             return Ok(DiskStage::Read(data.into()));
         }
+        Job::Inspect { path, position, length } => {
+            return Ok(DiskStage::Read(salvage::read(path.as_deref(), *position, *length)?.into()));
+        }
+        Job::Overwrite(overwrite) => overwrite.run()?,
         Job::SyncFolder(folder) => sync_folder(folder)?,
         Job::Chore(Chore(chore)) => chore()?,
         Job::RemoveFolder { log_id, folder, parent } => {

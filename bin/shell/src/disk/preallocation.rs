@@ -107,7 +107,7 @@ impl Preallocation {
     }
 
     /// Cuts the zeros off a log's segment, and stops watching it. The new length is not durable yet.
-    fn trim(&mut self, log_id: LogId) -> io::Result<()> {
+    pub fn trim(&mut self, log_id: LogId) -> io::Result<()> {
         self.files.get(&log_id).map_or(Ok(()), Watched::trim)?;
         self.files.remove(&log_id);
         Ok(())

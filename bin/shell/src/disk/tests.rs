@@ -1,5 +1,7 @@
 //! Tests that the broker's disk layer keeps the promises of [`ottla_core::disk`] on a real file system.
 
+mod damage;
+
 use super::*;
 use crate::scratch::Scratch;
 use ottla_core::disk::DiskDone;
@@ -307,11 +309,11 @@ fn the_first_failure_is_reported_once_and_nothing_after_it() {
 }
 
 #[test]
-fn a_read_beyond_the_end_fails() {
+fn a_read_beyond_the_end_of_the_meta_log_fails() {
     let mut fixture = Fixture::new();
-    fixture.append(segment(0), 0, &[b"abc"]);
+    fixture.append(FileName::Meta(1), 0, &[b"abc"]);
     fixture.stages(2);
-    assert!(matches!(fixture.read(segment(0), 1, 3), DiskStage::Failed(_)));
+    assert!(matches!(fixture.read(FileName::Meta(1), 1, 3), DiskStage::Failed(_)));
 }
 
 #[test]

@@ -82,11 +82,14 @@ impl Moves {
         }
         let stale = &mut running.stale;
         match &operation.action {
-            DiskAction::Truncate { file, .. } => stale.extend([file]),
+            DiskAction::Truncate { file, .. } | DiskAction::Overwrite { file, .. } => stale.extend([file]),
             DiskAction::Remove { files } => stale.extend(files),
             DiskAction::Rename { files } => stale.extend(files.iter().flat_map(|(from, to)| [from, to])),
-            DiskAction::CreateLog { .. } | DiskAction::RemoveLog { .. } | DiskAction::Append { .. } | DiskAction::Read { .. } => {
-            }
+            DiskAction::CreateLog { .. }
+            | DiskAction::RemoveLog { .. }
+            | DiskAction::Append { .. }
+            | DiskAction::Read { .. }
+            | DiskAction::Inspect { .. } => {}
         }
         Some(operation)
     }
