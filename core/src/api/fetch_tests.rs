@@ -321,11 +321,21 @@ fn what_left_the_cache_is_read_from_disk() {
 }
 
 #[test]
-#[should_panic(expected = "halted: the log is damaged")]
 fn rot_below_a_running_broker_is_told_to_nobody() {
     let mut rig = filled().restart();
     rig.rot_middles();
-    rig.send(&from("f", &[(0, 0)]), 12);
+    let answer = rig.ask::<FetchRequest>(&from("f", &[(0, 0)]), 12);
+    assert_eq!(answer.responses[0].partitions[0].error_code, ErrorCode::KafkaStorageError.code());
+    rig.advance(500);
+    let lost = rig.broker.damage().find(|damage| damage.label == "f-0").expect("the broker has looked").offsets;
+    for offset in 0..6 {
+        let error = rig.ask::<FetchRequest>(&from("f", &[(0, offset)]), 12).responses[0].partitions[0].error_code;
+        assert_eq!(
+            error,
+            if (lost.start.0..lost.end.0).contains(&offset) { ErrorCode::CorruptMessage.code() } else { 0 },
+            "{offset}"
+        );
+    }
 }
 
 #[test]

@@ -77,6 +77,13 @@ impl Cluster {
         self.engine(number).damage().collect()
     }
 
+    /// Starts the first broker, which has to find damage in the group's log, and ends it before it writes.
+    pub(super) fn assert_start_finds_damage(&mut self) {
+        self.start(0).expect("its other logs are whole");
+        assert!(self.engine(0).is_offline(GROUP));
+        self.crash(0, false);
+    }
+
     fn assert_healed(&mut self, whole: &[u8], case: &str) {
         for number in 0..self.nodes.len() {
             assert_eq!(self.damage(number), [], "{case}: broker {number}");

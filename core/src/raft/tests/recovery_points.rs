@@ -61,7 +61,7 @@ fn a_start_reads_the_whole_segment_if_the_recovery_point_is_damaged() {
     cluster.disks[0].files.get_mut(&point).expect("it is there").data[60] ^= 4;
     let files = cluster.disks[0].files.clone();
     overwrite_beginning(&mut cluster);
-    cluster.start(0).expect_err("the start finds the damage");
+    cluster.assert_start_finds_damage();
     cluster.disks[0].files = files;
     cluster.start(0).expect("the segment is whole");
     assert_same_log(&cluster, before);
@@ -70,12 +70,11 @@ fn a_start_reads_the_whole_segment_if_the_recovery_point_is_damaged() {
 }
 
 #[test]
-fn a_broker_does_not_start_with_a_segment_that_ends_before_its_recovery_point() {
+fn a_start_notices_a_segment_that_ends_before_its_recovery_point() {
     let (mut cluster, _) = stopped();
     let segment = cluster.segments(0)[0];
     cluster.disks[0].files.get_mut(&segment).expect("it is there").data.truncate(POINT_BYTES);
-    let what = cluster.start(0).expect_err("records are missing");
-    assert!(what.contains("were durable"), "{what}");
+    cluster.assert_start_finds_damage();
 }
 
 #[test]

@@ -172,13 +172,13 @@ fn damage_below_the_durable_mark_is_refused() {
     assert!(segments.len() > 1, "the log has several segments");
     cluster.disks[0].files.get_mut(&segments[0]).expect("it is there").data[700] ^= 1;
     cluster.disks[0].files.retain(|file, _| !matches!(file, FileName::Index { .. }));
-    let what = cluster.start(0).expect_err("a broker does not start with a damaged segment");
-    assert!(what.contains("were durable"), "{what}");
+    cluster.assert_start_finds_damage();
     cluster.disks[0].files = clean.clone();
     cluster.disks[0].files.remove(&segments[1]);
-    cluster.start(0).expect_err("a broker does not start without a segment");
+    cluster.assert_start_finds_damage();
     cluster.disks[0].files = clean;
     cluster.start(0).expect("the undamaged disk is fine");
+    assert_eq!(cluster.group(0).log().segments(), segments.len());
 }
 
 /// Equal for a client, which ignores a last batch that is cut short.
@@ -305,7 +305,7 @@ fn a_start_does_not_read_segments_that_have_an_index_file() {
     cluster.disks[0].files = clean;
     let short = cluster.disks[0].files.get_mut(&written_down[1]).expect("it is there");
     short.data.truncate(short.data.len() - 1);
-    cluster.start(0).expect_err("a segment lost its end");
+    cluster.assert_start_finds_damage();
 }
 
 #[test]
