@@ -88,6 +88,7 @@ impl Strike {
             | FaultKind::RotLive { .. }
             | FaultKind::Unreadable { .. }
             | FaultKind::Misdirect { .. }
+            | FaultKind::Decay { .. }
             | FaultKind::Misread { .. } => return Err("only the simulator damages durable records"),
             FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
             FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => return Err("these brokers have one data folder"),

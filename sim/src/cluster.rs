@@ -12,6 +12,7 @@
 
 mod aim;
 mod damage;
+mod decay;
 mod effects;
 mod event;
 mod folders;
@@ -21,6 +22,7 @@ mod links;
 mod looking;
 mod pipes;
 mod rebuild;
+mod repairs;
 mod round;
 mod shells;
 mod shuffle;
@@ -28,6 +30,7 @@ mod steps;
 mod streams;
 
 pub(crate) use aim::Aim;
+pub(crate) use repairs::Repairs;
 
 use crate::check::breach::Breach;
 use crate::check::group_log::GroupLog;
@@ -111,6 +114,8 @@ struct Node {
     is_upgraded: bool,
     /// Whether it was unregistered, and has begun again as a new broker.
     is_replaced: bool,
+    /// Whether the operator has started its scrubber.
+    is_scrubbed: bool,
 }
 
 /// A replayed frame may reach a later life of its receiver.
@@ -145,6 +150,7 @@ pub(crate) struct Cluster {
     flip_next: Vec<Option<u64>>,
     is_buggy: bool,
     pub(crate) aims: aim::Aims,
+    pub(crate) repairs: repairs::Repairs,
     /// Answers of the tally that its clients have not taken yet.
     pub(crate) tally_replies: Vec<(ConnectionId, Bytes)>,
     /// The logs of `__consumer_offsets`, by partition.
@@ -177,6 +183,7 @@ impl Cluster {
                 views: Views::default(),
                 is_upgraded: false,
                 is_replaced: false,
+                is_scrubbed: false,
                 sessions: vec![0; shape.brokers],
             })
             .collect();
@@ -199,6 +206,7 @@ impl Cluster {
             flip_next: vec![None; shape.clients],
             is_buggy: true,
             aims: aim::Aims::default(),
+            repairs: repairs::Repairs::default(),
             tally_replies: Vec::new(),
             group_logs: Vec::new(),
             failure: None,
@@ -390,6 +398,14 @@ impl Cluster {
             }
             Event::PowerCut { node, down_us } => {
                 self.crash(node, CrashKind::PowerCut, Some(down_us));
+                None
+            }
+            Event::DamageCheck => {
+                self.look_at_damage();
+                None
+            }
+            Event::Decay { ppm, pick } => {
+                self.decay_when_down(ppm, pick);
                 None
             }
             Event::FolderBack { node } => {

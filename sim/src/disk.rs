@@ -23,6 +23,8 @@ mod tests;
 pub use change::{DiskChange, DiskEvent};
 pub use crash::{CrashKind, CrashLoss};
 pub use damage::Damage;
+pub(crate) use file::SECTOR;
+pub(crate) use misread::batches;
 pub use settings::DiskSettings;
 
 use crate::dice::{Draw, Stream, draw};
@@ -78,8 +80,8 @@ pub struct SimDisk {
     hung_until: u64,
     /// The disk has no space before this time.
     full_until: u64,
-    /// Damaged places.
-    damage: Vec<(FileName, Damage)>,
+    /// The sum of the lengths of the damaged files, once for each damage.
+    pub(crate) damaged_bytes: u64,
     lies: SortedMap<FileName, Lie>,
     /// Before this time, syncs of segments only claim to succeed.
     lie_until: u64,
@@ -119,7 +121,7 @@ impl SimDisk {
             slow_us: 0,
             hung_until: 0,
             full_until: 0,
-            damage: Vec::new(),
+            damaged_bytes: 0,
             lies: SortedMap::new(),
             lie_until: 0,
             misread_until: 0,
@@ -139,13 +141,12 @@ impl SimDisk {
         SimDisk { mutant, ..self }
     }
 
-    /// Ends all faults.
+    /// Ends all faults. Damage stays.
     pub fn calm(&mut self) {
         self.settings = DiskSettings::calm();
         self.fail_next_sync = false;
         self.slow_until = 0;
         self.full_until = 0;
-        self.damage.clear();
         self.lies.clear();
         self.lie_until = 0;
         self.misread_until = 0;
@@ -157,7 +158,6 @@ impl SimDisk {
         self.files.clear();
         self.logs.clear();
         self.further = Further::default();
-        self.damage.clear();
         self.lies.clear();
     }
 
@@ -212,7 +212,7 @@ impl SimDisk {
     pub fn inventory(&self) -> Inventory {
         Inventory {
             logs: self.logs.keys().copied().collect(),
-            files: self.files.iter().map(|(name, file)| (*name, self.shown_length(*name, len64(&file.data)))).collect(),
+            files: self.files.iter().filter_map(|(name, file)| Some((*name, file.shown_length()?))).collect(),
             ..Inventory::default()
         }
     }
@@ -261,20 +261,14 @@ impl SimDisk {
     /// A read during recovery. It takes no simulated time.
     ///
     /// # Errors
-    /// The range does not exist or can't be read.
+    /// The range does not exist.
     pub fn read_now(&self, file: FileName, position: u64, length: u32) -> Result<Bytes, String> {
         let data = &self.files.get(&file).ok_or_else(|| format!("{file:?} does not exist"))?.data;
         let end = position + u64::from(length);
         let found = data
             .get(index(position)..index(end))
             .ok_or_else(|| format!("{file:?} has {} bytes, but the broker reads {position}..{end}", data.len()))?;
-        if self.damage.is_empty() {
-            return Ok(Bytes::copy_from_slice(found));
-        }
-        if self.is_unreadable(file, position, length) {
-            return Err(READ_ERROR.to_string());
-        }
-        Ok(self.shown(file, position, found))
+        Ok(self.files[&file].rot.shown(position, found.to_vec()))
     }
 
     /// Whether the page cache has bytes of a failed sync.
@@ -327,10 +321,13 @@ impl SimDisk {
                 events.push(DiskEvent { at: written_at, id, is_written: true });
                 events.push(DiskEvent { at: durable_at, id, is_written: false });
             }
-            DiskAction::Read { .. } => events.push(DiskEvent { at: now + write, id, is_written: false }),
+            DiskAction::Read { .. } | DiskAction::Inspect { .. } => {
+                events.push(DiskEvent { at: now + write, id, is_written: false })
+            }
             DiskAction::CreateLog { .. }
             | DiskAction::RemoveLog { .. }
             | DiskAction::Truncate { .. }
+            | DiskAction::Overwrite { .. }
             | DiskAction::Rename { .. }
             | DiskAction::Remove { .. } => events.push(DiskEvent { at: now + write + sync, id, is_written: false }),
         }
@@ -355,7 +352,10 @@ impl SimDisk {
             return Ok(Some((DiskDone { id, stage: DiskStage::Abandoned }, Vec::new())));
         }
         let is_append = matches!(pending.action, DiskAction::Append { .. });
-        if !is_written && (pending.fails || self.fail_next_sync) && !matches!(pending.action, DiskAction::Read { .. }) {
+        if !is_written
+            && (pending.fails || self.fail_next_sync)
+            && !matches!(pending.action, DiskAction::Read { .. } | DiskAction::Inspect { .. })
+        {
             self.fail_next_sync = false;
             if let DiskAction::Append { file, .. } = &pending.action {
                 let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, id.0, 12]);
@@ -381,19 +381,16 @@ impl SimDisk {
             DiskStage::Written
         } else if let DiskAction::Read { file, position, length, .. } = &pending.action {
             self.damage_met += u64::from(self.is_damaged(*file, *position, *length));
-            if self.is_unreadable(*file, *position, *length) {
-                self.broken = Some(READ_ERROR.to_string());
-                DiskStage::Failed(READ_ERROR.to_string())
-            } else {
-                let data = self.read_now(*file, *position, *length).map_err(|what| format!("read {id}: {what}"))?;
-                let data = match pending.misread {
-                    Some(dice) => self.elsewhere(*file, *position, data, dice),
-                    None => data,
-                };
-                // Every other read comes with checked CRCs, as when consumers share it.
-                let shared = id.0.is_multiple_of(2).then(|| CheckedBlock::new(data.clone()).read(0..data.len()));
-                DiskStage::Read(shared.flatten().unwrap_or_else(|| data.into()))
-            }
+            let data = self.read_now(*file, *position, *length).map_err(|what| format!("read {id}: {what}"))?;
+            let data = match pending.misread {
+                Some(dice) => self.elsewhere(*file, *position, data, dice),
+                None => data,
+            };
+            // Every other read comes with checked CRCs, as when consumers share it.
+            let shared = id.0.is_multiple_of(2).then(|| CheckedBlock::new(data.clone()).read(0..data.len()));
+            DiskStage::Read(shared.flatten().unwrap_or_else(|| data.into()))
+        } else if let DiskAction::Inspect { file, position, length } = &pending.action {
+            DiskStage::Read(self.inspect(*file, *position, *length).into())
         } else {
             self.apply(&mut pending, &mut changes)?;
             self.harden(&pending, &mut changes);
@@ -433,6 +430,11 @@ impl SimDisk {
                     return Err(format!("append to {file:?} before the folder of its log exists"));
                 }
                 let slot = self.files.entry(*file).or_default();
+                if slot.rot.is_short() && slot.shown_length().unwrap_or(0) == *position {
+                    // The broker does without the lost end.
+                    slot.truncate(*position);
+                    changes.push(DiskChange::Cut { file: *file, end: *position });
+                }
                 if len64(&slot.data) != *position {
                     return Err(format!(
                         "append to {file:?} at {position}, but it has {} bytes: the broker did not wait for an earlier operation",
@@ -445,7 +447,13 @@ impl SimDisk {
                 }
                 changes.push(DiskChange::Appended { file: *file, end: pending.end });
             }
-            DiskAction::Read { .. } => {}
+            DiskAction::Read { .. } | DiskAction::Inspect { .. } => {}
+            DiskAction::Overwrite { file, position, data } => {
+                if file.log_id().is_none_or(|log_id| !self.logs.contains_key(&log_id)) {
+                    return Err(format!("overwrite of {file:?}, which is in the folder of no log"));
+                }
+                self.overwrite(*file, *position, data, changes);
+            }
             DiskAction::Truncate { file, length } => {
                 let slot = self.files.get_mut(file).ok_or_else(|| format!("truncate of {file:?}, which does not exist"))?;
                 if *length > len64(&slot.data) {
@@ -462,6 +470,7 @@ impl SimDisk {
                 }
             }
             DiskAction::Rename { files } => {
+                changes.extend(self.forget_missing(|log_id| pending.action.log_id() == Some(log_id)));
                 for (from, to) in files {
                     self.rename(*from, *to, changes);
                 }
@@ -507,12 +516,15 @@ impl SimDisk {
                     folder.is_named = true;
                 }
             }
-            DiskAction::RemoveLog { .. } | DiskAction::Read { .. } | DiskAction::Remove { .. } | DiskAction::Rename { .. } => {}
+            DiskAction::RemoveLog { .. }
+            | DiskAction::Read { .. }
+            | DiskAction::Inspect { .. }
+            | DiskAction::Overwrite { .. }
+            | DiskAction::Remove { .. }
+            | DiskAction::Rename { .. } => {}
         }
     }
 }
-
-const READ_ERROR: &str = "input/output error on read";
 
 fn is_of(name: FileName, log_id: LogId) -> bool {
     name.log_id() == Some(log_id)

@@ -264,10 +264,16 @@ counters! {
     recalled,
     /// Files that vanished in a power cut.
     vanished,
-    /// Brokers that refused to start with a damaged log.
+    /// Reads of damaged segments by starts that then kept the replica offline.
     refusals,
-    /// Damaged places on disks of running brokers: bit rot, unreadable places.
+    /// Damaged places on disks.
     damaged,
+    /// The sectors among them that decayed on all brokers at once.
+    decayed,
+    /// Writes of brokers over damaged or torn bytes.
+    repaired,
+    /// Files that the operator restored, because no broker could repair them.
+    restored,
     /// Reads of running brokers that met damage.
     damage_met,
     /// Misdirected writes.

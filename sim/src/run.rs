@@ -5,6 +5,7 @@
 //! 2. All replicas must become equal while no client writes (`run/quiet.rs`).
 //! 3. Within [`RECOVERY_US`] of simulated time, every partition must accept a record with acks=all, and consumers must read every
 //!    partition to its end. All replicas must be byte-equal, and every acknowledged record must be there (`run/verdict.rs`).
+//!    Damage that no read has met lasts until then. The scrubbers must find it, and all disks must become clean.
 //! 4. A waiting consumer must get one more record in time ([`Hearing`]).
 //! 5. If the plan asks for it, sleeping partitions must replace a dead leader (`run/failover.rs`), and a broker that stops must
 //!    be fenced (`run/departure.rs`).
@@ -201,6 +202,7 @@ impl World {
 
 impl Run {
     fn new(world: World, plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
+        let repairs = crate::cluster::Repairs::of(plan);
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
@@ -213,6 +215,7 @@ impl Run {
         if world == World::Madsim {
             cluster.use_madsim();
         }
+        cluster.repairs = repairs;
         cluster.watch.fronts.guard(&plan.topics);
         Ok(Run {
             shared,
@@ -309,7 +312,12 @@ impl Run {
                     let is_late = self.cluster.network_empty_at() > self.cluster.now + 2 * HEALED_DELAY_US_MAX;
                     let is_patient = self.cluster.now < self.heal_at + RECOVERY_US / 2;
                     let is_told = self.tallies.as_ref().is_none_or(|tallies| tallies.is_done) && self.shared.readers == 0;
-                    if is_told && !self.cluster.is_stopping() && self.is_whole() && !(is_late && is_patient) {
+                    if self.cluster.scrub_until_clean()
+                        && is_told
+                        && !self.cluster.is_stopping()
+                        && self.is_whole()
+                        && !(is_late && is_patient)
+                    {
                         self.begin_hearing();
                     } else {
                         self.cluster.wake_at(self.cluster.now + 50_000, EQUAL_TOKEN);

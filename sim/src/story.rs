@@ -7,6 +7,8 @@
 //! Every method of the simulated cluster panics with a failure report as soon as a broker violates one of the simulator's
 //! invariants.
 
+mod damage;
+
 use crate::check::promises::Note;
 use crate::cluster::{Cluster, Happening, contiguous};
 use crate::disk::CrashKind;

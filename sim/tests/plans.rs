@@ -101,9 +101,6 @@ fn the_healing_ends_every_fault_however_long_it_is() {
 #[test]
 fn a_plan_that_brokers_need_not_survive_is_refused() {
     for (lines, why) in [
-        ("at 1s rot-live broker=1\nat 2s rot-live broker=2", "may destroy every copy"),
-        ("at 1s rot-live broker=1\nat 2s lose-disk broker=2 for=1s", "may destroy every copy"),
-        ("at 1s rot-live broker=1\nat 2s fail-folder broker=1 for=1s", "does not read a failed folder"),
         ("set brokers 2\nat 2s lose-disk broker=2 for=1s", "begins with three brokers"),
         ("at 2s lose-disk broker=2 for=1s", "Add `config min.insync.replicas 2`"),
         ("set shrinks_isr no\nset net.replay_ppm 1\nat 2s lose-disk broker=2 for=1s", "Remove `set net.replay_ppm`"),

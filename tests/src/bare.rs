@@ -107,6 +107,8 @@ impl Bare {
             let mut recovery = Recovery::new(config(*id, &voters), Inventory::default());
             assert_eq!(recovery.poll(), RecoveryStep::Done, "an empty disk has nothing to read");
             bare.brokers.push(recovery.finish(now, &mut outputs));
+            // These disks keep no contents that a scrubber could read.
+            bare.brokers[at].set_scrub_rules(ottla_core::broker::ScrubRules { bytes_per_second: 0, ..Default::default() });
             bare.perform(at, &mut outputs);
         }
         for (at, inputs) in bare.inputs.iter_mut().enumerate() {
@@ -219,7 +221,9 @@ impl Bare {
                 }
             }
             DiskAction::CreateLog { .. } | DiskAction::RemoveLog { .. } => {}
-            DiskAction::Read { file, .. } => panic!("{file:?} is read, but contents are not kept"),
+            DiskAction::Read { file, .. } | DiskAction::Inspect { file, .. } | DiskAction::Overwrite { file, .. } => {
+                panic!("{file:?} is read, but contents are not kept")
+            }
         }
         self.inputs[at].extend(stages.into_iter().map(|stage| Input::Disk(DiskDone { id: op.id, stage })));
     }

@@ -87,6 +87,7 @@ pub fn of(fault: &FaultKind, peer_ports: &[u16]) -> Result<Vec<Hit>, &'static st
         | FaultKind::RotLive { .. }
         | FaultKind::Unreadable { .. }
         | FaultKind::Misdirect { .. }
+        | FaultKind::Decay { .. }
         | FaultKind::Misread { .. } => return Err("ottla dev does not damage files"),
         FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
         FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => {

@@ -42,6 +42,20 @@ choices! {
     }
 }
 
+choices! {
+    /// The state of the brokers while their disks decay.
+    pub enum Meanwhile {
+        /// The seed of the run chooses one of the others.
+        Any "any",
+        /// They run.
+        Running "running",
+        /// They stop gracefully before, and start afterwards.
+        Stopped "stopped",
+        /// They are killed before, and start afterwards.
+        Killed "killed",
+    }
+}
+
 /// One end of a link.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum End {
@@ -221,7 +235,7 @@ statements! {
             us: u64 as Time "for",
             down_us: u64 as Time "down",
         }
-        Rot "rot" "broker {broker} loses power and a bit of its disk flips (back after {for})" {
+        Rot "rot" "broker {broker} loses power and some of its files are damaged, cut short or lost (back after {for})" {
             node: usize as Broker "broker",
             down_us: u64 as Time "for",
             pick: u64 as Dice "dice" = "0",
@@ -230,8 +244,14 @@ statements! {
             node: usize as Broker "broker",
             pick: u64 as Dice "dice" = "0",
         }
-        Unreadable "unreadable" "some reads of broker {broker}'s disk fail from now on" {
+        Unreadable "unreadable" "some sectors of broker {broker}'s disk fail until it overwrites them" {
             node: usize as Broker "broker",
+            pick: u64 as Dice "dice" = "0",
+        }
+        /// Each batch stays whole on one broker.
+        Decay "decay" "{ppm} out of a million sectors with records are damaged on all brokers (their state: {while})" {
+            ppm: u64 as Ppm "ppm",
+            meanwhile: Meanwhile as Choice "while" = "any",
             pick: u64 as Dice "dice" = "0",
         }
         /// Its own place has zeros.
@@ -276,6 +296,7 @@ impl FaultKind {
             self,
             FaultKind::Rot { .. }
                 | FaultKind::RotLive { .. }
+                | FaultKind::Decay { .. }
                 | FaultKind::Unreadable { .. }
                 | FaultKind::Misdirect { .. }
                 | FaultKind::LieSync { .. }

@@ -42,7 +42,7 @@ mod writer;
 
 pub use client::{Client, ClientKind, Sharing};
 pub use error::Error;
-pub use fault::{Blow, CrashKind, End, Fault, FaultKind};
+pub use fault::{Blow, CrashKind, End, Fault, FaultKind, Meanwhile};
 pub use field::{Choice, Field};
 pub use operation::{Acks, Coordinator, Counting, Fate, Operation, OperationKind, Side, Which};
 pub use plan::{Plan, VERSION};

@@ -171,6 +171,10 @@ settings! {
         "Ranges with a failed fsync, out of a million, that a restart evicts from the page cache.";
     DiskPreallocates "disk.preallocates" Flag 0, 0, 1, CALM,
         "The broker writes zeros beyond the end of segments, and a crash leaves them there.";
+    ScrubRate "scrub.bytes_per_s" Number 4 * MIB, 0, 1_024 * MIB, CALM,
+        "The rate of the scrubber. With 0, it runs only before the last check.";
+    ScrubPauseMs "scrub.pause_ms" Number 86_400_000, 100, 86_400_000, CALM,
+        "Milliseconds before each of its passes. The first one begins after 30 s at the latest.";
     FirstProducerEpoch "producer.first_epoch" Number 0, 0, 32_766, CALM,
         "The epoch in which a new transactional id begins. After 32766, it gets a new producer id.";
     AsksFreshLeaders "check.fresh_leaders" Flag 0, 0, 1, CALM,

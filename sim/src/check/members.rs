@@ -154,7 +154,7 @@ impl Watch {
     }
 
     /// Whether these brokers are a majority of a log's voters, before or after the pending change.
-    pub(super) fn is_quorum(&self, log_id: LogId, counts: impl Fn(usize) -> bool) -> bool {
+    pub(crate) fn is_quorum(&self, log_id: LogId, counts: impl Fn(usize) -> bool) -> bool {
         let is_majority = |voters: &mut dyn Iterator<Item = BrokerId>| {
             voters.map(|voter| if usize::try_from(voter.0).is_ok_and(&counts) { 1 } else { -1 }).sum::<i32>() > 0
         };
@@ -167,6 +167,11 @@ impl Watch {
                 first.is_none_or(|promised| is_majority(&mut promised.voters.iter().copied()))
             }
         }
+    }
+
+    /// Whether a broker has a replica of a log, as far as the controller's decisions are known.
+    pub(super) fn is_member(&self, node: usize, log_id: LogId) -> bool {
+        self.members.logs.get(&log_id).is_none_or(|known| known.members.get(crate::cluster::broker_id(node)).is_some())
     }
 
     /// Whether the controller's decisions about this log are known.
@@ -187,7 +192,7 @@ impl Watch {
                 format!("broker {node} has log {} in epoch {}", view.log_id, view.members_epoch),
             )?;
         }
-        Ok(self.is_before_unclean(view.log_id, view.members_epoch))
+        Ok(self.is_before_unclean(view.log_id, view.members_epoch) || self.is_written_off(view.log_id))
     }
 
     /// Whether the log has had an unclean election since this epoch of its members.

@@ -12,6 +12,7 @@
 //!   the records of `__consumer_offsets` from `group_log`.
 //! - A broker's state equals that of other brokers and that on its disk (I14): `claims`, `cluster::rebuild`.
 //! - Compaction (I15) and retention remove the right records: `compacted`, `run::archives`, `fronts`.
+//! - Brokers repair damage, and change nothing else: `damage`, `cluster::repairs`.
 //! - Memory and message sizes stay within their limits (I16): `invariants` in `core`, and `cluster::effects`.
 //! - Installing a snapshot gives the same state as replaying the log (I17): `claims`, `installs`.
 //! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
@@ -24,6 +25,7 @@ mod claims;
 pub(crate) mod commits;
 mod compacted;
 mod counted;
+pub(crate) mod damage;
 pub(crate) mod delivery;
 mod elections;
 pub(crate) mod frame;

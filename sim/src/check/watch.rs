@@ -108,6 +108,8 @@ pub(crate) struct Watch {
     /// Logs with the records of groups. The offsets of a transaction have its producer, but no sequence of their own.
     pub(super) of_groups: SortedSet<LogId>,
     pub(super) compacted: SortedSet<LogId>,
+    /// Logs in which a story destroys every copy of a record. Only that story judges them.
+    pub(super) written_off: SortedSet<LogId>,
     /// The acknowledgements of voters to leaders.
     pub(super) acknowledged: Acknowledged,
     /// The votes that brokers gave, by broker, log and term. They bind even after the loss of a disk.
@@ -132,6 +134,7 @@ impl Watch {
             removed: SortedSet::new(),
             of_groups: SortedSet::new(),
             compacted: SortedSet::new(),
+            written_off: SortedSet::new(),
             acknowledged: Acknowledged::default(),
             votes: SortedMap::new(),
             members: Default::default(),
@@ -347,7 +350,7 @@ impl Watch {
             if before.is_some() || n == 2 {
                 let seen = (entry.crc, entry.base_offset, previous_term);
                 let known = *truth.entries.entry((index, entry.term)).or_insert(seen);
-                if known != seen {
+                if known != seen && !self.written_off.contains(&log_id) {
                     return breach(
                         "I2",
                         format!(

@@ -1,14 +1,14 @@
-//! Damages bytes on a simulated disk, but only bytes that the broker has recorded as fsynced. A broker that reads these bytes
-//! must notice the damage.
+//! Damages the segments, compacted files, indexes and producer states on one simulated disk. `repairs` checks what follows.
 //!
-//! The simulator never damages bytes above a log's durable mark, because a broker could not tell that from a write that a crash
-//! interrupted. It also never flips a bit in the first 17 bytes of a batch (offset, length, leader epoch and magic byte), because
-//! the CRC does not cover them.
+//! These faults spare the bytes above a log's durable mark: if another fault keeps the other replicas away, a broker can't tell
+//! damage there from a write that a crash interrupted. They also spare the two low bytes of a leader epoch in a segment. No CRC
+//! covers them, so a start accepts any epoch that fits between its neighbours.
 
 use super::event::Event;
 use super::{Cluster, n64};
+use crate::check::damage::{Piece, pieces};
 use crate::dice::{Draw, Stream, draw};
-use crate::disk::{CrashKind, Damage};
+use crate::disk::{CrashKind, Damage, SECTOR};
 use crate::look::Lane;
 use bytes::Bytes;
 use ottla_core::disk::FileName;
@@ -19,45 +19,110 @@ use ottla_core::record::BatchHeader;
 type Place = (FileName, u64, u64);
 
 impl Cluster {
-    /// A broker loses power. From then on, its disk returns one wrong bit in an entry that the meta log calls durable.
+    /// A broker loses power. Bits flip in some of its files, and others lose their end or vanish.
     pub(crate) fn rot(&mut self, node: usize, pick: u64, down_us: u64) {
         self.crash(node, CrashKind::PowerCut, Some(down_us));
         let mut dice = draw(pick, Stream::Disk, &[n64(node)]);
-        let mirror = self.watch.mirror(node);
-        let logs: Vec<LogId> = mirror.logs().collect();
-        let Some(log_id) = logs.get(usize::try_from(dice.below(n64(logs.len()))).expect("an index")) else { return };
-        let mark = self.watch.promised(node, *log_id).map_or(0, |promised| promised.mark.0);
-        let index = Index(2 + dice.below(mark.saturating_sub(2)));
-        let Some(place) = mirror.log(*log_id).filter(|_| index.0 < mark).and_then(|log| log.place(index)) else { return };
-        self.flip(node, place, &mut dice);
-    }
-
-    fn flip(&mut self, node: usize, (file, begin, end): Place, dice: &mut Draw) {
-        let position = begin + 17 + dice.below(end - begin - 17);
-        self.tell(|recorder| recorder.damaged(node, file, &format!("a bit of byte {position} flips")));
-        self.nodes[node].disk.damage(file, Damage::Flip { position, mask: 1 << dice.below(8) });
-    }
-
-    /// From now on, the disk of a running broker returns wrong bits in some entries.
-    pub(crate) fn rot_live(&mut self, node: usize, pick: u64) {
-        let mut dice = draw(pick, Stream::Disk, &[n64(node)]);
-        for _ in 0..dice.between(4, 40) {
-            if let Some(place) = self.provable(node, &mut dice) {
-                self.flip(node, place, &mut dice);
-                self.counters.damaged += 1;
+        for _ in 0..dice.log_between(1, 12) {
+            let Some(place @ (file, begin, end)) = self.any_target(node, &mut dice) else { continue };
+            match dice.below(8) {
+                0 if self.may_shorten(node, file) => self.lose_file(node, file),
+                1 if self.may_shorten(node, file) => {
+                    let length = if dice.chance(1, 3) { begin } else { dice.between(begin, end - 1) };
+                    self.damage(node, file, Damage::Short { length });
+                }
+                _ => self.flip(node, place, &mut dice),
             }
         }
     }
 
-    /// From now on, some reads fail.
+    pub(crate) fn damage(&mut self, node: usize, file: FileName, damage: Damage) {
+        let what = match &damage {
+            Damage::Flip { position, .. } => format!("byte {position} changes"),
+            Damage::Unreadable { position } => format!("the sector at byte {position} fails"),
+            Damage::Foreign { position, bytes } => format!("{} bytes from byte {position} on change", bytes.len()),
+            Damage::Short { length } => format!("all from byte {length} on is lost"),
+        };
+        self.tell(|recorder| recorder.damaged(node, file, &what));
+        self.nodes[node].disk.damage(file, damage);
+        self.counters.damaged += 1;
+        self.watch_damage();
+    }
+
+    fn lose_file(&mut self, node: usize, file: FileName) {
+        self.damage(node, file, Damage::Short { length: 0 });
+        self.nodes[node].disk.lose_file(file);
+    }
+
+    /// The pieces of a file that may get damaged. In a segment, these are the entries up to `last`.
+    pub(super) fn targets(&self, node: usize, file: FileName, last: Index) -> Vec<Piece<'_>> {
+        let is_settled = |log_id: &LogId| self.watch.promised(node, *log_id).is_some_and(|promised| promised.install.is_none());
+        let Some(log) = file.log_id().filter(is_settled).and_then(|log_id| self.watch.mirror(node).log(log_id)) else {
+            return Vec::new();
+        };
+        let mut all = pieces(self.disk(node), file);
+        all.retain(|piece| {
+            piece.index.is_none_or(|index| index <= last && log.place(index) == Some((file, piece.position, piece.end())))
+        });
+        all
+    }
+
+    /// Whether the broker knows of all bytes of a file that it had them.
+    fn may_shorten(&self, node: usize, file: FileName) -> bool {
+        let last = file.log_id().and_then(|log_id| self.targets(node, file, self.provable_end(node, log_id)).pop());
+        last.zip(self.disk(node).content(file)).is_some_and(|(last, (data, _))| last.end() == n64(data.len()))
+    }
+
+    /// A random piece of a random file. Each kind of file that the disk has is likely.
+    fn any_target(&self, node: usize, dice: &mut Draw) -> Option<Place> {
+        let mut files: Vec<FileName> = self.disk(node).files().filter(|file| file.log_id().is_some()).collect();
+        let is_archived = |file: &FileName| matches!(file, FileName::Archive { .. });
+        if dice.chance(1, 4) && files.iter().any(is_archived) {
+            files.retain(is_archived);
+        }
+        let file = *files.get(dice.index(files.len()))?;
+        let all = self.targets(node, file, self.watch.promised(node, file.log_id()?)?.mark);
+        all.get(dice.index(all.len())).map(|piece| (file, piece.position, piece.end()))
+    }
+
+    fn flip(&mut self, node: usize, (file, begin, end): Place, dice: &mut Draw) {
+        let (at, bits) = match dice.below(4) {
+            // The offset moves a little, perhaps to one that a compaction has left unused.
+            0 | 1 if matches!(file, FileName::Archive { .. }) => (7, 2),
+            2 => (dice.below(n64(BatchHeader::SIZE).min(end - begin)), 8),
+            _ => (dice.below(end - begin), 8),
+        };
+        let at = if matches!((file, at), (FileName::Segment { .. }, 14 | 15)) { at - 2 } else { at };
+        self.damage(node, file, Damage::Flip { position: begin + at, mask: 1 << dice.below(bits) });
+    }
+
+    /// Bits flip on the disk of a running broker.
+    pub(crate) fn rot_live(&mut self, node: usize, pick: u64) {
+        let mut dice = draw(pick, Stream::Disk, &[n64(node)]);
+        for _ in 0..dice.between(4, 40) {
+            if let Some(place) = self.any_target(node, &mut dice) {
+                self.flip(node, place, &mut dice);
+            }
+        }
+    }
+
+    /// Some sectors fail, for which the host returns zeros.
     pub(crate) fn make_unreadable(&mut self, node: usize, pick: u64) {
         let mut dice = draw(pick, Stream::Disk, &[n64(node)]);
         for _ in 0..dice.between(1, 4) {
-            if let Some((file, begin, end)) = self.provable(node, &mut dice) {
-                let position = begin + dice.below(end - begin);
-                self.nodes[node].disk.damage(file, Damage::Unreadable { position });
-                self.counters.damaged += 1;
+            if let Some((file, begin, end)) = self.any_target(node, &mut dice) {
+                let position = dice.between(begin, end - 1) / SECTOR * SECTOR;
+                self.replace_bytes(node, file, position, (0..SECTOR).map(|_| 0).collect());
             }
+        }
+    }
+
+    /// Puts other bytes into a file, as far as the broker knows it as durable and committed.
+    fn replace_bytes(&mut self, node: usize, file: FileName, position: u64, mut bytes: Bytes) {
+        let last = file.log_id().and_then(|log_id| self.targets(node, file, self.provable_end(node, log_id)).pop());
+        bytes.truncate(usize::try_from(last.map_or(0, |last| last.end().saturating_sub(position))).expect("small"));
+        if !bytes.is_empty() {
+            self.damage(node, file, Damage::Foreign { position, bytes });
         }
     }
 
@@ -95,13 +160,8 @@ impl Cluster {
         if written(other, at, at + (end - begin)).as_ref().is_some_and(is_unnoticed) {
             return;
         }
-        self.tell(|recorder| {
-            recorder.damaged(node, file, &format!("bytes {begin} to {end} are zeros"));
-            recorder.damaged(node, other, &format!("a misdirected write lies at byte {at}"));
-        });
-        let zeros = Bytes::from(vec![0; bytes.len()]);
-        self.nodes[node].disk.damage(file, Damage::Foreign { position: begin, bytes: zeros });
-        self.nodes[node].disk.damage(other, Damage::Foreign { position: at, bytes });
+        self.replace_bytes(node, file, begin, vec![0; bytes.len()].into());
+        self.replace_bytes(node, other, at, bytes);
         self.counters.misdirected += 1;
     }
 
@@ -135,24 +195,11 @@ impl Cluster {
                 continue;
             }
             let cut = honest + dice.below(last - honest);
-            // An entry may end in zeros, like a batch whose last record has no headers. The broker can't miss those, and the
-            // bytes after the entry are not known to be durable.
-            let range = usize::try_from(cut).expect("simulated files are small")..usize::try_from(last).expect("so are these");
-            let is_zero_anyway = self.nodes[node]
-                .disk
-                .content(file)
-                .is_none_or(|(data, _)| data.get(range).is_none_or(|lost| lost.iter().all(|byte| *byte == 0)));
-            // A start does not read the bytes that an index covers, so it finds no zeros there.
-            let is_indexed = self.nodes[node].disk.files().any(|other| {
-                matches!(other, FileName::Index { base_index: named, .. } if other.log_id() == Some(log_id) && named > base_index)
-            });
-            let damage = if dice.below(2) == 0 || is_zero_anyway || is_indexed {
-                Damage::Short { length: cut }
+            if dice.chance(1, 2) && self.may_shorten(node, file) {
+                self.damage(node, file, Damage::Short { length: cut });
             } else {
-                let lost = usize::try_from(durable.max(last) - cut).expect("simulated files are small");
-                Damage::Foreign { position: cut, bytes: Bytes::from(vec![0; lost]) }
-            };
-            self.nodes[node].disk.damage(file, damage);
+                self.replace_bytes(node, file, cut, (cut..durable).map(|_| 0).collect());
+            }
             self.counters.lies += 1;
         }
     }
@@ -192,7 +239,7 @@ impl Cluster {
     }
 
     /// The meta log of a broker calls entries up to this index durable and committed.
-    fn provable_end(&self, node: usize, log_id: LogId) -> Index {
+    pub(super) fn provable_end(&self, node: usize, log_id: LogId) -> Index {
         self.watch.promised(node, log_id).map_or(Index(0), |promised| promised.mark.min(promised.commit))
     }
 

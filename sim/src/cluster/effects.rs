@@ -39,6 +39,7 @@ impl Cluster {
             }
             Output::Peer { to, class, frame } => self.peer_frame(node, to, class, frame),
             Output::Disk(op) => {
+                self.check_repair(node, &op.action);
                 if let DiskAction::CreateLog { log_id, label } = &op.action {
                     self.watch.log_created(*log_id, label);
                     self.judge(self.watch.may_create(node, *log_id));
@@ -102,6 +103,9 @@ impl Cluster {
                 let what = format!("A failed folder stops only its own replicas, but broker {node} stops: {what}.");
                 self.fail(FailureKind::Safety, "folders", what);
             }
+            Output::Halt(Fatal::Corrupt(what)) => {
+                self.fail(FailureKind::Safety, "bit-rot", format!("Damage stops no broker, but broker {node} stops: {what}."));
+            }
             Output::Halt(fatal) => {
                 self.counters.halts += 1;
                 self.trace.fault(self.now, Some(node), format!("broker {node} halted: {fatal}"));
@@ -147,6 +151,7 @@ impl Cluster {
         self.judge(verdict);
         if self.nodes[node].disk.is_rotten() || self.nodes[node].disk.misread > 0 {
             self.judge(promises::check_payload(node, &frame));
+            self.judge(self.check_votes(node, &frame));
         }
         if self.shells.is_some() {
             return self.frame_to_shell(node, to, class, frame);
@@ -234,6 +239,7 @@ impl Cluster {
                 let data = self.nodes[node].disk.content(file).map_or(&[][..], |(data, _)| data);
                 self.watch.synced(node, file, end, data)
             }
+            DiskChange::Rewritten { file } => self.watch.rewritten(node, &self.nodes[node].disk, file),
             DiskChange::Cut { file, end } => self.watch.cut(node, file, end, false),
             DiskChange::Removed { file } => self.watch.cut(node, file, 0, true),
             DiskChange::Renamed { from, to: _ } => {

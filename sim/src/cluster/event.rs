@@ -27,6 +27,8 @@ pub(super) enum Event {
     CloseClient { connection: ConnectionId },
     Restart { node: usize, life: u64 },
     PowerCut { node: usize, down_us: u64 },
+    DamageCheck,
+    Decay { ppm: u64, pick: u64 },
     FolderBack { node: usize },
     Room { node: usize },
     StopCheck { node: usize, life: u64, asked_at: u64 },

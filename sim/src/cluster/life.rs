@@ -30,6 +30,11 @@ impl Cluster {
         self.nodes[node].broker.as_ref()
     }
 
+    /// A running broker, for a command of its operator.
+    pub(crate) fn broker_mut(&mut self, node: usize) -> Option<&mut Broker> {
+        self.nodes[node].broker.as_mut()
+    }
+
     /// Whether a broker hands over its leaderships and then ends.
     pub(crate) fn is_stopping(&self) -> bool {
         self.nodes.iter().any(|node| node.stop_down_us.is_some())
@@ -45,6 +50,7 @@ impl Cluster {
         if self.nodes[node].broker.is_some() {
             return;
         }
+        self.restore_lost(node);
         let brokers = self.shape.brokers;
         let this = &mut self.nodes[node];
         this.life += 1;
@@ -69,9 +75,7 @@ impl Cluster {
         let now = this.clock.now(self.now);
         let disk = &mut this.disk;
         let mut outputs = Outputs::default();
-        // A start reads the index files instead of complete segments, so it need not find all damage. It always notices a file
-        // that lost its end.
-        let mut is_met = disk.is_shortened();
+        let mut met = Vec::new();
         self.counters.unsaved += u64::from(disk.has_failed_syncs());
         let (mut passed_over, mut recovery_points) = (0, 0);
         let mut is_after_index = false;
@@ -83,7 +87,7 @@ impl Cluster {
                         recovery_points += u64::from(is_after_index && position > 0);
                         is_after_index = matches!(file, FileName::Index { .. });
                         passed_over += u64::from(is_after_index);
-                        is_met |= disk.is_damaged(file, position, length);
+                        met.extend(disk.is_damaged(file, position, length).then_some((file, position)));
                         recovery.read_done(if is_from_disk {
                             disk.read_from_disk(file, position, length)?
                         } else {
@@ -101,21 +105,14 @@ impl Cluster {
         self.counters.passed_over += passed_over;
         self.counters.recovery_points += recovery_points;
         match born {
-            Ok(Ok(_)) if is_met => self.fail(
-                FailureKind::Safety,
-                "bit-rot",
-                format!("A broker refuses to start if durable parts of a log are damaged, but broker {node} starts."),
-            ),
-            Ok(Err(what)) if is_met => {
-                self.counters.refusals += 1;
-                self.trace.fault(self.now, Some(node), format!("broker {node} {what}"));
-            }
             Ok(Ok(mut broker)) => {
+                broker.set_scrub_rules(self.repairs.scrub);
                 if let Some(timeline) = &mut self.trace.timeline {
                     timeline.started(self.now, node, &mut broker);
                 }
                 self.tell(|recorder| recorder.started(node, &broker));
                 self.nodes[node].broker = Some(broker);
+                self.check_start(node, &met);
                 self.start_shell(node);
                 self.outputs = outputs;
                 self.perform(node);
@@ -132,7 +129,9 @@ impl Cluster {
             Ok(Err(what)) => self.fail(
                 FailureKind::Safety,
                 "recovery",
-                format!("A broker starts with any unsynced writes that a crash left, but broker {node} {what}."),
+                format!(
+                    "A broker starts with damaged logs, and with any unsynced writes that a crash left, but broker {node} {what}."
+                ),
             ),
             Err(what) => {
                 self.fail(FailureKind::Safety, "panic", format!("An assertion of broker {node} failed during recovery: {what}."))
@@ -226,9 +225,6 @@ impl Cluster {
             timeline.ended(self.now, node, kind);
         }
         self.tell(|recorder| recorder.ended(node, kind));
-        if kind == CrashKind::PowerCut {
-            self.lose_lies(node);
-        }
         let this = &mut self.nodes[node];
         let loss = this.disk.crash(kind);
         this.life += 1;
@@ -239,6 +235,9 @@ impl Cluster {
         self.counters.torn += loss.torn;
         self.counters.vanished += loss.vanished;
         self.look_at_disk(node);
+        if kind == CrashKind::PowerCut {
+            self.lose_lies(node);
+        }
         self.trace.event(self.now, n64(node), 51);
         self.trace.number(loss.torn ^ (loss.lost << 16) ^ (loss.vanished << 32));
         for peer in 0..self.shape.brokers {

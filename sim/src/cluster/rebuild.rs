@@ -70,7 +70,7 @@ impl Cluster {
                 let same = this.broker.as_ref().map_or(Ok(()), |live| same_logs(node, live, &shadow));
                 let found: Vec<Rebuilt> = shadow
                     .logs()
-                    .filter(|(log_id, log)| found.get(log_id) == Some(&log.settled()))
+                    .filter(|(log_id, log)| found.get(log_id) == Some(&log.settled()) && !self.watch.is_written_off(*log_id))
                     .map(|(log_id, log)| rebuilt(&shadow, log_id, log))
                     .collect();
                 same.and_then(|()| self.watch.rebuilt(node, &found))
@@ -92,10 +92,11 @@ fn repair(shadow: &mut Broker, now: Now, outputs: &mut Outputs) {
         for DiskOp { id, action } in operations {
             let stages: &[DiskStage] = match action {
                 DiskAction::Append { .. } => &[DiskStage::Written, DiskStage::Durable],
-                DiskAction::Read { .. } => &[],
+                DiskAction::Read { .. } | DiskAction::Inspect { .. } => &[],
                 DiskAction::CreateLog { .. }
                 | DiskAction::RemoveLog { .. }
                 | DiskAction::Truncate { .. }
+                | DiskAction::Overwrite { .. }
                 | DiskAction::Rename { .. }
                 | DiskAction::Remove { .. } => &[DiskStage::Durable],
             };

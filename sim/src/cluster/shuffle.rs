@@ -21,6 +21,8 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
             DiskAction::CreateLog { .. }
             | DiskAction::RemoveLog { .. }
             | DiskAction::Read { .. }
+            | DiskAction::Inspect { .. }
+            | DiskAction::Overwrite { .. }
             | DiskAction::Truncate { .. }
             | DiskAction::Rename { .. }
             | DiskAction::Remove { .. } => None,

@@ -37,7 +37,8 @@ fn disk_step(action: &DiskAction) -> Step {
                 Step::WriteFile
             }
         },
-        DiskAction::Read { .. } => Step::Read,
+        DiskAction::Read { .. } | DiskAction::Inspect { .. } => Step::Read,
+        DiskAction::Overwrite { .. } => Step::WriteFile,
         DiskAction::CreateLog { .. } => Step::Create,
         DiskAction::Truncate { .. } => Step::Truncate,
         DiskAction::Rename { .. } => Step::Rename,

@@ -21,6 +21,11 @@ pub enum DiskChange {
         /// The durable length.
         end: u64,
     },
+    /// A repair has written other bytes than the file had before its damage, or has moved its end.
+    Rewritten {
+        /// The file. It may be gone.
+        file: FileName,
+    },
     /// The file was truncated.
     Cut {
         /// The file.

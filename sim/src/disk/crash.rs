@@ -1,7 +1,7 @@
 //! Simulates a crash of the machine or the process. Afterwards, the disk has everything that was fsynced, and any combination of
 //! the rest.
 
-use super::file::Kept;
+use super::file::{Kept, SECTOR};
 use super::{SimDisk, index, is_of, len64};
 use crate::dice::{Draw, Stream, draw};
 use ottla_core::disk::{DiskAction, FileName};
@@ -51,6 +51,8 @@ impl SimDisk {
                 DiskAction::CreateLog { .. }
                 | DiskAction::RemoveLog { .. }
                 | DiskAction::Read { .. }
+                | DiskAction::Inspect { .. }
+                | DiskAction::Overwrite { .. }
                 | DiskAction::Rename { .. }
                 | DiskAction::Remove { .. } => None,
             };
@@ -58,6 +60,13 @@ impl SimDisk {
                 (_, Some(file)) if stopped.contains(&file) => {}
                 (_, Some(file)) if !happens => stopped.push(file),
                 (DiskAction::RemoveLog { log_id }, None) => self.remove_some(*log_id, &mut dice),
+                (DiskAction::Overwrite { file, position, data }, None) if !happens => {
+                    // Only its first sectors arrive.
+                    let end = (position + dice.below(len64(data))) / SECTOR * SECTOR;
+                    if end > *position {
+                        self.overwrite(*file, *position, &data[..index(end - position)], &mut Vec::new());
+                    }
+                }
                 (DiskAction::Remove { files }, None) => {
                     for file in files {
                         if dice.below(2) == 0 {

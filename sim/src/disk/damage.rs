@@ -1,13 +1,15 @@
 //! Simulates a disk that returns other bytes than were written: bit rot, unreadable places, misdirected writes, and syncs that
 //! only claimed to succeed.
 //!
-//! The simulated disk keeps damage as a layer on top of the file's original bytes. After a repair, the disk returns the original
-//! bytes again. The simulator's checks always read the original bytes. A test may damage only one broker in a run, and only bytes
-//! that this broker has recorded as durable.
+//! The simulated disk keeps damage as a layer on top of the file's original bytes. It stays until the broker overwrites, truncates
+//! or deletes them. The simulator's checks always read the original bytes.
 
-use super::{SimDisk, index, len64};
-use bytes::{Bytes, BytesMut};
+use super::file::SimFile;
+use super::{DiskChange, SECTOR, SimDisk, index, len64};
+use bytes::Bytes;
 use ottla_core::disk::FileName;
+use ottla_core::ids::LogId;
+use ottla_core::sorted::SortedMap;
 
 /// A damaged place of a file.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,7 +21,7 @@ pub enum Damage {
         /// The wrong bits.
         mask: u8,
     },
-    /// Reads of this byte fail.
+    /// Reads return zeros from this byte to the end of its sector, as the host does for a sector that fails.
     Unreadable {
         /// Its position.
         position: u64,
@@ -38,13 +40,54 @@ pub enum Damage {
     },
 }
 
-impl Damage {
-    /// The damaged range.
-    fn range(&self) -> (u64, u64) {
-        match self {
-            Damage::Flip { position, .. } | Damage::Unreadable { position } => (*position, position + 1),
-            Damage::Foreign { position, bytes } => (*position, position + len64(bytes)),
-            Damage::Short { length } => (*length, u64::MAX),
+/// The damage of one file.
+#[derive(Debug, Default)]
+pub(super) struct Rot {
+    /// The bytes that differ from the original ones, by position.
+    wrong: SortedMap<u64, u8>,
+    /// Its length, if it has lost its end.
+    length: Option<u64>,
+    is_missing: bool,
+}
+
+impl Rot {
+    pub(super) fn is_short(&self) -> bool {
+        self.length.is_some()
+    }
+
+    fn touches(&self, from: u64, to: u64) -> bool {
+        self.wrong.range(from..to).next().is_some() || self.length.is_some_and(|length| length < to)
+    }
+
+    pub(super) fn truncate(&mut self, end: u64) {
+        self.wrong.retain(|position, _| *position < end);
+        self.length.take_if(|length| end <= *length);
+        self.is_missing &= self.is_short();
+    }
+
+    /// The original bytes at `position` as reads return them.
+    pub(super) fn shown(&self, position: u64, mut bytes: Vec<u8>) -> Bytes {
+        let end = position + len64(&bytes);
+        self.wrong.range(position..end).for_each(|(at, byte)| bytes[index(at - position)] = *byte);
+        bytes[index(self.length.unwrap_or(end).clamp(position, end) - position)..].fill(0);
+        bytes.into()
+    }
+}
+
+impl SimFile {
+    /// Its length in the folder. `None` if it is missing there.
+    pub(super) fn shown_length(&self) -> Option<u64> {
+        (!self.rot.is_missing).then(|| self.rot.length.unwrap_or(len64(&self.data)))
+    }
+
+    /// Makes reads return these bytes.
+    fn show(&mut self, position: u64, bytes: &[u8]) {
+        for ((at, byte), original) in (position..).zip(bytes).zip(self.data.iter().skip(index(position))) {
+            if byte == original {
+                self.rot.wrong.remove(&at);
+            } else {
+                self.rot.wrong.insert(at, *byte);
+            }
         }
     }
 }
@@ -65,64 +108,114 @@ impl SimDisk {
 
     /// Damages a file.
     pub fn damage(&mut self, file: FileName, damage: Damage) {
-        self.damage.push((file, damage));
+        let Some(slot) = self.files.get_mut(&file) else { return };
+        self.damaged_bytes += len64(&slot.data);
+        match damage {
+            Damage::Flip { position, mask } => {
+                slot.show(position, slot.data.get(index(position)).map(|byte| byte ^ mask).as_slice())
+            }
+            Damage::Unreadable { position } => slot.show(position, &vec![0; index(SECTOR - position % SECTOR)]),
+            Damage::Foreign { position, bytes } => slot.show(position, &bytes),
+            Damage::Short { length } if Some(length) < slot.shown_length() => slot.rot.length = Some(length),
+            Damage::Short { .. } => {}
+        }
+    }
+
+    /// A file vanishes from its folder.
+    pub(crate) fn lose_file(&mut self, file: FileName) {
+        self.damage(file, Damage::Short { length: 0 });
+        self.files.entry(file).and_modify(|slot| slot.rot.is_missing = slot.rot.is_short());
+    }
+
+    /// Drops the original bytes of the vanished files of logs that do without them.
+    pub(crate) fn forget_missing(&mut self, is_complete: impl Fn(LogId) -> bool) -> Vec<DiskChange> {
+        let is_spare = |file: &FileName| self.files[file].rot.is_missing && file.log_id().is_some_and(&is_complete);
+        let spare: Vec<FileName> = self.damaged_files().filter(is_spare).collect();
+        self.files.retain(|file, _| !spare.contains(file));
+        spare.into_iter().map(|file| DiskChange::Removed { file }).collect()
+    }
+
+    /// The operator restores a file from a backup.
+    pub(crate) fn restore(&mut self, file: FileName) {
+        self.files.entry(file).and_modify(|slot| slot.rot = Rot::default());
+    }
+
+    pub(crate) fn damaged_files(&self) -> impl Iterator<Item = FileName> {
+        let files = self.files.iter().take_while(|_| self.damaged_bytes > 0);
+        files.filter(|(_, slot)| slot.rot.touches(0, u64::MAX)).map(|(file, _)| *file)
     }
 
     /// Whether the disk has any damage.
     #[must_use]
     pub fn is_rotten(&self) -> bool {
-        let is_there = |file: FileName, from: u64| self.files.get(&file).is_some_and(|f| from < len64(&f.data));
-        self.damage.iter().any(|(file, damage)| is_there(*file, damage.range().0))
+        self.damaged_files().next().is_some()
     }
 
     /// Whether a file lost its end.
     #[must_use]
     pub fn is_shortened(&self) -> bool {
-        let is_there = |file: FileName, from: u64| self.files.get(&file).is_some_and(|f| from < len64(&f.data));
-        self.damage.iter().any(|(file, damage)| matches!(damage, Damage::Short { length } if is_there(*file, *length)))
+        self.files.values().any(|slot| slot.rot.is_short())
     }
 
     /// Whether a range of a file is damaged.
     #[must_use]
     pub fn is_damaged(&self, file: FileName, position: u64, length: u32) -> bool {
-        let end = position + u64::from(length);
-        self.damage_of(file).any(|damage| damage.range().0 < end && position < damage.range().1)
+        self.files.get(&file).is_some_and(|slot| slot.rot.touches(position, position + u64::from(length)))
     }
 
-    pub(super) fn is_unreadable(&self, file: FileName, position: u64, length: u32) -> bool {
-        let range = position..position + u64::from(length);
-        self.damage_of(file).any(|damage| matches!(damage, Damage::Unreadable { position } if range.contains(position)))
+    /// Reads past the page cache, which first writes its dirty pages. Missing bytes are zeros.
+    pub(super) fn inspect(&self, file: FileName, position: u64, length: u32) -> Bytes {
+        let (nothing, length) = (SimFile::default(), index(length.into()));
+        let slot = self.files.get(&file).unwrap_or(&nothing);
+        let found = slot.found();
+        let rest = found.get(index(position)..).unwrap_or_default();
+        let mut bytes = rest[..rest.len().min(length)].to_vec();
+        bytes.resize(length, 0);
+        slot.rot.shown(position, bytes)
     }
 
-    fn damage_of(&self, file: FileName) -> impl Iterator<Item = &Damage> {
-        self.damage.iter().filter(move |(damaged, _)| *damaged == file).map(|(_, damage)| damage)
-    }
-
-    /// The length of a file as reads see it.
-    pub(super) fn shown_length(&self, file: FileName, length: u64) -> u64 {
-        let shorts =
-            self.damage_of(file).filter_map(|damage| if let Damage::Short { length } = damage { Some(*length) } else { None });
-        shorts.fold(length, u64::min)
-    }
-
-    /// The bytes at `position` as reads return them.
-    pub(super) fn shown(&self, file: FileName, position: u64, found: &[u8]) -> Bytes {
-        let end = position + len64(found);
-        let mut read = BytesMut::from(found);
-        for damage in self.damage_of(file) {
-            match damage {
-                Damage::Flip { position: at, mask } if (position..end).contains(at) => read[index(at - position)] ^= mask,
-                Damage::Foreign { position: at, bytes } => {
-                    for (n, byte) in (*at..).zip(bytes) {
-                        if (position..end).contains(&n) {
-                            read[index(n - position)] = *byte;
-                        }
-                    }
-                }
-                Damage::Flip { .. } | Damage::Unreadable { .. } | Damage::Short { .. } => {}
-            }
+    /// Writes over damage. Only a segment can rightly get new content: in other files, that is new damage.
+    pub(super) fn overwrite(&mut self, file: FileName, position: u64, bytes: &[u8], changes: &mut Vec<DiskChange>) {
+        let (end, is_segment) = (position + len64(bytes), matches!(file, FileName::Segment { .. }));
+        let others = if is_segment { self.move_lost_bytes(file, end) } else { Vec::new() };
+        let slot = self.files.entry(file).or_default();
+        if is_segment && slot.overwrite(position, bytes) || !others.is_empty() {
+            changes.extend(others.into_iter().chain([file]).map(|file| DiskChange::Rewritten { file }));
         }
-        read.freeze()
+        slot.show(position, bytes);
+        slot.rot.length = slot.rot.length.map(|length| length.max(end)).filter(|length| *length < len64(&slot.data));
+        (slot.rot.is_missing, slot.is_named) = (false, true);
+    }
+
+    /// A repair may divide lost bytes into other segments than they were in. Moves the original bytes to the segment that is
+    /// written up to `end`, and returns the files that had them.
+    fn move_lost_bytes(&mut self, file: FileName, end: u64) -> Vec<FileName> {
+        let is_sibling = |other: FileName| matches!(other, FileName::Segment { .. }) && other.log_id() == file.log_id();
+        let (mut others, mut lost) = (Vec::new(), Vec::new());
+        let length = self.files.get(&file).map_or(0, |slot| len64(&slot.data));
+        if let Some((before, slot)) =
+            self.files.iter_mut().filter(|(other, _)| length == 0 && **other < file && is_sibling(**other)).last()
+            && let Some(kept) = slot.rot.length
+        {
+            lost = slot.data[index(kept)..].to_vec();
+            slot.truncate(kept);
+            others.push(*before);
+        }
+        while length + len64(&lost) < end
+            && let Some((&next, slot)) = self.files.iter().find(|(other, _)| **other > file)
+            && is_sibling(next)
+            && slot.rot.is_missing
+        {
+            lost.extend_from_slice(&slot.data);
+            self.files.remove(&next);
+            others.push(next);
+        }
+        if !lost.is_empty() {
+            let slot = self.files.entry(file).or_default();
+            slot.rot.length.get_or_insert(length);
+            slot.data.extend(lost);
+        }
+        others
     }
 
     /// Until `until`, syncs of segments succeed without writing anything. The checks count the bytes as durable. A power cut may

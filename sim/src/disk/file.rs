@@ -1,16 +1,17 @@
 //! Simulates one file: keeps its content in the page cache, and tracks which of those bytes have reached the disk.
 //!
 //! A failed fsync marks the pages that it could not write as clean, as Linux does. Reads return them until they are evicted, no
-//! later fsync writes them, and a power cut loses them. Brokers never write in place, so nothing makes such a page dirty again.
+//! later fsync writes them, and a power cut loses them. Only a repair that overwrites such a page saves it.
 //! Source: Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020.
 //!
 //! Invariant: the ranges that are not on the disk yet (`unsaved`) are sorted, do not overlap, and lie within the file's `data`.
 
+use super::damage::Rot;
 use super::{index, len64};
 use crate::dice::Draw;
 use std::borrow::Cow;
 
-const SECTOR: u64 = 512;
+pub(crate) const SECTOR: u64 = 512;
 
 /// Bytes that are only in the page cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +26,7 @@ struct Unsaved {
 pub(super) struct SimFile {
     pub(super) data: Vec<u8>,
     unsaved: Vec<Unsaved>,
+    pub(super) rot: Rot,
     pub(super) is_named: bool,
     /// Whether it is a segment with an append since the start and since its last truncation (see `preallocation`).
     pub(super) may_have_zeros: bool,
@@ -63,11 +65,24 @@ impl SimFile {
 
     pub(super) fn truncate(&mut self, length: u64) {
         self.data.truncate(index(length));
+        self.rot.truncate(length);
         self.may_have_zeros = false;
         self.unsaved.retain_mut(|range| {
             range.to = range.to.min(length);
             range.from < range.to
         });
+    }
+
+    /// Writes bytes in place, and saves them. Returns whether the disk had others.
+    pub(super) fn overwrite(&mut self, position: u64, bytes: &[u8]) -> bool {
+        let end = position + len64(bytes);
+        let (is_other, durable) = (self.found().get(index(position)..index(end)) != Some(bytes), self.durable());
+        self.data.resize(self.data.len().max(index(end)), 0);
+        self.data[index(position)..index(end)].copy_from_slice(bytes);
+        let sides =
+            |range: &Unsaved| [Unsaved { to: range.to.min(position), ..*range }, Unsaved { from: range.from.max(end), ..*range }];
+        self.unsaved = self.unsaved.iter().flat_map(sides).filter(|range| range.from < range.to).collect();
+        is_other || durable != self.durable()
     }
 
     /// A sync of the bytes up to `end` succeeds.

@@ -89,7 +89,7 @@ impl SimDisk {
 }
 
 /// The complete batches at the beginning of `data`, with their positions.
-fn batches(data: &[u8]) -> impl Iterator<Item = (usize, BatchHeader)> {
+pub(crate) fn batches(data: &[u8]) -> impl Iterator<Item = (usize, BatchHeader)> {
     let at =
         |at: usize| Some((at, BatchHeader::parse(data.get(at..)?).ok().filter(|header| at + header.total_len() <= data.len())?));
     std::iter::successors(at(0), move |(before, header)| at(before + header.total_len()))

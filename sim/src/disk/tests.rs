@@ -133,7 +133,7 @@ fn appends_wait_on_a_full_disk_and_a_crash_leaves_a_part_at_most() {
 }
 
 #[test]
-fn a_flipped_bit_disappears_when_the_disk_is_healed() {
+fn a_flipped_bit_stays_until_it_is_overwritten() {
     let mut disk = SimDisk::new(1, 1, DiskSettings::calm());
     disk.start();
     run(&mut disk, append(1, 0, 0, 700), true);
@@ -141,6 +141,8 @@ fn a_flipped_bit_disappears_when_the_disk_is_healed() {
     let read = |disk: &SimDisk| disk.read_now(FileName::Meta(0), 3, 4).expect("it is there");
     assert_eq!((read(&disk)[2], disk.is_rotten()), (2 ^ 0x40, true));
     disk.calm();
+    assert!(disk.is_rotten());
+    disk.overwrite(FileName::Meta(0), 5, &[2], &mut Vec::new());
     assert_eq!((read(&disk)[2], disk.is_rotten()), (2, false));
 }
 
@@ -154,12 +156,11 @@ fn damage_does_not_change_the_bytes_below_it() {
     disk.damage(file, Damage::Unreadable { position: 100 });
     disk.damage(file, Damage::Short { length: 600 });
     assert_eq!(&disk.read_now(file, 8, 6).expect("readable")[..], [2, 2, b'x', b'y', b'z', 2]);
-    assert!(disk.read_now(file, 90, 20).is_err());
+    assert_eq!(disk.inspect(file, 99, 700), [&[2][..], &[0; 412], &[2; 88], &[0; 199]].concat());
     assert_eq!(disk.inventory().files, vec![(file, 600)]);
-    disk.submit(0, DiskOp { id: DiskId(2), action: DiskAction::Read { file, position: 95, length: 10, is_cold: false } });
-    let (done, _) = disk.advance(DiskId(2), false).expect("legal").expect("told once");
-    assert!(matches!(done.stage, DiskStage::Failed(_)));
-    disk.calm();
+    disk.lose_file(file);
+    assert_eq!(disk.inventory().files, vec![]);
+    disk.restore(file);
     assert_eq!(disk.inventory().files, vec![(file, 700)]);
     assert!(!disk.is_rotten());
 }

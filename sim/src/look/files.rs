@@ -35,6 +35,12 @@ impl Operation {
             DiskAction::Read { file: name, position, length, .. } => {
                 (("read", "read"), format!("{length} bytes at {position} of {}", file(*name, names)))
             }
+            DiskAction::Inspect { file: name, position, length } => {
+                (("inspect", "inspected"), format!("{length} bytes at {position} of {}", file(*name, names)))
+            }
+            DiskAction::Overwrite { file: name, position, data } => {
+                (("overwrite", "overwritten"), format!("{} at {position} of {}", plural(data.len(), "byte"), file(*name, names)))
+            }
             DiskAction::Truncate { file: name, length } => {
                 (("truncate", "truncated"), format!("{} to {length} bytes", file(*name, names)))
             }

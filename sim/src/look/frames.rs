@@ -78,6 +78,7 @@ fn of_module(kind: u8) -> &'static str {
         Some(MessageKind::Leaders) => "news about leaders",
         Some(MessageKind::Elections) => "a message about the election of preferred leaders",
         Some(MessageKind::Copy) => "a message about the copy of a snapshot",
+        Some(MessageKind::Repair) => "a message about the repair of damage",
         Some(MessageKind::Recall) => "a message about the promises on a lost disk",
         Some(MessageKind::GroupLag) => "a message about the lag of groups",
         Some(MessageKind::Markers) => "a message about the markers of transactions",

@@ -58,8 +58,8 @@ pub fn draw_plan(seed: u64) -> Plan {
 
 fn drill_or_ordinary(seed: u64) -> Plan {
     if let Some(mut drill) = super::drills::of(seed) {
-        // Some clients can only be judged in a plan without faults.
-        if !drill.faults.is_empty() {
+        // Some clients can only be judged in a plan without faults, and so can decay of the newest entries.
+        if drill.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Decay { .. })) {
             crate::aim::add_rare_aims(seed, drill.heal_at, &mut drill.faults);
         }
         return around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
@@ -118,6 +118,7 @@ fn around(given: &Plan, seed: u64, theme: Theme) -> Plan {
 fn complete(mut plan: Plan, given: &Plan, theme: Theme) -> Plan {
     raft(&mut plan, theme);
     speeds(&mut plan, theme);
+    scrubber(&mut plan);
     if draw(plan.seed, Stream::Swarm, &[10]).below(3) == 0 {
         plan.configs.insert("min.insync.replicas".into(), "2".into());
     }
@@ -214,6 +215,18 @@ fn raft(plan: &mut Plan, theme: Theme) {
     plan.set(Setting::RaftStartsWithoutWrites, u64::from(dice.below(4) != 0));
     if dice.below(4) == 0 {
         plan.set(Setting::UnsyncedBytesMax, dice.log_between(50, 2 * 1024));
+    }
+}
+
+/// A scrubber that passes several times in a run, or none, so that damage waits for a read.
+fn scrubber(plan: &mut Plan) {
+    let mut dice = draw(plan.seed, Stream::Swarm, &[180]);
+    let has_damage = plan.faults.iter().any(|fault| fault.kind.is_damage());
+    if dice.chance(1, if has_damage { 3 } else { 10 }) {
+        plan.set(Setting::ScrubRate, dice.log_between(4 << 20, 256 << 20));
+        plan.set(Setting::ScrubPauseMs, dice.log_between(500, 5_000));
+    } else if has_damage && dice.chance(3, 4) {
+        plan.set(Setting::ScrubRate, 0);
     }
 }
 

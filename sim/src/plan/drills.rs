@@ -5,6 +5,7 @@
 //! *drill* is a simulation with few kinds of faults and operations, and many of each. Its numbers and times are random, and so is
 //! every setting that it does not state. A drill knows nothing of the deliberate bugs that test the simulator.
 
+mod damage;
 mod logs;
 mod members;
 mod transactions;
@@ -15,10 +16,12 @@ use std::fmt::{Arguments, Write};
 
 /// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs. Two
 /// drills share a place if each reaches it in most runs.
-const DRILLS: [fn(&mut Drill); 21] = [
+const DRILLS: [fn(&mut Drill); 23] = [
     logs::compactions,
     logs::compactions,
     logs::misreads,
+    damage::starts,
+    |drill| if drill.heal_ms % 2 == 0 { damage::newest_entries(drill) } else { damage::archives(drill) },
     |drill| if drill.heal_ms % 2 == 0 { logs::searches(drill) } else { members::lost_news(drill) },
     logs::snapshots,
     logs::truncations,

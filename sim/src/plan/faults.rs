@@ -6,7 +6,7 @@
 use super::draw::Theme;
 use super::{SECOND, folders, index, links};
 use crate::dice::{Draw, Stream, draw};
-use ottla_plan::{CrashKind, Fault, FaultKind, Plan, Setting};
+use ottla_plan::{CrashKind, Fault, FaultKind, Meanwhile, Plan, Setting};
 
 /// Adds faults to a plan that has its seed, its brokers and its time of healing. Faults of clients hit the first `clients`.
 pub(super) fn add(plan: &mut Plan, theme: Theme, clients: usize) {
@@ -79,7 +79,6 @@ fn wipe(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
     if dice.below(4) != 0 && !folders::loses_one(seed) {
         return;
     }
-    faults.retain(|fault| !fault.kind.is_damage());
     let at = dice.between(2 * SECOND, heal_at - 1_000_000);
     let node = index(&mut dice, brokers);
     let down_us = if dice.below(3) == 0 { dice.log_between(3_000, 4 * SECOND) } else { dice.between(500, 10_000) };
@@ -102,31 +101,26 @@ fn wipe(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
     }
 }
 
-/// The broker with all the disk damage of a seed. A majority of each log's replicas then still has the damaged entries, or they
-/// were never committed.
-fn damaged_broker(seed: u64, brokers: usize) -> usize {
-    // This is the key of the class `Rot`, so that it hits the same broker.
-    let mut dice = draw(seed, Stream::Faults, &[2, 16, 0]);
-    dice.next();
-    index(&mut dice, brokers)
+/// Several damages on any brokers, in two seeds of five.
+fn damage(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
+    let mut dice = draw(seed, Stream::Faults, &[3]);
+    for _ in 0..if dice.chance(2, 5) { dice.log_between(1, 8) } else { 0 } {
+        one_damage(draw(dice.next(), Stream::Faults, &[]), brokers, heal_at, faults);
+    }
 }
 
-/// At most one more kind of damage, in half of the seeds: a broker stays down after it has noticed damage, and would be missing
-/// for other faults.
-fn damage(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
-    let class = draw(seed, Stream::Faults, &[3]).below(12);
-    let node = damaged_broker(seed, brokers);
-    let mut dice = draw(seed, Stream::Faults, &[2, 17, class]);
+fn one_damage(mut dice: Draw, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
+    let (class, node) = (dice.below(12), dice.index(brokers));
     let at = dice.between(2 * SECOND, heal_at - 300_000);
     let kind = match class {
-        0 => FaultKind::RotLive { node, pick: dice.next() },
+        0 | 5 | 6 => FaultKind::RotLive { node, pick: dice.next() },
         1 => FaultKind::Unreadable { node, pick: dice.next() },
         2 => FaultKind::Misdirect { node, pick: dice.next() },
         3 => {
             let us = dice.log_between(500_000, 8 * SECOND).min(heal_at - 200_000 - at);
             FaultKind::LieSync { node, us, down_us: dice.log_between(3_000, SECOND) }
         }
-        4 | 5 => {
+        4 => {
             // Each of them makes clients read old records again.
             for _ in 0..dice.between(2, 6) {
                 let at = dice.between(2 * SECOND, heal_at - 300_000);
@@ -135,7 +129,11 @@ fn damage(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
             }
             return;
         }
-        _ => return,
+        7 | 8 => {
+            let meanwhile = *dice.pick(&[Meanwhile::Running, Meanwhile::Any]);
+            FaultKind::Decay { ppm: dice.log_between(10_000, 500_000), meanwhile, pick: dice.next() }
+        }
+        _ => FaultKind::Rot { node, pick: dice.next(), down_us: dice.log_between(500, 4 * SECOND) },
     };
     faults.push(Fault { at, kind });
 }
@@ -180,8 +178,6 @@ fn classes(seed: u64, brokers: usize, clients: usize, heal_at: u64) -> Vec<Fault
                 13 => FaultKind::HangDisk { node, us },
                 14 => FaultKind::FillDisk { node, us, is_nearly: dice.below(3) == 0 },
                 15 => FaultKind::Reset { client: index(&mut dice, clients), node },
-                // At most one broker, so that others have its records.
-                16 if n == 0 => FaultKind::Rot { node, pick: dice.next(), down_us },
                 17 => FaultKind::FlipBatch { client: index(&mut dice, clients), pick: dice.next() },
                 18 => {
                     let client = index(&mut dice, clients);

@@ -19,8 +19,6 @@ pub(super) fn add(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Faul
     if !has_folders(seed) {
         return;
     }
-    // A start must refuse damage, but it does not read an offline log.
-    faults.retain(|fault| !fault.kind.is_damage());
     let mut dice = draw(seed, Stream::Faults, &[141]);
     let mut added = Vec::new();
     for fault in faults.iter_mut().filter(|_| loses_one(seed)) {

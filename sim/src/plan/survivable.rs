@@ -71,7 +71,6 @@ pub(super) fn check(plan: &Plan) -> Result<(), String> {
     check_timeout(plan)?;
     check_configs(plan)?;
     check_topics(plan)?;
-    check_damage(plan)?;
     check_loss(plan)
 }
 
@@ -140,24 +139,6 @@ fn check_known(name: &str, known: &[&str]) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("The simulator's checks don't allow for {name}. They allow for {}.", known.join(", ")))
-}
-
-/// A majority of each log's replicas must still have the damaged entries.
-fn check_damage(plan: &Plan) -> Result<(), String> {
-    let Some(damage) = plan.faults.iter().find(|fault| fault.kind.is_damage()) else { return Ok(()) };
-    for other in &plan.faults {
-        if other.kind.is_loss() || (other.kind.is_damage() && other.kind.node() != damage.kind.node()) {
-            return Err(both(plan, damage, other, "Together they may destroy every copy of a record."));
-        }
-        if matches!(other.kind, FaultKind::FailFolder { .. }) && other.kind.node() == damage.kind.node() {
-            return Err(both(plan, damage, other, "A broker that starts must refuse damage, but does not read a failed folder."));
-        }
-    }
-    Ok(())
-}
-
-fn both(plan: &Plan, one: &Fault, other: &Fault, why: &str) -> String {
-    format!("`{}` and `{}`: {why} Remove one of both.", one.write(plan.first_id()), other.write(plan.first_id()))
 }
 
 /// A lost disk must not have the only copy of a record, unless its topic has one replica.

@@ -71,6 +71,7 @@ impl Run {
             FaultKind::FillDisk { node, us, is_nearly: true } => self.cluster.fill_disk_nearly(node, us),
             FaultKind::Reset { client, node } => self.cluster.reset(client, node),
             FaultKind::Rot { node, pick, down_us } => self.cluster.rot(node, pick, down_us),
+            FaultKind::Decay { ppm, meanwhile, pick } => self.cluster.decay(ppm, meanwhile, pick),
             FaultKind::FlipBatch { client, pick } => self.cluster.flip_next_batch(client, pick),
             FaultKind::CutClientOneWay { client, node, to_broker: true, us } => {
                 self.cluster.cut(End::Client(client), End::Broker(node), us);
@@ -79,10 +80,12 @@ impl Run {
                 self.cluster.cut(End::Broker(node), End::Client(client), us);
             }
             FaultKind::Replay { pick } => self.replay(pick),
-            // Only reads of old records meet damage on the disk of a running broker, so clients read everything again.
+            // Clients read everything again to meet the damage. Or they leave it to followers, compactions and the scrubber.
             FaultKind::RotLive { node, pick } => {
                 self.cluster.rot_live(node, pick);
-                self.rewind_all();
+                if pick.is_multiple_of(4) {
+                    self.rewind_all();
+                }
             }
             FaultKind::Unreadable { node, pick } => {
                 self.cluster.make_unreadable(node, pick);

@@ -58,6 +58,9 @@ impl Run {
     pub(super) fn look_at_quiet(&mut self) {
         let now = self.cluster.now;
         let difference = self.difference().or_else(|| self.unknown_leader());
+        // A disk may forget only entries that the others can read.
+        let is_early = difference.is_none() && self.forgetting.is_some() && !self.cluster.scrub_until_clean();
+        let difference = if is_early { self.cluster.damage_left() } else { difference };
         let is_near = |quiet: &Quiet| quiet.forgets && quiet.equal_at.is_some_and(|at| now + LOOK_US >= at + SETTLED_US);
         let bytes = self.quiet.as_ref().is_some_and(is_near).then(|| self.segment_bytes());
         let Some(quiet) = &mut self.quiet else { return };

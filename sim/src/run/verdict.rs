@@ -61,6 +61,8 @@ impl Run {
         } else if let Some(tallies) = tallies {
             let what = format!("Coordinators answer {seconds} s after the last fault, but {}.", tallies.trouble());
             self.cluster.fail(FailureKind::Liveness, "progress", what);
+        } else if let Some(damage) = self.cluster.damage_left() {
+            self.cluster.fail(FailureKind::Liveness, "repair", format!("Brokers find and repair all damage, but {damage}."));
         } else {
             let what = self.difference().unwrap_or_else(|| "they became equal later".into());
             self.cluster.fail(

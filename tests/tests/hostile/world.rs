@@ -212,7 +212,8 @@ impl World {
                 content.extend(data.concat());
                 done.push(DiskDone { id: op.id, stage: DiskStage::Written });
             }
-            DiskAction::Read { file, position, length, .. } => {
+            DiskAction::Overwrite { file, .. } => panic!("a client makes {file:?} look damaged"),
+            DiskAction::Read { file, position, length, .. } | DiskAction::Inspect { file, position, length } => {
                 let from = usize::try_from(position).expect("small files");
                 stage = DiskStage::Read(Bytes::copy_from_slice(&self.files[&file][from..from + length as usize]).into());
             }
