@@ -4,6 +4,7 @@
 use crate::api::produce::tests::{batch, hello, to};
 use crate::broker::rig::{Rig, START_MS};
 use crate::limits::FETCH_BYTES_MAX;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
 use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::{Records, Text, Uuid};
