@@ -105,6 +105,9 @@ fn a_moving_replica_shows_how_much_it_lacks() {
     });
     let partition = &moving["items"][0];
     assert_eq!(partition["reassignment"]["removing"].to_string(), format!("[{from}]"));
+    assert_eq!(fields(partition, "problems health"), json!([["moving"], "well"]));
+    assert_eq!(fields(&http.get("/api/topics/orders").ok(), "under_replicated replication_factor"), json!([0, 1]));
+    assert_eq!(http.get("/api/cluster").ok()["counts"]["under_replicated"], 0);
     let to = partition["reassignment"]["adding"][0].to_string();
     let arriving = replica(partition, to.parse().expect("an id"));
     assert!(arriving["state"] == "moving" && arriving["lacks"].as_i64() > Some(0), "{partition}");

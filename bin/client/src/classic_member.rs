@@ -7,9 +7,9 @@
 //! Source: Kafka's `ConsumerCoordinator`; KIP-62 (heartbeats), KIP-394 (MEMBER_ID_REQUIRED).
 
 use super::heartbeats::Heartbeats;
-use super::member::{Assignment, Member, Standing};
+use super::member::{Member, Standing};
 use super::range_assignor::{Subscriber, assign};
-use super::{Client, Committed, Committer, Failure, Link, Retries, Target, TopicPartition};
+use super::{Assignment, Client, Committed, Committer, Failure, Link, Retries, Target, TopicPartition};
 use ottla_core::protocol::messages::heartbeat::HeartbeatRequest;
 use ottla_core::protocol::messages::join_group::{self, JoinGroupRequest, JoinGroupResponse};
 use ottla_core::protocol::messages::leave_group::{self, LeaveGroupRequest};
@@ -203,7 +203,7 @@ impl Member for ClassicMember {
             };
             let may_pass = failure.may_pass() || self.must_join_after(&failure);
             // The first failure may come after a long rebalance.
-            if !may_pass || !retries.get_or_insert_with(|| Retries::new(client.patience())).wait(&failure) {
+            if !may_pass || !retries.get_or_insert_with(|| Retries::new(client, client.patience())).wait(&failure) {
                 return Err(failure);
             }
         }

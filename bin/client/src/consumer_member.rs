@@ -5,8 +5,8 @@
 //! its partitions before it takes the new ones. That is simpler than the incremental rebalance that the protocol allows.
 
 use super::heartbeats::Heartbeats;
-use super::member::{Assignment, Member, Standing};
-use super::{Client, Committed, Committer, Failure, Link, Retries, Target, TopicPartition};
+use super::member::{Member, Standing};
+use super::{Assignment, Client, Committed, Committer, Failure, Link, Retries, Target, TopicPartition};
 use crate::entropy::entropy;
 use ottla_core::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, request,
@@ -148,7 +148,7 @@ impl Member for ConsumerMember {
         self.heartbeats = None;
         let assignment = self.heard().assignment.take();
         self.owned = assignment.unwrap_or_else(|| std::mem::take(&mut self.owned));
-        let mut retries = Retries::new(client.patience());
+        let mut retries = Retries::new(client, client.patience());
         loop {
             let coordinator = client.persist(|client| client.coordinator(&self.group))?;
             match self.settle(client, coordinator) {

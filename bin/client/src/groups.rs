@@ -3,8 +3,8 @@
 //! To describe a group, the client first sends ConsumerGroupDescribe, which works for groups of the consumer protocol (KIP-848).
 //! For a classic group it then sends DescribeGroups. Kafka's admin client asks in the same order.
 
+use super::Assignment;
 use super::classic_member::read_assignment;
-use super::member::Assignment;
 use super::{Client, Failure, Target, TopicPartition};
 use ottla_core::protocol::messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
 use ottla_core::protocol::messages::delete_groups::DeleteGroupsRequest;

@@ -1,11 +1,43 @@
-//! [`Client`]: a simple blocking Kafka client for the command line tools and the console.
+//! A blocking Kafka client, for Ottla and for Apache Kafka. Ottla's tools, console and schema registry use it.
 //!
-//! The client finds the cluster through any bootstrap server and sends each request to the right broker. It retries while an error is
-//! retriable, up to `--patience-ms`. It works with Kafka as well as with Ottla.
+//! | to do this | use |
+//! |---|---|
+//! | connect, with TLS and a login | [`Client::new`], [`ClientFile`], [`Security`] |
+//! | write records and offsets, also in transactions | [`producer::Producer`] |
+//! | follow partitions | [`Reader`]; in a group, with [`ClassicMember`] or [`ConsumerMember`] |
+//! | read ranges of offsets | [`RangeReader`] |
+//! | manage topics, groups, ACLs and users | the methods of [`Client`], and [`topics`] |
+//! | send any other request | [`Client::ask`], with [`protocol`] |
+//! | write logic that a simulator can run | [`machines`], and [`Driver`] for sockets |
 //!
-//! The client waits for each response before it sends the next request. If a request keeps failing, the client prints one
-//! notice on standard error that it is retrying. It leaves all other output, and the exit code, to the command line tool that
-//! uses it.
+//! ```no_run
+//! use ottla_client::producer::{Producer, Settings};
+//! use ottla_client::{Client, Committed, Draft, EARLIEST, Flow, OutOfRange, Reader, Security, TopicPartition};
+//! use std::time::Duration;
+//!
+//! let mut client = Client::new(vec!["127.0.0.1:9092".into()], Security::default(), Duration::from_secs(30));
+//!
+//! let mut producer = Producer::start(&mut client, Settings::default(), &["orders"])?;
+//! producer.add_now("orders", Some(0), &Draft { value: Some(b"paid"), ..Draft::default() })?;
+//! producer.flush()?;
+//!
+//! let mut reader = Reader::new(OutOfRange::Fail);
+//! reader.assign([(TopicPartition { topic: "orders".into(), partition: 0 }, Committed::at(EARLIEST))].into());
+//! while !reader.is_at_end() {
+//!     reader.poll(&mut client, &mut |found| {
+//!         println!("{}: {:?}", found.offset, found.record.value);
+//!         Flow::More
+//!     })?;
+//! }
+//! # Ok::<(), ottla_client::Failure>(())
+//! ```
+//!
+//! `examples/copy_topic.rs` copies a topic exactly once.
+//!
+//! A client has one time limit, its *patience*. It waits so long for one answer, and retries so long while an error is
+//! retriable. Then the call returns a [`Failure`]. The library prints nothing: [`Client::on_notice`] tells you of retries and quotas.
+
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 pub mod access;
 mod acls;
@@ -15,21 +47,22 @@ mod cluster;
 mod committed;
 mod consumer_member;
 mod coordinator;
+mod driver;
 mod encryption;
-mod failure;
 mod groups;
 mod heartbeats;
 pub mod lag;
 mod link;
+mod listener;
 mod log_offsets;
 mod login;
 mod member;
 mod mistake;
-mod printable;
 pub mod producer;
 mod properties;
 mod quotas;
 mod range_assignor;
+mod range_reader;
 mod reader;
 mod registry;
 pub mod reset;
@@ -39,63 +72,55 @@ mod security;
 mod spread;
 mod stream;
 mod tokens;
-mod topic_partition;
+pub mod topics;
 mod transactions;
 mod tunnel;
 mod users;
 
 pub use admin::Resource;
 pub use classic_member::ClassicMember;
-pub use committed::{Committed, Committer};
 pub use consumer_member::ConsumerMember;
-pub use failure::Failure;
+pub use driver::Driver;
 pub use groups::{Group, GroupMember};
 pub use link::Link;
-pub use log_offsets::{ByLeader, EARLIEST, LATEST, NEWEST, Place};
-pub use member::{Assignment, Member, Standing};
-pub use mistake::Mistake;
-pub use printable::{printable, printable_lines};
+pub use log_offsets::ByLeader;
+pub use member::{Member, Standing};
+pub use mistake::tls_missing;
+pub use ottla_client_core as machines;
+pub use ottla_client_core::fetch::{Batch, Fetched};
+pub use ottla_client_core::offsets::{Committed, Committer, EARLIEST, LATEST, NEWEST, Place, Positions};
+pub use ottla_client_core::{
+    Assignment, Failure, Flow, Found, Mistake, Notice, OutOfRange, Target, TopicPartition, printable, printable_lines,
+};
+pub use ottla_core::protocol;
+pub use ottla_core::record::{Codec, Draft, Record};
+pub use ottla_system::signals::Stop;
 pub use properties::{ClientFile, REGISTRY_URL, scram_login};
-pub use reader::{Aborted, Flow, Found, OutOfRange, Reader, next_batch};
+pub use range_reader::{Piece, RangeReader};
+pub use reader::Reader;
 pub use registry::{RegistryClient, RegistryFailure};
 pub use retries::Retries;
 pub use scope::Scope;
 pub use security::{CONFIG_VARIABLE, Security};
 pub use stream::Stream;
 pub use tokens::Token;
-pub use topic_partition::TopicPartition;
 pub use tunnel::{Tunnel, is_idle};
 pub use users::{Password, Remains};
 
-use crate::signals::Stop;
+use listener::Listener;
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};
 use ottla_core::protocol::{ErrorCode, Request, Text};
 #[cfg(test)]
 use ottla_system::scratch;
 use ottla_system::{configuration, datetime, entropy, http_client, signals, text_file, tls, url};
 use std::collections::BTreeMap;
-use std::sync::Once;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Patience of requests after the user stopped the program.
 const LAST_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Whether the clients of this process keep off standard error.
-static IS_QUIET: AtomicBool = AtomicBool::new(false);
-
-/// The broker that must answer a request.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Target {
-    /// Any broker.
-    Any,
-    /// The broker that Metadata names as controller.
-    Controller,
-    /// The broker with this id.
-    Broker(i32),
-}
-
-/// A cluster as seen from one tool.
+/// Finds a cluster through any bootstrap server, and sends each request to the right broker. It connects on first use.
 #[derive(Debug)]
 pub struct Client {
     id: String,
@@ -103,6 +128,7 @@ pub struct Client {
     security: Security,
     patience: Duration,
     stop: Option<Stop>,
+    listener: Listener,
     links: BTreeMap<String, Link>,
     brokers: BTreeMap<i32, String>,
     controller: Option<i32>,
@@ -119,6 +145,7 @@ impl Client {
             security,
             patience,
             stop: None,
+            listener: Listener::default(),
             links: BTreeMap::new(),
             brokers: BTreeMap::new(),
             controller: None,
@@ -129,6 +156,11 @@ impl Client {
     /// The same client with another client id. Brokers show it beside the members of groups.
     pub fn named(self, id: &str) -> Client {
         Client { id: id.to_owned(), ..self }
+    }
+
+    /// The same client, which gives its notices to this function.
+    pub fn on_notice(self, listener: impl Fn(&Notice) + Send + Sync + 'static) -> Client {
+        Client { listener: Listener(Arc::new(listener)), ..self }
     }
 
     /// The same client, whose requests fail with [`Failure::Stopped`] when the user stops the program.
@@ -154,7 +186,7 @@ impl Client {
 
     /// A client as the next command starts it: without connections.
     fn anew(&self) -> Client {
-        Client::new(self.bootstrap.clone(), self.security.clone(), self.patience)
+        Client { listener: self.listener.clone(), ..Client::new(self.bootstrap.clone(), self.security.clone(), self.patience) }
     }
 
     /// How long the client retries.
@@ -186,28 +218,6 @@ impl Client {
         })
     }
 
-    /// Sends a request that has no answer: Produce with acks=0.
-    pub fn tell<R: Request>(&mut self, target: Target, request: &R) -> Result<(), Failure> {
-        self.with_link(target, |link| link.tell(request))
-    }
-
-    /// Stops the reports of all clients of this process. A broker's standard error belongs to its log.
-    pub fn keep_quiet() {
-        IS_QUIET.store(true, Ordering::Relaxed);
-    }
-
-    /// Reports the first answer of this process that a quota has delayed.
-    pub fn note_throttle(throttle_time_ms: i32) {
-        static FIRST: Once = Once::new();
-        if throttle_time_ms > 0 && !IS_QUIET.load(Ordering::Relaxed) {
-            FIRST.call_once(|| {
-                eprintln!(
-                    "A quota slows this client down: the broker pauses it for {throttle_time_ms} ms. See `ottla quota list`."
-                )
-            });
-        }
-    }
-
     /// Whether the broker supports this API.
     pub fn speaks<R: Request>(&mut self, target: Target) -> Result<bool, Failure> {
         self.with_link(target, |link| Ok(link.version::<R>().is_ok()))
@@ -220,7 +230,7 @@ impl Client {
 
     /// Retries `attempt` after retriable failures, up to the client's patience.
     pub fn persist<T>(&mut self, mut attempt: impl FnMut(&mut Client) -> Result<T, Failure>) -> Result<T, Failure> {
-        let mut retries = Retries::new(self.patience);
+        let mut retries = Retries::new(self, self.patience);
         loop {
             match attempt(self) {
                 // An attempt that can't connect does not look for a signal.
@@ -242,13 +252,7 @@ impl Client {
 
     /// Asks for metadata of some topics, or of all, and notes brokers and controller. Never creates a topic.
     pub fn metadata(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse, Failure> {
-        let named = |name: &&str| request::Topics { name: Some(Text::from(*name)), ..Default::default() };
-        let request = MetadataRequest {
-            topics: topics.map(|topics| topics.iter().map(named).collect()),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
-        let metadata = self.ask(Target::Any, &request)?;
+        let metadata = self.ask(Target::Any, &metadata_request(topics))?;
         self.brokers = metadata
             .brokers
             .iter()
@@ -354,5 +358,14 @@ impl Client {
             self.links.insert(address.to_owned(), link);
         }
         Ok(self.links.get_mut(address).expect("connected above"))
+    }
+}
+
+fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
+    let named = |name: &&str| request::Topics { name: Some(Text::from(*name)), ..Default::default() };
+    MetadataRequest {
+        topics: topics.map(|topics| topics.iter().map(named).collect()),
+        allow_auto_topic_creation: false,
+        ..Default::default()
     }
 }

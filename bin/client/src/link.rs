@@ -3,8 +3,9 @@
 //! Each request or response on the connection consists of its size as int32, its header and its body. For each API, the client
 //! uses the newest version that both it and the broker support. [`versions`] gives the client's range.
 
-use super::{Failure, Mistake, Security, Stream, tunnel};
+use super::{Failure, Security, Stream, mistake, tunnel};
 use crate::signals::Stop;
+use ottla_client_core::{Outgoing, Response, versions};
 use ottla_core::limits::SASL_LOGIN_INTERVAL_MS_MIN;
 use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
@@ -19,7 +20,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Bytes of the largest answer that is read: larger ones are nonsense, since we never ask for so much.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// How often a wait for an answer looks whether the user stopped the program.
-const STOP_CHECK: Duration = Duration::from_millis(100);
+pub(super) const STOP_CHECK: Duration = Duration::from_millis(100);
 /// Patience of a second connection that finds out why the first one was closed.
 const PROBE_PATIENCE: Duration = Duration::from_secs(2);
 /// Patience of a login on a connection that is in use.
@@ -69,7 +70,7 @@ impl Link {
             Some(encryption) => encryption.start(address, socket).map_err(|why| {
                 // A listener without TLS takes the handshake for a huge request and closes the connection. So does a broker that stops.
                 let is_plain = is_closed(&why) && Link::greet(client_id, address, &Security::default(), PROBE_PATIENCE).is_ok();
-                if is_plain { Mistake::tls_unexpected(address).into() } else { broken(address, security, why) }
+                if is_plain { mistake::tls_unexpected(address).into() } else { broken(address, security, why) }
             })?,
         };
         let mut link = Link {
@@ -143,11 +144,14 @@ impl Link {
 
     /// The version in which both sides speak a request.
     pub fn version<R: Request>(&self) -> Result<i16, Failure> {
-        let ours = versions(R::KEY);
-        let both = self.versions.get(&R::KEY.code()).map(|theirs| (ours.0.max(theirs.0), ours.1.min(theirs.1)));
+        self.common_version(R::KEY, versions(R::KEY))
+    }
+
+    fn common_version(&self, key: ApiKey, ours: (i16, i16)) -> Result<i16, Failure> {
+        let both = self.versions.get(&key.code()).map(|theirs| (ours.0.max(theirs.0), ours.1.min(theirs.1)));
         match both {
             Some((first, last)) if first <= last => Ok(last),
-            Some(_) | None => Err(Failure::Unspoken { key: R::KEY, address: self.address.clone() }),
+            Some(_) | None => Err(Failure::Unspoken { key, address: self.address.clone() }),
         }
     }
 
@@ -167,11 +171,22 @@ impl Link {
         self.take(version, patience)
     }
 
-    /// Sends a request that has no answer.
-    pub fn tell<R: Request>(&mut self, request: &R) -> Result<(), Failure> {
+    /// Sends a machine's request, and waits for its answer if it has one.
+    pub(super) fn carry(&mut self, request: &Outgoing, stop: Option<&Stop>, patience: Duration) -> Result<Response, Failure> {
         self.renew_login()?;
-        let version = self.version::<R>()?;
-        self.send(request, version)
+        let version = self.common_version(request.key, request.versions)?;
+        // A frozen broker takes only the start of a large request.
+        self.stream.socket().set_write_timeout(Some(patience.max(self.patience_min))).map_err(|why| self.broken(why))?;
+        self.write(&|correlation_id, client_id| request.frame(version, correlation_id, client_id))?;
+        if !request.has_response {
+            return Ok(Response::default());
+        }
+        if let Some(stop) = stop {
+            self.wait(stop, patience)?;
+        }
+        let frame = self.receive(patience)?;
+        self.check_correlation(&frame)?;
+        Ok(Response { address: self.address.clone(), version, frame })
     }
 
     /// A broker that does not know our version of ApiVersions answers in version 0.
@@ -196,37 +211,45 @@ impl Link {
     }
 
     fn take<M: Message>(&mut self, version: i16, patience: Duration) -> Result<M, Failure> {
-        self.stream.socket().set_read_timeout(Some(patience.max(self.patience_min))).map_err(|why| self.broken(why))?;
-        let frame = self.receive()?;
+        let frame = self.receive(patience)?;
         let decoded = decode_response::<M>(frame.clone(), version)
-            .or_else(|error| if M::KEY == ApiKey::ApiVersions { decode_response(frame, 0) } else { Err(error) });
-        let (correlation_id, response) = decoded.map_err(|error| Failure::unreadable(&self.address, error))?;
-        if correlation_id != self.correlation_id {
+            .or_else(|error| if M::KEY == ApiKey::ApiVersions { decode_response(frame.clone(), 0) } else { Err(error) });
+        let (_, response) = decoded.map_err(|error| Failure::unreadable(&self.address, error))?;
+        self.check_correlation(&frame).map(|()| response)
+    }
+
+    fn check_correlation(&self, frame: &[u8]) -> Result<(), Failure> {
+        if !frame.starts_with(&self.correlation_id.to_be_bytes()) {
             return Err(Failure::Nonsense(format!("{} answered another question than was asked", self.address)));
         }
-        Ok(response)
+        Ok(())
     }
 
     fn send<R: Request>(&mut self, request: &R, version: i16) -> Result<(), Failure> {
+        self.write(&|correlation_id, client_id| encode_request(request, version, correlation_id, client_id))
+    }
+
+    fn write(&mut self, encode: &dyn Fn(i32, &str) -> Vec<Bytes>) -> Result<(), Failure> {
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let frame = encode_request(request, version, self.correlation_id, &self.client_id).concat();
+        let frame = encode(self.correlation_id, &self.client_id).concat();
         let size = i32::try_from(frame.len()).map_err(|_| Failure::Nonsense("a request of 2 GiB".to_owned()))?;
         let mut bytes = Vec::with_capacity(frame.len() + 4);
         bytes.extend_from_slice(&size.to_be_bytes());
         bytes.extend_from_slice(&frame);
-        self.stream.write_all(&bytes).map_err(|why| {
+        self.stream.write_all(&bytes).and_then(|()| self.stream.flush()).map_err(|why| {
             // A broker that rejects the client's certificate has sent its reason before it closed the connection.
             let reason = self.stream.wait(STOP_CHECK).err().filter(|reason| reason.kind() == ErrorKind::InvalidData);
             self.broken(reason.unwrap_or(why))
         })
     }
 
-    fn receive(&mut self) -> Result<Bytes, Failure> {
+    fn receive(&mut self, patience: Duration) -> Result<Bytes, Failure> {
+        self.stream.socket().set_read_timeout(Some(patience.max(self.patience_min))).map_err(|why| self.broken(why))?;
         let mut size = [0; 4];
         self.stream.read_exact(&mut size).map_err(|why| self.broken(why))?;
         // The first bytes of a TLS alert.
         if matches!(size, [0x15, 3, ..]) && !self.security.has_tls() {
-            return Err(Mistake::tls_missing(&self.address, self.security.has_login()).into());
+            return Err(mistake::tls_missing(&self.address, self.security.has_login()).into());
         }
         let size = usize::try_from(i32::from_be_bytes(size)).ok().filter(|size| *size <= RESPONSE_BYTES_MAX);
         let foreign = || Error::new(ErrorKind::InvalidData, "its answer is not in Kafka's protocol; check the port");
@@ -244,7 +267,7 @@ impl Link {
             && self.security.tunnel.is_none()
             && let Some(enabled) = self.required_mechanisms()
         {
-            return Mistake::sasl_missing(&self.address, &enabled, self.security.has_tls()).into();
+            return mistake::sasl_missing(&self.address, &enabled, self.security.has_tls()).into();
         }
         broken(&self.address, &self.security, why)
     }
@@ -280,7 +303,7 @@ fn broken(address: &str, security: &Security, why: Error) -> Failure {
     if let Some(encryption) = &security.encryption
         && let Some(error) = why.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>())
     {
-        return Mistake::of_tls(address, error, encryption.has_certificate, &encryption.trusted).into();
+        return mistake::of_tls(address, error, encryption.has_certificate, &encryption.trusted).into();
     }
     let why = if is_late(&why) {
         Error::new(ErrorKind::TimedOut, "it took too long")
@@ -290,25 +313,6 @@ fn broken(address: &str, security: &Security, why: Error) -> Failure {
         why
     };
     Failure::Unreachable { address: address.to_owned(), why }
-}
-
-/// The first and the last version of an API that the tools use. From the next version on, these requests have topic ids instead of names
-/// (KIP-516).
-fn versions(key: ApiKey) -> (i16, i16) {
-    // Newer versions of AddPartitionsToTxn are for brokers.
-    const LAST: [(ApiKey, i16); 5] = [
-        (ApiKey::Produce, 12),
-        (ApiKey::Fetch, 12),
-        (ApiKey::OffsetCommit, 9),
-        (ApiKey::OffsetFetch, 9),
-        (ApiKey::AddPartitionsToTxn, 3),
-    ];
-    // Older versions ask about one group only, in other fields. Kafka has newer ones since 3.0. After version 0 of
-    // SaslHandshake, the login has no Kafka headers.
-    const FIRST: [(ApiKey, i16); 4] =
-        [(ApiKey::FindCoordinator, 4), (ApiKey::OffsetFetch, 8), (ApiKey::LeaveGroup, 3), (ApiKey::SaslHandshake, 1)];
-    let of = |table: &[(ApiKey, i16)]| table.iter().find(|(other, _)| *other == key).map(|(_, version)| *version);
-    (of(&FIRST).unwrap_or(key.versions().0), of(&LAST).unwrap_or(key.version_last_stable()))
 }
 
 fn is_late(why: &Error) -> bool {

@@ -1,25 +1,9 @@
 //! Asks partition leaders for offsets: the earliest, the latest, or the first at or after a timestamp.
 
 use super::{Client, Failure, Retries, Target, TopicPartition};
-use ottla_core::protocol::messages::list_offsets::{ListOffsetsRequest, request};
+use ottla_client_core::offsets::{Place, places_request, read_places};
 use ottla_core::protocol::{ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The time that stands for the end of a partition: the offset of the next record.
-pub const LATEST: i64 = -1;
-/// The time that stands for the first record of a partition.
-pub const EARLIEST: i64 = -2;
-/// The time that stands for the record with the greatest timestamp.
-pub const NEWEST: i64 = -3;
-
-/// A leader's answer about one partition.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Place {
-    /// The offset; -1 if there is no such record.
-    pub offset: i64,
-    /// The timestamp of the record there; -1 for [`LATEST`] and [`EARLIEST`].
-    pub timestamp: i64,
-}
 
 /// Partitions by leader.
 #[derive(Debug, Default)]
@@ -63,14 +47,14 @@ impl Client {
         Ok(found)
     }
 
-    /// The offset of each partition at a time: [`LATEST`], [`EARLIEST`], or milliseconds; -1 if no record is so late. Asks all leaders, and
+    /// The offset of each partition at a time: `LATEST`, `EARLIEST`, or milliseconds; -1 if no record is so late. Asks all leaders, and
     /// repeats the question about partitions that can't answer yet.
     pub fn log_offsets(
         &mut self,
         asked: &BTreeSet<TopicPartition>,
         time: i64,
     ) -> Result<BTreeMap<TopicPartition, Result<i64, Failure>>, Failure> {
-        let mut retries = Retries::new(self.patience());
+        let mut retries = Retries::new(self, self.patience());
         let mut found = self.persist(|client| client.log_offsets_once(asked, time))?;
         loop {
             let may_pass = |answer: &Result<i64, Failure>| answer.as_ref().is_err_and(Failure::may_pass);
@@ -90,19 +74,7 @@ impl Client {
         partitions: &[TopicPartition],
         time: i64,
     ) -> Result<BTreeMap<TopicPartition, Result<Place, Failure>>, Failure> {
-        let one = |partition_index, ()| request::Partitions { partition_index, timestamp: time, ..Default::default() };
-        let topics = TopicPartition::by_topic(partitions.iter().map(|at| (at, ())), one);
-        let topics = topics.into_iter().map(|(name, partitions)| request::Topics { name, partitions }).collect();
-        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-        let mut places = BTreeMap::new();
-        for topic in self.ask(Target::Broker(leader), &request)?.topics {
-            for partition in topic.partitions {
-                let at = TopicPartition::new(&topic.name, partition.partition_index);
-                let judged = Failure::check(partition.error_code, None, || at.to_string());
-                places.insert(at, judged.map(|()| Place { offset: partition.offset, timestamp: partition.timestamp }));
-            }
-        }
-        Ok(places)
+        Ok(read_places(self.ask(Target::Broker(leader), &places_request(partitions.iter().map(|at| (at, time))))?))
     }
 
     /// One answer for each partition.

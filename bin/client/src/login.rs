@@ -6,7 +6,7 @@
 //! Source: KIP-152, KIP-368, RFC 4616 (PLAIN), RFC 7628 (OAUTHBEARER).
 
 use super::security::Lookup;
-use super::{Failure, Link, Mistake};
+use super::{Failure, Link, mistake};
 use crate::configuration::{LoginModule, client_module};
 use crate::entropy::random_bytes;
 use ottla_core::protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -90,20 +90,20 @@ impl Login {
                 let client = begin(*mechanism, user, &random_bytes::<24>().map_err(Failure::Nonsense)?);
                 let challenge = say(client.first_message())?.auth_bytes;
                 let (proof, signature) =
-                    client.final_message(password, &challenge).map_err(|why| Mistake::server(&address, &why))?;
+                    client.final_message(password, &challenge).map_err(|why| mistake::server(&address, &why))?;
                 let last = say(proof)?;
-                signature.check(&last.auth_bytes).map_err(|why| Mistake::server(&address, &why))?;
+                signature.check(&last.auth_bytes).map_err(|why| mistake::server(&address, &why))?;
                 last
             }
             Login::Bearer { file, extensions } => {
                 let token = crate::text_file::read(file);
-                let token = token.map_err(|error| Mistake::no_token(format!("{} can't be read: {error}.", file.display())))?;
+                let token = token.map_err(|error| mistake::no_token(format!("{} can't be read: {error}.", file.display())))?;
                 let extensions: String = extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
                 let answer = say(format!("n,,\x01auth=Bearer {}\x01{extensions}\x01", token.trim()).into_bytes())?;
                 // The broker sends its objection as a challenge, and fails the login after the client has confirmed that.
                 if !answer.auth_bytes.is_empty() {
                     drop(say(vec![1]));
-                    return Err(Mistake::token(&address, &String::from_utf8_lossy(&answer.auth_bytes)).into());
+                    return Err(mistake::token(&address, &String::from_utf8_lossy(&answer.auth_bytes)).into());
                 }
                 answer
             }
@@ -112,7 +112,7 @@ impl Login {
     }
 
     fn shake_hands(&self, link: &mut Link, patience: Duration) -> Result<(), Failure> {
-        let unexpected = Mistake::sasl_unexpected(link.address(), link.has_tls());
+        let unexpected = mistake::sasl_unexpected(link.address(), link.has_tls());
         if link.version::<SaslHandshakeRequest>().is_err() {
             return Err(unexpected.into());
         }
@@ -122,7 +122,7 @@ impl Login {
         }
         if answer.error_code == ErrorCode::UnsupportedSaslMechanism.code() {
             let enabled: Vec<String> = answer.mechanisms.iter().map(ToString::to_string).collect();
-            return Err(Mistake::mechanism(link.address(), self.name(), &enabled).into());
+            return Err(mistake::mechanism(link.address(), self.name(), &enabled).into());
         }
         Failure::check(answer.error_code, None, || format!("the login at {}", link.address()))
     }
@@ -134,9 +134,9 @@ impl Login {
         let says = answer.error_message.as_deref().unwrap_or_default();
         Err(Failure::from(match self {
             Login::Plain { user, .. } | Login::Scram { user, is_token: false, .. } => {
-                Mistake::password(address, user, self.name(), says)
+                mistake::password(address, user, self.name(), says)
             }
-            Login::Scram { is_token: true, .. } | Login::Bearer { .. } => Mistake::token(address, says),
+            Login::Scram { is_token: true, .. } | Login::Bearer { .. } => mistake::token(address, says),
         }))
     }
 }

@@ -6,12 +6,9 @@
 //! `Member` handles only the membership in a consumer group. Its caller fetches the records, and decides which offsets to
 //! commit.
 
-use super::{Client, Committed, Failure, TopicPartition};
+use super::{Assignment, Client, Committed, Failure, TopicPartition};
 use ottla_core::protocol::Text;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The partitions of a member, by topic.
-pub type Assignment = BTreeMap<Text, Vec<i32>>;
 
 /// Whether a member still owns its partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

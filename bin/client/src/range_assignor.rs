@@ -4,7 +4,7 @@
 //! members get one more. Static members (KIP-345) come first, by their instance id, so that a restart does not move partitions.
 //! The assignor ignores racks.
 
-use super::member::Assignment;
+use super::Assignment;
 use ottla_core::protocol::Text;
 use std::collections::{BTreeMap, BTreeSet};
 

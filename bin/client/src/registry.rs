@@ -6,9 +6,10 @@
 //!
 //! Source: the settings of Confluent's clients, RFC 7617 (HTTP Basic).
 
-use super::ClientFile;
 use super::encryption::Encryption;
+use super::listener::Listener;
 use super::login::Login;
+use super::{ClientFile, Notice};
 use crate::http_client::{Exchange, Url};
 use crate::url::{decode, encode};
 use base64::Engine;
@@ -17,8 +18,8 @@ use ottla_registry::Request;
 use serde_json::Value;
 use std::cell::Cell;
 use std::collections::VecDeque;
-use std::sync::Once;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
 /// Bytes of an answer.
@@ -44,6 +45,7 @@ pub struct RegistryClient {
     patience: Duration,
     /// The option or argument that names the registry, for error messages.
     option: &'static str,
+    listener: Listener,
 }
 
 struct Address {
@@ -94,7 +96,12 @@ impl RegistryClient {
         let prefix = if file.has_prefix(&format!("{PREFIX}ssl.")) { PREFIX } else { "" };
         let setting = |name: &str| file.get(&format!("{prefix}{name}")).map(str::to_owned);
         let encryption = addresses.iter().any(|address| address.url.has_tls).then(|| Encryption::read(&setting)).transpose()?;
-        Ok(RegistryClient { addresses, current: Cell::new(0), encryption, patience, option })
+        Ok(RegistryClient { addresses, current: Cell::new(0), encryption, patience, option, listener: Listener::default() })
+    }
+
+    /// The same client, which gives its notices to this function.
+    pub fn on_notice(self, listener: impl Fn(&Notice) + Send + Sync + 'static) -> RegistryClient {
+        RegistryClient { listener: Listener(Arc::new(listener)), ..self }
     }
 
     /// Logs in as the file's SASL user at the addresses that belong to the cluster and have no other user.
@@ -156,7 +163,7 @@ impl RegistryClient {
                 let patience = if may_hurry && !open.is_empty() { self.patience.min(FIRST_TRY_MAX) } else { self.patience };
                 let began = Instant::now();
                 match address
-                    .reporting(|| self.exchange(address, request, patience))
+                    .reporting(&self.listener, || self.exchange(address, request, patience))
                     .map(|(status, body)| self.outcome(address, status, &body))
                 {
                     // Confluent's codes for a store that is not ready, a timeout, and an election.
@@ -229,14 +236,14 @@ impl RegistryClient {
 }
 
 impl Address {
-    /// Runs an exchange. If it is slow, standard error names the address meanwhile.
-    fn reporting<T>(&self, exchange: impl FnOnce() -> T) -> T {
+    /// Runs an exchange. If it is slow, a notice names the address meanwhile.
+    fn reporting<T>(&self, listener: &Listener, exchange: impl FnOnce() -> T) -> T {
         std::thread::scope(|scope| {
             let (_running, ended) = mpsc::channel::<()>();
             // Without the thread, only the report is missing.
             let _ = std::thread::Builder::new().spawn_scoped(scope, move || {
                 if ended.recv_timeout(SILENT_MAX) == Err(RecvTimeoutError::Timeout) {
-                    self.report.call_once(|| eprintln!("Waiting for the schema registry at {}", self.url));
+                    self.report.call_once(|| listener.tell(&Notice::SlowRegistry(self.url.to_string())));
                 }
             });
             exchange()

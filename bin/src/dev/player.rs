@@ -252,6 +252,7 @@ impl<'a> Player<'a> {
 
     fn client(&self, broker: &Running, patience: Duration) -> Client {
         Client::new(vec![format!("127.0.0.1:{}", broker.port)], self.security.clone(), patience)
+            .on_notice(crate::cli::print_notice)
     }
 }
 

@@ -32,13 +32,15 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ),
     ("ottla-system", &["ottla-core", "ottla-protocol"]),
     ("ottla-records", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
-    ("ottla-client", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
+    ("ottla-client-core", &["ottla-core", "ottla-protocol"]),
+    ("ottla-client", &["ottla-client-core", "ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
     ("ottla-shell", &["ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
     (
         "ottla-web",
         &[
             "ottla-shell",
             "ottla-client",
+            "ottla-client-core",
             "ottla-records",
             "ottla-system",
             "ottla-plan",
@@ -54,6 +56,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         &[
             "ottla-shell",
             "ottla-client",
+            "ottla-client-core",
             "ottla-records",
             "ottla-system",
             "ottla-plan",
@@ -71,6 +74,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
             "ottla-web",
             "ottla-shell",
             "ottla-client",
+            "ottla-client-core",
             "ottla-records",
             "ottla-system",
             "ottla-plan",
@@ -105,7 +109,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
 pub const RUNTIMES: &[(&str, &[&str])] = &[
     ("tokio", &["ottla", "ottla-tools", "ottla-web", "ottla-shell", "ottla-client", "ottla-records", "ottla-system"]),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-tools", "ottla-web", "ottla-client", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-tools", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.

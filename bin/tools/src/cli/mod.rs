@@ -26,7 +26,7 @@ mod topic;
 mod txn;
 mod user;
 
-pub use reach::{Reach, host_and_port};
+pub use reach::{Reach, host_and_port, print_notice};
 pub use topic::setting as key_and_value;
 
 use crate::client::{Client, Failure, printable, printable_lines};

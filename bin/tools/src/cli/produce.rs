@@ -8,10 +8,10 @@ mod lines;
 use super::names::TopicName;
 use super::output::{Cell, Format, Report, Section};
 use super::{Failed, Print, Reach, chosen_partitions};
-use crate::client::producer::{Acks, Producer, Settings};
+use crate::client::producer::{self, Producer, Settings, Transactional};
 use crate::signals::Stop;
 pub use lines::produce_lines;
-use ottla_core::record::{Codec, Draft};
+use ottla_core::record::Draft;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -63,27 +63,40 @@ pub struct Produce {
     print: Print,
 }
 
+/// Which replicas must have a record before the leader acknowledges it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
+enum Acks {
+    /// The producer does not wait for an acknowledgement.
+    #[value(name = "0")]
+    None,
+    /// The leader acknowledges a record without waiting for the followers.
+    #[value(name = "1")]
+    Leader,
+    /// The leader acknowledges a record after a majority of the partition's voting replicas has fsynced it.
+    #[value(name = "all", alias = "-1")]
+    All,
+}
+
 impl Produce {
     /// Runs it.
     pub fn run(self) -> Result<ExitCode, Failed> {
-        let settings = Settings {
-            topic: self.topic.as_str().to_owned(),
-            partition: self.partition,
-            acks: self.acks,
-            batch_records: self.batch,
-            codec: Codec::None,
+        let acks = match self.acks {
+            Acks::None => producer::Acks::None,
+            Acks::Leader => producer::Acks::Leader,
+            Acks::All => producer::Acks::All,
         };
+        let transactional =
+            self.transactional_id.as_ref().map(|id| Transactional { id: id.into(), timeout_ms: self.transaction_timeout_ms });
+        let (topic, settings) =
+            (self.topic.as_str(), Settings { acks, batch_records: self.batch, transactional, ..Settings::default() });
         if self.transactional_id.is_some() && self.acks != Acks::All {
             return Err(Failed("a transaction needs --acks all".to_owned()));
         }
         let mut client = self.reach.client();
         if self.partition.is_some() {
-            chosen_partitions(&mut client, &settings.topic, self.partition)?;
+            chosen_partitions(&mut client, topic, self.partition)?;
         }
-        let mut producer = match &self.transactional_id {
-            Some(id) => Producer::start_transactional(client, settings, id, self.transaction_timeout_ms)?,
-            None => Producer::start(client, settings)?,
-        };
+        let mut producer = Producer::start(client, settings, &[topic])?;
         // Without a transaction, a signal ends the program at once.
         let stop = if self.transactional_id.is_some() { Stop::on_signals().map_err(Failed)? } else { Stop::default() };
         let mut records = 0;
@@ -93,7 +106,8 @@ impl Produce {
                 None => (None, line),
             };
             let known = |part: &&[u8]| self.null_marker.as_ref().is_none_or(|null| null.as_bytes() != *part);
-            producer.add(&Draft { key: key.filter(known), value: Some(value).filter(known), ..Draft::default() })?;
+            let record = Draft { key: key.filter(known), value: Some(value).filter(known), ..Draft::default() };
+            producer.add_now(topic, self.partition, &record)?;
             records += 1;
             if self.transaction_records.is_some_and(|every| records % every == 0) {
                 producer.commit()?;
@@ -130,8 +144,8 @@ impl Produce {
 fn report(producer: &Producer) -> Report {
     let mut section = Section::new("written", &["partition", "records", "first offset", "last offset"]);
     let known = |offset: Option<i64>| offset.map_or(Cell::None, Cell::from);
-    for (partition, written) in producer.written() {
-        section.row(vec![(*partition).into(), written.records.into(), known(written.offset_first), known(written.offset_last)]);
+    for (at, written) in producer.written() {
+        section.row(vec![at.partition.into(), written.records.into(), known(written.offset_first), known(written.offset_last)]);
     }
     let mut report = Report::default();
     report.add(section);

@@ -1,10 +1,10 @@
 //! [`Reach`]: the options with which every tool finds a cluster and logs in.
 
-use crate::client::{CONFIG_VARIABLE, Client, ClientFile};
+use crate::client::{CONFIG_VARIABLE, Client, ClientFile, Notice};
 use crate::configuration::Address;
 use clap::Args;
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Once};
 use std::time::Duration;
 
 /// The first broker of `ottla dev`.
@@ -48,7 +48,7 @@ pub struct CommandConfig {
 impl Reach {
     /// A client with these options.
     pub fn client(&self) -> Client {
-        Client::new(self.servers(), self.config.file().security, self.patience())
+        Client::new(self.servers(), self.config.file().security, self.patience()).on_notice(print_notice)
     }
 
     /// The bootstrap servers.
@@ -75,6 +75,12 @@ impl CommandConfig {
     pub fn servers(&self) -> Vec<String> {
         servers(&self.file()).ok().flatten().unwrap_or_else(|| vec![DEFAULT_SERVER.to_owned()])
     }
+}
+
+/// Prints a client's notice on standard error. A quota delays many answers, so only its first notice appears.
+pub fn print_notice(notice: &Notice) {
+    static THROTTLED: Once = Once::new();
+    if matches!(notice, Notice::Throttled(_)) { THROTTLED.call_once(|| eprintln!("{notice}")) } else { eprintln!("{notice}") }
 }
 
 fn client_file(path: &str) -> Result<ClientFile, String> {

@@ -6,10 +6,10 @@
 use super::names::TopicName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
+use crate::client::topics::{Partition, Topic};
 use crate::client::{Client, Failure, Retries, Target};
 use ottla_core::protocol::messages::create_topics;
 use ottla_core::protocol::messages::describe_configs::DescribeConfigsRequest;
-use ottla_core::protocol::messages::metadata::response;
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::security::SCHEMAS_TOPIC;
 use std::process::ExitCode;
@@ -214,7 +214,7 @@ impl TopicCommand {
 }
 
 fn create(client: &mut Client, topic: create_topics::request::Topics) -> Result<Report, Failure> {
-    let mut retries = Retries::new(client.patience().min(REGISTRATION_PATIENCE));
+    let mut retries = Retries::new(client, client.patience().min(REGISTRATION_PATIENCE));
     let created = loop {
         match client.create_topic(topic.clone()) {
             Err(failure)
@@ -245,36 +245,29 @@ fn delete_records(client: &mut Client, name: &str, partition: i32, offset: i64) 
 }
 
 fn list(client: &mut Client) -> Result<Report, Failed> {
-    let mut topics = client.persist(|client| client.metadata(None))?.topics;
-    topics.sort_by(|one, other| one.name.cmp(&other.name));
     let mut section = Section::new("topics", &["topic", "partitions", "replication factor"]);
-    for topic in &topics {
-        let copies = topic.partitions.iter().map(|partition| partition.replica_nodes.len()).max().unwrap_or(0);
-        section.row(vec![topic.name.as_deref().unwrap_or("").into(), topic.partitions.len().into(), copies.into()]);
+    for topic in client.persist(|client| client.topics(None))?.0 {
+        section.row(vec![topic.name.as_str().into(), topic.partitions.len().into(), replicas_max(&topic).into()]);
     }
     Ok(one(section))
 }
 
+fn replicas_max(topic: &Topic) -> usize {
+    topic.partitions.iter().map(|partition| partition.replicas.len()).max().unwrap_or(0)
+}
+
 fn describe(client: &mut Client, name: Option<&str>) -> Result<Report, Failed> {
-    let names = name.map(|name| vec![name]);
-    let mut topics = client.persist(|client| {
-        let topics = client.metadata(names.as_deref())?.topics;
-        for topic in &topics {
-            // A topic of a listing whose leader is being elected is shown as it is.
-            if name.is_some() && topic.error_code != ErrorCode::LeaderNotAvailable.code() {
-                Failure::check(topic.error_code, None, || format!("topic {}", topic.name.as_deref().unwrap_or("")))?;
-            }
-        }
-        Ok(topics)
+    let topics = client.persist(|client| {
+        let (topics, _) = client.topics(name.as_ref().map(std::slice::from_ref))?;
+        // A topic of a listing, or one whose leader is being elected, is shown as it is.
+        let failure = name.and_then(|_| topics.first()?.failure.clone());
+        failure.filter(|failure| !failure.is(ErrorCode::LeaderNotAvailable)).map_or(Ok(topics), Err)
     })?;
-    topics.sort_by(|one, other| one.name.cmp(&other.name));
     let mut heads = Section::new("topics", &["topic", "id", "partitions", "replication factor"]);
     let mut partitions = Section::new("partitions", &["topic", "partition", "leader", "epoch", "replicas", "in sync", "offline"]);
-    for topic in &mut topics {
-        let name = topic.name.as_deref().unwrap_or("");
-        let copies = topic.partitions.iter().map(|partition| partition.replica_nodes.len()).max().unwrap_or(0);
-        heads.row(vec![name.into(), topic.topic_id.to_string().as_str().into(), topic.partitions.len().into(), copies.into()]);
-        topic.partitions.sort_by_key(|partition| partition.partition_index);
+    for topic in &topics {
+        let (name, id) = (topic.name.as_str(), topic.id.to_string());
+        heads.row(vec![name.into(), id.as_str().into(), topic.partitions.len().into(), replicas_max(topic).into()]);
         for partition in &topic.partitions {
             partitions.row(partition_row(name, partition));
         }
@@ -288,26 +281,26 @@ fn describe(client: &mut Client, name: Option<&str>) -> Result<Report, Failed> {
     Ok(report)
 }
 
-fn partition_row(topic: &str, partition: &response::Partitions) -> Vec<Cell> {
+fn partition_row(topic: &str, partition: &Partition) -> Vec<Cell> {
     let known = |number: i32| if number < 0 { Cell::None } else { number.into() };
     vec![
         topic.into(),
-        partition.partition_index.into(),
-        known(partition.leader_id),
-        known(partition.leader_epoch),
-        Cell::Numbers(partition.replica_nodes.clone()),
-        Cell::Numbers(partition.isr_nodes.clone()),
-        Cell::Numbers(partition.offline_replicas.clone()),
+        partition.at.partition.into(),
+        partition.leader.map_or(Cell::None, Cell::from),
+        known(partition.epoch),
+        Cell::Numbers(partition.replicas.clone()),
+        Cell::Numbers(partition.in_sync.clone()),
+        Cell::Numbers(partition.offline.clone()),
     ]
 }
 
 /// The settings that override the broker's defaults for these topics. Empty if the broker has no DescribeConfigs.
-fn settings(client: &mut Client, topics: &[response::Topics]) -> Result<Section, Failed> {
+fn settings(client: &mut Client, topics: &[Topic]) -> Result<Section, Failed> {
     let mut section = Section::new("settings", &["topic", "setting", "value"]);
     if topics.is_empty() || !client.speaks::<DescribeConfigsRequest>(Target::Any)? {
         return Ok(section);
     }
-    let names: Vec<&str> = topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
+    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     for result in &client.configs_of_topics(&names, &[])? {
         for config in result.configs.iter().filter(|config| config.config_source == SOURCE_TOPIC) {
             let value = config.value.as_deref().map_or(Cell::None, Cell::from);

@@ -41,7 +41,7 @@ impl ClientSettings {
     pub fn client(&self, bootstrap: Vec<String>) -> Result<Client, Failed> {
         self.values()?;
         let security = Security::read(&|name| self.get(name).map(str::to_owned)).map_err(Failed)?;
-        Ok(Client::new(bootstrap, security, self.patience()?))
+        Ok(Client::new(bootstrap, security, self.patience()?).on_notice(crate::cli::print_notice))
     }
 
     /// The same settings, overridden by those of the command line, each written `name=value`.

@@ -124,13 +124,12 @@ impl KafkaTool for ConsoleProducer {
         let codec = self.compression_codec.as_deref().or(settings.get("compression.type")).unwrap_or("none");
         settings.warn_of_unread();
         let target = Settings {
-            topic: self.topic.clone(),
-            partition: None,
+            transactional: None,
             acks: parse_acks(acks)?,
             batch_records: if self.sync { 1 } else { BATCH_RECORDS },
             codec: parse_codec(codec)?,
         };
-        let mut producer = Producer::start(client, target)?;
+        let mut producer = Producer::start(client, target, &[&self.topic])?;
         let is_typed = stdin().is_terminal() && stdout().is_terminal();
         let prompt = || if is_typed { print(">") } else { Ok(()) };
         let mut number = 0;
@@ -138,7 +137,8 @@ impl KafkaTool for ConsoleProducer {
         produce_lines(&mut producer, &Stop::default(), |producer, line| {
             number += 1;
             let parts = format.parse(line, number)?;
-            producer.add(&Draft { key: parts.key, value: parts.value, headers: &parts.headers, ..Draft::default() })?;
+            let record = Draft { key: parts.key, value: parts.value, headers: &parts.headers, ..Draft::default() };
+            producer.add_now(&self.topic, None, &record)?;
             prompt()
         })?;
         Ok(ExitCode::SUCCESS)

@@ -79,7 +79,10 @@ impl From<Failure> for Exception {
                 sentence: mistake.to_string(),
             },
             Failure::Mistaken(mistake) => Exception::of_broker(mistake.code, Some(&mistake.to_string())),
-            Failure::Nonsense(_) | Failure::Stopped => {
+            Failure::Damaged { .. } => {
+                Exception { sentence: failure.to_string(), ..Exception::of_broker(ErrorCode::CorruptMessage, None) }
+            }
+            Failure::Nonsense(_) | Failure::OutOfRange { .. } | Failure::Misuse(_) | Failure::Stopped => {
                 Exception { class: "java.lang.IllegalStateException".to_owned(), sentence: failure.to_string() }
             }
         }

@@ -62,7 +62,7 @@ fn look(call: &mut Call) -> Result<(Nodes, Survey, Arc<Outlook>), Refusal> {
     let nodes = Nodes::look(call)?;
     let mut survey = Survey::of_all(call.client())?;
     let outlook = Outlook::of(call, &survey, &nodes)?;
-    survey.apply(&outlook.rules, &nodes.down());
+    survey.apply(call.client(), &outlook.rules, &nodes)?;
     Ok((nodes, survey, outlook))
 }
 

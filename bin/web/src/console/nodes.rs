@@ -4,7 +4,7 @@
 //! broker directly for its state and metrics ([`report`]). Every user may see which brokers are up, because the health pages show
 //! that without a login. A user needs DESCRIBE on the cluster to see the metrics.
 
-use super::survey::operations;
+use crate::client::topics::operations;
 use crate::client::{Target, TopicPartition};
 use crate::http::{Call, Refusal, Reply};
 use crate::metrics::health;

@@ -1,17 +1,16 @@
 //! The console's HTTP handlers that list partitions: which broker leads each, and which replica lags, by how much and why.
 
+use super::health::Troubles;
 use super::input::{parameter, typed};
 use super::listing::{Key, Listing};
 use super::nodes::{ALL_TOPICS, Nodes};
 use super::round::Round;
 use super::sizes::Sizes;
 use super::survey::{MIN_ISR, Partition, Survey, by_leader};
-use crate::client::{NEWEST, Place, TopicPartition};
+use crate::client::{NEWEST, Place};
 use crate::http::{Call, Refusal, Reply};
-use ottla_core::protocol::messages::list_partition_reassignments::response::Partitions as Reassignment;
-use ottla_core::security::Operation;
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The problems of a partition, the worst first.
 const PROBLEMS: [&str; 4] = ["no_leader", "under_min_isr", "under_replicated", "moving"];
@@ -38,13 +37,12 @@ fn list(call: &mut Call, topic: Option<&str>, sorts: &[&'static str]) -> Result<
     let facts = Facts::of(call, topic)?;
     let (client, mut round) = (call.client(), Round::without(facts.down.clone()));
     let rules = survey.rules(client, &[MIN_ISR])?;
-    survey.apply(&rules, &facts.down);
-    let found: Vec<&Partition> =
-        survey.partitions().filter(|one| listing.finds(&one.at.topic) && filter.takes(one, &facts)).collect();
+    survey.apply(client, &rules, &facts.nodes)?;
+    let found: Vec<&Partition> = survey.partitions().filter(|one| listing.finds(&one.at.topic) && filter.takes(one)).collect();
     let is_by_size = ["records", "bytes"].contains(&listing.sort);
     let sizes = if is_by_size { Sizes::of(client, &mut round, &facts.nodes, &found) } else { Sizes::default() };
     let page = listing.page(found, |partition| match listing.sort {
-        "health" => Key::number(Some(facts.problems(partition).iter().position(|has| *has).unwrap_or(PROBLEMS.len()))),
+        "health" => Key::number(Some(problems(partition).iter().position(|has| *has).unwrap_or(PROBLEMS.len()))),
         "partition" => Key::number(Some(partition.at.partition)),
         "leader" => Key::number(partition.leader),
         "records" => Key::number(sizes.records(partition)),
@@ -66,6 +64,11 @@ fn list(call: &mut Call, topic: Option<&str>, sorts: &[&'static str]) -> Result<
     })))
 }
 
+/// For each of [`PROBLEMS`], whether the partition has it.
+fn problems(partition: &Partition) -> [bool; 4] {
+    [partition.leader.is_none(), partition.is_under_min_isr(), partition.is_under_replicated(), partition.reassignment.is_some()]
+}
+
 /// The parameters that select partitions.
 struct Filter {
     /// For each of [`PROBLEMS`], whether it selects a partition.
@@ -83,10 +86,10 @@ impl Filter {
         Ok(Filter { problems, broker: typed(call, "broker", "a broker's id")?, leader: typed(call, "leader", "a broker's id")? })
     }
 
-    fn takes(&self, partition: &Partition, facts: &Facts) -> bool {
+    fn takes(&self, partition: &Partition) -> bool {
         self.broker.is_none_or(|broker| partition.replicas.contains(&broker))
             && self.leader.is_none_or(|leader| partition.leader == Some(leader))
-            && self.problems.is_none_or(|asked| asked.into_iter().zip(facts.problems(partition)).any(|(asked, has)| asked && has))
+            && self.problems.is_none_or(|asked| asked.into_iter().zip(problems(partition)).any(|(asked, has)| asked && has))
     }
 }
 
@@ -94,38 +97,24 @@ impl Filter {
 struct Facts {
     nodes: Nodes,
     down: BTreeSet<i32>,
-    moves: BTreeMap<TopicPartition, Reassignment>,
 }
 
 impl Facts {
     fn of(call: &mut Call, topic: Option<&str>) -> Result<Facts, Refusal> {
         let nodes = Nodes::with_ends(call, topic.unwrap_or(ALL_TOPICS))?;
-        let mut moves = BTreeMap::new();
-        if nodes.operations.contains(&Operation::Describe) {
-            for topic in call.client().reassignments()? {
-                moves
-                    .extend(topic.partitions.into_iter().map(|one| (TopicPartition::new(&topic.name, one.partition_index), one)));
-            }
-        }
-        Ok(Facts { down: nodes.down(), nodes, moves })
-    }
-
-    /// For each of [`PROBLEMS`], whether the partition has it.
-    fn problems(&self, partition: &Partition) -> [bool; 4] {
-        let is_moving = self.moves.contains_key(&partition.at);
-        [partition.leader.is_none(), partition.is_under_min_isr(), partition.is_under_replicated(), is_moving]
+        Ok(Facts { down: nodes.down(), nodes })
     }
 
     fn show(&self, partition: &Partition, sizes: &Sizes) -> Value {
         let (at, log) = (&partition.at, sizes.log(&partition.at));
-        let problems = PROBLEMS.into_iter().zip(self.problems(partition)).filter_map(|(problem, has)| has.then_some(problem));
+        let problems = PROBLEMS.into_iter().zip(problems(partition)).filter_map(|(problem, has)| has.then_some(problem));
         let replicas: Value = partition.replicas.iter().map(|broker| self.replica(partition, *broker, sizes)).collect();
         json!({
             "topic": at.topic.as_str(),
             "partition": at.partition,
             "leader": partition.leader,
             "epoch": (partition.epoch >= 0).then_some(partition.epoch),
-            "health": partition.level().name(),
+            "health": Troubles::of([partition]).level().name(),
             "problems": problems.collect::<Value>(),
             "min_isr": partition.min_isr,
             "start": log.map(|(start, _)| start.to_string()),
@@ -133,7 +122,7 @@ impl Facts {
             "records": sizes.records(partition),
             "bytes": sizes.bytes(partition),
             "replicas": replicas,
-            "reassignment": self.moves.get(at).map(|one| json!({ "adding": one.adding_replicas, "removing": one.removing_replicas })),
+            "reassignment": partition.reassignment.as_ref().map(|one| json!({ "adding": one.adding_replicas, "removing": one.removing_replicas })),
         })
     }
 
@@ -145,7 +134,7 @@ impl Facts {
             (partition.offline.contains(&broker), "offline"),
             (partition.leader == Some(broker), "leader"),
             (partition.leader.is_none(), "waiting"),
-            (self.moves.get(at).is_some_and(|one| one.adding_replicas.contains(&broker)), "moving"),
+            (partition.reassignment.as_ref().is_some_and(|one| one.adding_replicas.contains(&broker)), "moving"),
             (is_in_sync, "in_sync"),
         ];
         let (end, leader_end) = (self.nodes.end(broker, at), partition.leader.and_then(|leader| self.nodes.end(leader, at)));

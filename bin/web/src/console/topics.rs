@@ -28,7 +28,7 @@ pub fn list(call: &mut Call) -> Result<Reply, Refusal> {
     let mut survey = Survey::of_all(client)?;
     survey.topics.retain(|topic| listing.finds(&topic.name) && (has_internal || !topic.is_internal));
     let rules = survey.rules(client, &[MIN_ISR])?;
-    survey.apply(&rules, &nodes.down());
+    survey.apply(client, &rules, &nodes)?;
     let mut measure = |topics: &[&Topic]| {
         let partitions: Vec<&Partition> = topics.iter().flat_map(|topic| &topic.partitions).collect();
         Sizes::of(client, &mut round, &nodes, &partitions)
@@ -55,7 +55,7 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
     let nodes = Nodes::look(call)?;
     let (client, mut round) = (call.client(), Round::without(nodes.down()));
     let rules = survey.rules(client, &[MIN_ISR])?;
-    survey.apply(&rules, &nodes.down());
+    survey.apply(client, &rules, &nodes)?;
     let unknown = || Refusal::not_found(ErrorCode::UnknownTopicOrPartition.name(), format!("topic {name} does not exist"));
     let topic = survey.topic(&name).ok_or_else(unknown)?;
     let mut shown = show(topic, &Sizes::of(client, &mut round, &nodes, &topic.partitions.iter().collect::<Vec<_>>()));

@@ -81,7 +81,10 @@ impl From<Failure> for Refusal {
             }
             Failure::Unreachable { .. } | Failure::Stopped => (503, ErrorCode::BrokerNotAvailable),
             Failure::Unspoken { .. } => (502, ErrorCode::UnsupportedVersion),
-            Failure::Mistaken(_) | Failure::Nonsense(_) => (502, ErrorCode::UnknownServerError),
+            Failure::Damaged { .. } => (502, ErrorCode::CorruptMessage),
+            Failure::Mistaken(_) | Failure::Nonsense(_) | Failure::OutOfRange { .. } | Failure::Misuse(_) => {
+                (502, ErrorCode::UnknownServerError)
+            }
         };
         Refusal::new(status, code.name(), failure.to_string())
     }

@@ -13,7 +13,6 @@ use ottla_core::controller::auto_created_topic;
 use ottla_core::ids::Offset;
 use ottla_core::protocol::messages::create_topics::{CreateTopicsRequest, request as create};
 use ottla_core::protocol::messages::describe_cluster::DescribeClusterRequest;
-use ottla_core::protocol::messages::produce::{ProduceRequest, request as produce};
 use ottla_core::protocol::{ErrorCode, Uuid};
 use ottla_core::record::{BatchBuilder, Codec};
 use ottla_core::security::{Proof, REGISTRY_PRINCIPAL, SCHEMAS_TOPIC};
@@ -125,13 +124,10 @@ impl Topic {
         write.records.iter().for_each(|record| batch.push(now_ms, Some(&record.key), record.value.as_deref()));
         let mut batch = batch.build();
         expect_log_end(&mut batch, Offset(write.offset));
-        let partition_data = vec![produce::PartitionData { index: 0, records: Some(batch.freeze().into()) }];
-        let topic_data = vec![produce::TopicData { name: SCHEMAS_TOPIC.into(), partition_data, ..Default::default() }];
-        let request = ProduceRequest { transactional_id: None, acks: -1, timeout_ms: self.0.timeout_ms(), topic_data };
-        let leader = self.0.leader(SCHEMAS_TOPIC, 0)?;
-        let answers = self.0.ask(Target::Broker(leader), &request)?.responses;
-        let mut partitions = answers.iter().flat_map(|topic| &topic.partition_responses);
-        partitions.try_for_each(|partition| Failure::check(partition.error_code, partition.error_message.as_ref(), about))
+        self.0.append(&partition(), batch.freeze()).map(drop).map_err(|failure| {
+            let Failure::Told { code, message, .. } = failure else { return failure };
+            Failure::Told { code, message, about: about() }
+        })
     }
 
     /// Asks the controller, because this broker may be cut off from it, and may not have heard of the topic.

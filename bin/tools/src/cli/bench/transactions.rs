@@ -4,8 +4,8 @@ use super::super::{Failed, Print, Reach};
 use super::Measure;
 use super::figures::Figures;
 use super::topic::NewTopic;
-use crate::client::producer::{Acks, Producer, Settings};
-use ottla_core::record::{Codec, Draft};
+use crate::client::producer::{Producer, Settings, Transactional};
+use ottla_core::record::Draft;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -46,17 +46,12 @@ impl Transactions {
     pub fn run(self) -> Result<ExitCode, Failed> {
         let wanted = NewTopic { name: &self.topic, partitions: self.partitions, replication_factor: self.replication_factor };
         wanted.leaders(&mut self.reach.client())?;
-        let settings = Settings {
-            topic: self.topic.clone(),
-            partition: None,
-            acks: Acks::All,
-            batch_records: self.records,
-            codec: Codec::None,
-        };
         let mut producers = Vec::new();
         for number in 0..self.producers {
             let id = format!("{}-{number}", self.topic);
-            producers.push(Producer::start_transactional(self.reach.client(), settings.clone(), &id, TIMEOUT_MS)?);
+            let transactional = Some(Transactional { id: id.into(), timeout_ms: TIMEOUT_MS });
+            let settings = Settings { batch_records: self.records, transactional, ..Settings::default() };
+            producers.push(Producer::start(self.reach.client(), settings, &[&self.topic])?);
         }
         let start = Instant::now() + Duration::from_millis(50);
         let (from, until) = self.measure.span(start);
@@ -64,7 +59,7 @@ impl Transactions {
         let (records, bytes) = (u64::from(self.records), u64::from(self.records) * value.len() as u64);
         let mut threads = Vec::new();
         for mut producer in producers {
-            let value = value.clone();
+            let (topic, value) = (self.topic.clone(), value.clone());
             threads.push(std::thread::spawn(move || {
                 let mut figures = Figures::default();
                 loop {
@@ -72,7 +67,7 @@ impl Transactions {
                     if begun >= until {
                         return Ok(figures);
                     }
-                    transact(&mut producer, records, &value).map_err(|Failed(why)| why)?;
+                    transact(&mut producer, &topic, records, &value).map_err(|Failed(why)| why)?;
                     let now = Instant::now();
                     if now >= from && now < until {
                         figures.count(records, bytes, now - begun);
@@ -85,12 +80,12 @@ impl Transactions {
     }
 }
 
-fn transact(producer: &mut Producer, records: u64, value: &[u8]) -> Result<(), Failed> {
+fn transact(producer: &mut Producer, topic: &str, records: u64, value: &[u8]) -> Result<(), Failed> {
     for number in 0..records {
         let key = number.to_le_bytes();
         // A single record goes to one partition after the other.
         let key = (records > 1).then_some(&key[..]);
-        producer.add(&Draft { key, value: Some(value), ..Draft::default() })?;
+        producer.add_now(topic, None, &Draft { key, value: Some(value), ..Draft::default() })?;
     }
     Ok(producer.commit()?)
 }

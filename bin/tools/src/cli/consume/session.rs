@@ -2,7 +2,7 @@
 
 use super::super::{Failed, print_bytes};
 use super::subscription::Subscription;
-use crate::client::{Client, Flow, Found, Reader};
+use crate::client::{Client, Failure, Flow, Found, Reader};
 use crate::signals::{Signal, Stop};
 use std::cell::Cell;
 use std::rc::Rc;
@@ -101,6 +101,9 @@ impl Session {
             self.is_unread = false;
             output.clear();
             written?;
+            if let Err(failure @ Failure::OutOfRange { .. }) = polled {
+                return Err(Failed(format!("{failure}; --from earliest starts at the first record")));
+            }
             if polled? == Flow::Enough {
                 return Ok(End::Enough);
             }

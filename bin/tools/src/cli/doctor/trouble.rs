@@ -1,7 +1,7 @@
 //! [`Trouble`]: a problem that keeps clients from connecting, and its remedy. This file has the messages of `ottla doctor`.
 
 use super::knock::Heard;
-use crate::client::{Failure, Mistake};
+use crate::client::{Failure, Mistake, tls_missing};
 use crate::configuration::Address;
 use std::io::{Error, ErrorKind};
 use std::net::IpAddr;
@@ -62,7 +62,7 @@ impl Trouble {
 
     /// The port speaks TLS.
     pub fn tls(address: &Address, has_login: bool) -> Trouble {
-        let Mistake { wrong, remedy, .. } = Mistake::tls_missing(&address.to_string(), has_login);
+        let Mistake { wrong, remedy, .. } = tls_missing(&address.to_string(), has_login);
         Trouble { wrong, remedy }
     }
 

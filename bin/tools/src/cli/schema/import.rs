@@ -71,7 +71,9 @@ impl Import {
     pub(super) fn run(self) -> Result<ExitCode, Failed> {
         let file = self.source_config.as_deref().map(ClientFile::read).transpose().map_err(Failed)?.unwrap_or_default();
         let mut run = Run {
-            source: RegistryClient::new(&self.source, "the URL to import", &file, self.reach.patience()).map_err(Failed)?,
+            source: RegistryClient::new(&self.source, "the URL to import", &file, self.reach.patience())
+                .map_err(Failed)?
+                .on_notice(crate::cli::print_notice),
             target: self.reach.client()?,
             stop: Stop::on_signals().map_err(Failed)?,
             entered: None,

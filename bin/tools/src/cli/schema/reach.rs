@@ -45,7 +45,7 @@ impl RegistryUrls {
 /// A client. The registry is the cluster's own if the file names it, or if it is on the host of one of `servers`.
 pub(super) fn client(urls: &str, file: &ClientFile, servers: &[String], patience: Duration) -> Result<RegistryClient, Failed> {
     let hosts: Vec<String> = servers.iter().filter_map(|server| Some(Address::parse(server).ok()?.host)).collect();
-    let client = RegistryClient::new(urls, "--registry", file, patience).map_err(Failed)?;
+    let client = RegistryClient::new(urls, "--registry", file, patience).map_err(Failed)?.on_notice(crate::cli::print_notice);
     Ok(client.with_sasl_user(file, |url| file.get(REGISTRY_URL) == Some(urls) || hosts.iter().any(|host| url.has_host(host))))
 }
 

@@ -28,12 +28,14 @@ pub struct RegistrySearch {
 impl RegistrySearch {
     /// A client of the first usual address that has the cluster's id.
     pub fn run(&self) -> Result<RegistryClient, Failed> {
-        let mut brokers = Client::new(self.servers.clone(), self.file.security.clone(), self.patience);
+        let mut brokers =
+            Client::new(self.servers.clone(), self.file.security.clone(), self.patience).on_notice(crate::cli::print_notice);
         let metadata = brokers.persist(|client| client.metadata(Some(&[])));
         let metadata = metadata.map_err(|failure| Failed(format!("{failure}. To do without a broker, {ADVICE}")))?;
         let (urls, mut foreign) = (self.usual_urls(), None);
         for url in &urls {
-            let anonymous = RegistryClient::new(url, "--registry", &ClientFile::default(), self.patience.min(PATIENCE_MAX));
+            let anonymous = RegistryClient::new(url, "--registry", &ClientFile::default(), self.patience.min(PATIENCE_MAX))
+                .map(|client| client.on_notice(crate::cli::print_notice));
             let answer = anonymous.map_err(Failed)?.get(&["v1", "metadata", "id"], &[]).unwrap_or_default();
             match answer["scope"]["clusters"]["kafka-cluster"].as_str() {
                 Some(id) if metadata.cluster_id.as_deref() == Some(id) => {

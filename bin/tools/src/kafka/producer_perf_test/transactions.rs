@@ -7,7 +7,7 @@
 use super::{Load, Part, ProducerPerfTest};
 use crate::cli::Failed;
 use crate::client::Client;
-use crate::client::producer::{Acks, Producer, Settings};
+use crate::client::producer::{Acks, Producer, Settings, Transactional};
 use ottla_core::record::Draft;
 use std::time::{Duration, Instant};
 
@@ -24,16 +24,15 @@ pub struct Transactions {
 impl Transactions {
     /// Finds the coordinator and starts the producer.
     pub fn start(client: Client, load: &Load, id: &str, duration: Duration) -> Result<Transactions, Failed> {
+        let timeout_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).saturating_add(PATIENCE_MS);
+        let timeout_ms = i32::try_from(timeout_ms).unwrap_or(i32::MAX);
         let settings = Settings {
-            topic: load.topic.clone(),
-            partition: None,
             acks: Acks::All,
             batch_records: u32::try_from(load.batch_records_max).unwrap_or(u32::MAX),
             codec: load.codec,
+            transactional: Some(Transactional { id: id.into(), timeout_ms }),
         };
-        let timeout_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).saturating_add(PATIENCE_MS);
-        let timeout_ms = i32::try_from(timeout_ms).unwrap_or(i32::MAX);
-        let producer = Producer::start_transactional(client, settings, id, timeout_ms)?;
+        let producer = Producer::start(client, settings, &[&load.topic])?;
         Ok(Transactions { producer, duration, began: Instant::now() })
     }
 
@@ -55,7 +54,7 @@ impl Transactions {
             let count = due.clamp(load.batch_records, load.batch_records_max).min(records - written);
             let (sent, mut bytes) = (Instant::now(), 0);
             for payload in payloads.by_ref().take(usize::try_from(count).unwrap_or(usize::MAX)) {
-                self.producer.add(&Draft { value: Some(payload), ..Draft::default() })?;
+                self.producer.add_now(&load.topic, None, &Draft { value: Some(payload), ..Draft::default() })?;
                 bytes += payload.len() as u64;
             }
             self.producer.flush()?;

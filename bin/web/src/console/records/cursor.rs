@@ -5,22 +5,16 @@
 //! the window before that one, and so on. Windows start small, and grow until each fills about one Fetch response.
 
 use super::hit::Hit;
-use super::limits::{FETCH_BYTES_FIRST, FETCH_BYTES_MAX, OUTAGE_MAX};
+use super::limits::{FETCH_BYTES_FIRST, FETCH_BYTES_MAX};
 use super::output::End;
 use super::query::Order;
 use super::scan::{Catch, Scan};
-use super::source::{Fetched, Replica, Source};
-use crate::client::{Client, Failure};
-use ottla_core::protocol::ErrorCode;
-use ottla_core::record::BatchHeader;
+use crate::client::{Client, Piece, RangeReader};
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::time::{Duration, Instant};
 
 /// Each read may be so many times larger than the one before.
 const GROWTH: u64 = 4;
-/// Pause after both replicas have failed, for example during an election.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// One partition of a search.
 #[derive(Debug)]
@@ -61,7 +55,7 @@ impl Cursor {
     }
 
     /// Reads the next piece, and keeps at most `wanted` matches of it. The cursor holds no matches before.
-    pub fn read(&mut self, client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, wanted: u64) -> Result<(), End> {
+    pub fn read(&mut self, client: &mut Client, source: &mut RangeReader, scan: &mut Scan<'_>, wanted: u64) -> Result<(), End> {
         let (mut catch, before) = (Catch::new(self.order, wanted.min(self.reach)), self.unread_count());
         match self.order {
             Order::OldestFirst => {
@@ -83,7 +77,13 @@ impl Cursor {
         Ok(())
     }
 
-    fn window(&mut self, client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, catch: &mut Catch) -> Result<(), End> {
+    fn window(
+        &mut self,
+        client: &mut Client,
+        source: &mut RangeReader,
+        scan: &mut Scan<'_>,
+        catch: &mut Catch,
+    ) -> Result<(), End> {
         let (end, tally) = (self.unread.end, scan.progress.tally);
         let mut start = end.saturating_sub_unsigned(self.reach).max(self.unread.start);
         let (mut next, mut bytes, mut offsets) = (start, 0u64, 0u64);
@@ -95,16 +95,17 @@ impl Cursor {
                     continue;
                 }
             };
-            let records = fetched.records.as_ref().map_or(&[][..], |records| &records.slices()[0]);
             // The window takes its first batch whole. Otherwise the next window would fetch and decompress it again.
             if next == start
-                && let Ok(header) = BatchHeader::parse(records)
+                && let Some(header) = fetched.headers().next()
             {
                 start = header.base_offset.0.clamp(self.unread.start, start);
                 next = start;
             }
-            let (used_bytes, used_offsets) = extent(records, end);
-            (bytes, offsets) = (bytes + used_bytes, offsets + used_offsets);
+            for header in fetched.headers().take_while(|header| header.base_offset.0 < end) {
+                bytes += header.total_len() as u64;
+                offsets += header.offset_end().0.abs_diff(header.base_offset.0);
+            }
             next = scan.batches(fetched, next..end, catch)?;
         }
         // Less than a whole fetch, because the window grows by its first batch.
@@ -122,72 +123,13 @@ impl Cursor {
         Ok(())
     }
 
-    /// Fetches from the nearest replica and from the leader in turn, until one of them has the offset.
-    fn fetch(&mut self, client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, offset: i64) -> Result<Piece, End> {
-        let (began, mut replica) = (Instant::now(), Replica::Nearest);
-        loop {
-            scan.look()?;
-            let failure = match self.attempt(client, source, replica, offset) {
-                Ok(piece) => {
-                    self.fetch_bytes = (self.fetch_bytes * GROWTH as usize).min(FETCH_BYTES_MAX);
-                    return Ok(piece);
-                }
-                Err(failure) => failure,
-            };
-            if !failure.may_pass() || began.elapsed() > OUTAGE_MAX {
-                return Err(failure.into());
-            }
-            if replica == Replica::Leader {
-                std::thread::sleep(PAUSE);
-                if let Some(deleted) = source.refresh(client).err().filter(Failure::is_unknown_topic) {
-                    return Err(deleted.into());
-                }
-            }
-            replica = if replica == Replica::Leader { Replica::Nearest } else { Replica::Leader };
-        }
-    }
-
-    fn attempt(&self, client: &mut Client, source: &Source, replica: Replica, offset: i64) -> Result<Piece, Failure> {
-        let (partition, behind) = (self.partition, || source.failure(self.partition, ErrorCode::OffsetNotAvailable));
-        let answers = source.fetch(client, source.broker(partition, replica)?, &[(partition, offset)], self.fetch_bytes, 0)?;
-        let mut fetched = match answers.into_iter().next().ok_or_else(behind)?.1 {
-            Err(failure) if failure.is(ErrorCode::OffsetOutOfRange) && replica == Replica::Nearest => return Err(behind()),
-            Err(failure) if failure.is(ErrorCode::OffsetOutOfRange) => {
-                return source.start_after(client, partition, offset).map(Piece::NothingBefore);
-            }
-            answer => answer?,
-        };
-        let records = fetched.records.take().unwrap_or_default().into_bytes();
-        if BatchHeader::parse(&records).is_ok_and(|first| first.total_len() <= records.len() && first.offset_end().0 > offset) {
-            fetched.records = Some(records.into());
-            return Ok(Piece::Batches(Box::new(fetched)));
-        }
-        // A follower or a new leader may not know yet that these offsets are committed.
-        if source.visible_end(&fetched) >= self.unread.end { Ok(Piece::NothingBefore(self.unread.end)) } else { Err(behind()) }
+    fn fetch(&mut self, client: &mut Client, source: &mut RangeReader, scan: &mut Scan<'_>, offset: i64) -> Result<Piece, End> {
+        let piece = source.read(client, self.partition, offset..self.unread.end, self.fetch_bytes, || scan.look())?;
+        self.fetch_bytes = (self.fetch_bytes * GROWTH as usize).min(FETCH_BYTES_MAX);
+        Ok(piece)
     }
 
     fn unread_count(&self) -> u64 {
         self.unread.end.abs_diff(self.unread.start)
     }
-}
-
-/// The result of a fetch. Both take the cursor beyond the fetched offset.
-enum Piece {
-    /// At least one batch, in one slice.
-    Batches(Box<Fetched>),
-    /// The log has no records before this offset.
-    NothingBefore(i64),
-}
-
-/// The bytes and the offsets of the whole batches that begin before `end`.
-fn extent(mut records: &[u8], end: i64) -> (u64, u64) {
-    let (mut bytes, mut offsets) = (0, 0);
-    while let Ok(header) = BatchHeader::parse(records)
-        && let Some(rest) = records.get(header.total_len()..).filter(|_| header.base_offset.0 < end)
-    {
-        bytes += header.total_len() as u64;
-        offsets += header.offset_end().0.abs_diff(header.base_offset.0);
-        records = rest;
-    }
-    (bytes, offsets)
 }

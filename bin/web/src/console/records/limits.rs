@@ -4,6 +4,7 @@
 //! [`DECOMPRESSED_BYTES_MAX`]), and two copies of one record. It also holds the matching records from one range of offsets (up
 //! to [`WINDOW_HIT_BYTES_MAX`]). Matches that wait to be merged with those of other partitions take up to [`HELD_BYTES_MAX`].
 //! Matches wait undecoded. So the search holds the decoded key and value of only one record, and a bounded cache of schemas.
+//! While it follows new records, it holds one Fetch response of each broker.
 
 use std::time::Duration;
 

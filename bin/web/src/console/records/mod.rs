@@ -6,7 +6,6 @@
 //! | `plan` | turns the parameters into a range of offsets for each partition |
 //! | `search` | merges the partitions by time, and follows new records |
 //! | `cursor` | reads one partition forwards, or backwards in ranges of offsets |
-//! | `source` | fetches from the nearest replica |
 //! | `scan`, `sieve`, `hit` | walks through batches, applies the filters, keeps the matches |
 //! | `decoding` | decodes keys and values, with the registry's schemas |
 //! | `events`, `export` | send the results as server-sent events, or as a file |
@@ -31,7 +30,6 @@ mod scan;
 mod search;
 mod sieve;
 mod slot;
-mod source;
 mod write;
 
 pub use write::write;

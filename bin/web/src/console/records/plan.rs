@@ -6,9 +6,8 @@
 
 use super::output::Progress;
 use super::query::{Order, Place, Query};
-use super::source::{Replica, Source};
 use crate::client::producer::partition_of;
-use crate::client::{Client, EARLIEST, Failure, LATEST};
+use crate::client::{Client, EARLIEST, Failure, LATEST, RangeReader};
 use crate::http::Refusal;
 use ottla_core::protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +19,7 @@ pub type Offsets = BTreeMap<i32, i64>;
 /// The offsets to read. A range may be empty, and never ends before it starts.
 pub fn ranges(
     client: &mut Client,
-    source: &mut Source,
+    source: &mut RangeReader,
     query: &Query,
     progress: &mut Progress,
 ) -> Result<BTreeMap<i32, Range<i64>>, Refusal> {
@@ -35,7 +34,7 @@ pub fn ranges(
     };
     let (oldest, newest) = (place(query.oldest, 0)?, place(query.newest, 1)?);
     let ends = offsets(LATEST)?;
-    let stable = client.persist(|client| stable_offsets(client, source, &ends))?;
+    let stable = client.persist(|client| source.stable_offsets(client, &ends))?;
     let mut ranges = BTreeMap::new();
     for (&partition, &high_watermark) in &ends {
         // ListOffsets answers -1 for a time after the last record.
@@ -58,7 +57,7 @@ pub fn ranges(
     Ok(ranges)
 }
 
-fn chosen(source: &Source, query: &Query) -> Result<BTreeSet<i32>, Refusal> {
+fn chosen(source: &RangeReader, query: &Query) -> Result<BTreeSet<i32>, Refusal> {
     let count = i32::try_from(source.partitions().len()).unwrap_or(i32::MAX);
     match (&query.partitions, &query.sieve.key) {
         (Some(partitions), _) => match partitions.iter().find(|partition| !(0..count).contains(*partition)) {
@@ -79,7 +78,7 @@ pub fn no_partition(topic: &str, partition: i32, count: i32) -> Refusal {
 /// The offsets at a time. The search goes on without the partitions that have no leader, unless that leaves none.
 fn offsets_at(
     client: &mut Client,
-    source: &Source,
+    source: &RangeReader,
     partitions: &mut BTreeSet<i32>,
     time: i64,
     progress: &mut Progress,
@@ -96,20 +95,4 @@ fn offsets_at(
         }
     }
     Ok(offsets)
-}
-
-/// The last stable offsets. They come from a fetch at the end of each log, which also shows that the caller may read the topic.
-fn stable_offsets(client: &mut Client, source: &mut Source, ends: &Offsets) -> Result<Offsets, Failure> {
-    source.refresh(client)?;
-    let mut by_leader: BTreeMap<i32, Vec<(i32, i64)>> = BTreeMap::new();
-    for (&partition, &end) in ends {
-        by_leader.entry(source.broker(partition, Replica::Leader)?).or_default().push((partition, end));
-    }
-    let mut stable = Offsets::new();
-    for (leader, positions) in by_leader {
-        for (partition, fetched) in source.fetch(client, leader, &positions, 1, 0)? {
-            stable.insert(partition, fetched?.last_stable_offset);
-        }
-    }
-    Ok(stable)
 }

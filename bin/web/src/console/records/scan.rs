@@ -11,9 +11,8 @@ use super::output::{End, Output, Progress, Tally};
 use super::pace::Pace;
 use super::query::{Order, Query};
 use super::sieve::Doubt;
-use super::source::Fetched;
 use crate::cel::{Fault, Subject};
-use crate::client::{Aborted, Failure, next_batch};
+use crate::client::{Batch, Fetched};
 use ottla_core::record::{BatchHeader, CompressionFault, decompress_body};
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -93,16 +92,14 @@ impl<'a> Scan<'a> {
     }
 
     /// Scans the records of an answer that lie in the range, and returns the first offset that it has not passed.
-    pub fn batches(&mut self, fetched: Fetched, range: Range<i64>, catch: &mut Catch) -> Result<i64, End> {
-        let (partition, mut next) = (fetched.partition_index, range.start);
-        let mut aborted = Aborted::new(fetched.aborted_transactions.unwrap_or_default());
-        let mut rest = fetched.records.unwrap_or_default().into_bytes();
+    pub fn batches(&mut self, mut fetched: Fetched, range: Range<i64>, catch: &mut Catch) -> Result<i64, End> {
+        let (partition, mut next) = (fetched.at.partition, range.start);
         while next < range.end
-            && let Some((header, body)) = next_batch(&mut rest).map_err(Failure::Nonsense)?
+            && let Some(Batch { header, body, is_hidden }) = fetched.next_batch()?
         {
             self.progress.at = Some((partition, header.base_offset.0));
             let shows_markers = !self.query.is_committed && self.query.sieve.is_open();
-            if (!aborted.skips(&header, &body) || header.is_control() && shows_markers)
+            if (!is_hidden || header.is_control() && shows_markers)
                 && let Some(stop) = self.batch(partition, &header, &body, next..range.end, catch)?
             {
                 return Ok(stop);

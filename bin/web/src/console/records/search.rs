@@ -7,24 +7,20 @@
 use super::cursor::Cursor;
 use super::decoding::Decoding;
 use super::hit::Hit;
-use super::limits::{ANSWER_MAX, FETCH_BYTES_MAX, HELD_BYTES_MAX};
+use super::limits::{ANSWER_MAX, FETCH_BYTES_MAX, HELD_BYTES_MAX, OUTAGE_MAX};
 use super::output::{End, Output, Progress};
 use super::pace::Pace;
-use super::plan::{self, Offsets};
+use super::plan;
 use super::query::{Order, Query};
 use super::scan::{Catch, Scan};
-use super::source::{Replica, Source};
-use crate::client::Client;
+use crate::client::{Client, Committed, Failure, OutOfRange, RangeReader, Reader};
 use crate::http::{Call, Refusal};
-use ottla_core::protocol::ErrorCode;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
 use std::time::{Duration, Instant};
 
 /// The records that the first reads of all partitions are for together, at most.
 const FIRST_REACH_MAX: u64 = 1000;
-/// How long all brokers together may wait for new records. They wait one after the other.
-const LIVE_WAIT_MS: usize = 200;
 /// Pause of a live search that has caught up. Without it, every produce request would cause a fetch.
 const LIVE_PAUSE: Duration = Duration::from_millis(25);
 /// Time after which a live search asks again for partitions and their replicas.
@@ -34,29 +30,33 @@ const LIVE_REFRESH: Duration = Duration::from_secs(1);
 pub struct Search {
     query: Query,
     decoding: Decoding,
-    source: Source,
+    source: RangeReader,
     progress: Progress,
     cursors: Vec<Cursor>,
-    /// Where new records begin.
-    ends: Offsets,
+    /// Stands where new records begin.
+    live: Reader,
 }
 
 impl Search {
     /// Finds the offsets to read.
     pub fn start(call: &mut Call, query: Query) -> Result<Search, Refusal> {
-        let (mut source, mut progress) = (Source::new(&query, call.here().id), Progress::default());
+        let mut source = RangeReader::new(query.topic.clone(), call.here().id, query.is_committed, OUTAGE_MAX);
+        let mut progress = Progress::default();
         call.client().set_patience(ANSWER_MAX);
         let ranges = plan::ranges(call.client(), &mut source, &query, &mut progress)?;
         progress.total = ranges.values().fold(0, |sum, range| sum.saturating_add(range.end.abs_diff(range.start)));
-        let ends = ranges.iter().map(|(partition, range)| (*partition, range.end)).collect();
+        let live =
+            Reader::new(OutOfRange::Fail).near(call.here().id).response_bytes(FETCH_BYTES_MAX.try_into().unwrap_or(i32::MAX));
+        let mut live = if query.is_committed { live.committed_only() } else { live };
+        live.assign(ranges.iter().map(|(partition, range)| (source.at(*partition), Committed::at(range.end))).collect());
         let reach = 1 + query.limit.min(FIRST_REACH_MAX) / ranges.len().max(1) as u64;
         let cursors = ranges.into_iter().map(|(partition, range)| Cursor::new(partition, query.order, range, reach)).collect();
-        Ok(Search { decoding: Decoding::new(call, &query), query, source, progress, cursors, ends })
+        Ok(Search { decoding: Decoding::new(call, &query), query, source, progress, cursors, live })
     }
 
     /// Runs it to its end.
     pub fn run(self, pace: Pace, client: &mut Client, output: &mut dyn Output) {
-        let Search { query, decoding, mut source, progress, mut cursors, ends } = self;
+        let Search { query, decoding, mut source, progress, mut cursors, mut live } = self;
         let mut scan = Scan::new(query, decoding, progress, pace, output);
         let mut steps = || {
             scan.output.progress(&scan.progress)?;
@@ -65,7 +65,7 @@ impl Search {
                 return Ok(end);
             }
             cursors.clear();
-            follow(client, &mut source, &mut scan, ends.clone())
+            follow(client, &mut source, &mut scan, &mut live)
         };
         let end = steps().unwrap_or_else(|end| end);
         let open = cursors.iter().filter(|cursor| cursor.rank().is_some());
@@ -74,7 +74,7 @@ impl Search {
     }
 }
 
-fn merge(client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, cursors: &mut [Cursor]) -> Result<End, End> {
+fn merge(client: &mut Client, source: &mut RangeReader, scan: &mut Scan<'_>, cursors: &mut [Cursor]) -> Result<End, End> {
     let turn = |number: usize, cursor: &Cursor| Some((cursor.rank()?, Reverse(number)));
     let mut turns: BinaryHeap<_> = cursors.iter().enumerate().filter_map(|(number, cursor)| turn(number, cursor)).collect();
     // These have had their turn for a read, but too many matches were held.
@@ -103,15 +103,13 @@ fn merge(client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, cursors:
 }
 
 /// Sends new records. It waits through any outage, and skips no record that the log still has.
-fn follow(client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, mut positions: Offsets) -> Result<End, End> {
+fn follow(client: &mut Client, source: &mut RangeReader, scan: &mut Scan<'_>, reader: &mut Reader) -> Result<End, End> {
     scan.progress.is_live = true;
     scan.progress.undecided.clear();
     scan.output.progress(&scan.progress)?;
     let limit = if scan.query.order == Order::OldestFirst { scan.query.limit } else { u64::MAX };
     let reads_all = scan.query.partitions.is_none() && scan.query.sieve.key.is_none();
-    // The nearest replica of the troubled partitions has failed since the last refresh.
-    let (mut refreshed, mut troubled, mut known) = (Instant::now(), BTreeSet::new(), source.partitions().len());
-    let (mut round, mut is_behind) = (0usize, false);
+    let (mut refreshed, mut known) = (Instant::now(), source.partitions().len());
     loop {
         scan.look()?;
         scan.decoding.retry_failures();
@@ -121,53 +119,35 @@ fn follow(client: &mut Client, source: &mut Source, scan: &mut Scan<'_>, mut pos
             {
                 return Err(failure.into());
             }
-            positions.extend(source.partitions().skip(known).filter(|_| reads_all).map(|added| (added, 0)));
-            (refreshed, troubled, known) = (Instant::now(), BTreeSet::new(), known.max(source.partitions().len()));
+            let added = source.partitions().skip(known).filter(|_| reads_all).map(|added| (source.at(added), Committed::at(0)));
+            reader.assign(added.chain(reader.positions().clone()).collect());
+            (refreshed, known) = (Instant::now(), known.max(source.partitions().len()));
         }
-        let mut by_broker: BTreeMap<i32, Vec<(i32, i64)>> = BTreeMap::new();
-        for (&partition, &offset) in &positions {
-            if let Ok(broker) =
-                source.broker(partition, if troubled.contains(&partition) { Replica::Leader } else { Replica::Nearest })
-            {
-                by_broker.entry(broker).or_default().push((partition, offset));
+        let mut is_behind = false;
+        for answer in reader.fetch(client) {
+            match answer {
+                Ok(fetched) => {
+                    let (at, before, visible) = (fetched.at.clone(), fetched.offset, source.visible_end(&fetched));
+                    let mut catch = Catch::new(Order::OldestFirst, limit - scan.progress.matched);
+                    let next = scan.batches(fetched, before..i64::MAX, &mut catch)?;
+                    reader.seek(&at, next);
+                    is_behind |= before < next && next < visible;
+                    catch.hits.into_iter().try_for_each(|(hit, _)| scan.send(hit))?;
+                }
+                Err(Failure::OutOfRange { at, offset }) => {
+                    let start = source.start_after(client, at.partition, offset)?;
+                    reader.seek(&at, start);
+                    scan.progress.gap(format!(
+                        "The broker deleted offsets {offset} to {} of partition {} before the search read them.",
+                        start - 1,
+                        at.partition
+                    ));
+                }
+                Err(failure) if failure.may_pass() => {}
+                Err(failure) => return Err(failure.into()),
             }
-        }
-        let wait_ms = if is_behind { 0 } else { i32::try_from(LIVE_WAIT_MS / by_broker.len().max(1)).unwrap_or(0) };
-        (round, is_behind) = (round.wrapping_add(1), false);
-        for (broker, mut asked) in by_broker {
-            // The first partitions may fill the answer, so each gets its turn in front.
-            let first = round % asked.len();
-            asked.rotate_left(first);
-            let answers = match source.fetch(client, broker, &asked, FETCH_BYTES_MAX, wait_ms) {
-                Err(failure) if failure.may_pass() => continue,
-                answers => answers?,
-            };
-            for (partition, answer) in answers {
-                let Some(position) = positions.get_mut(&partition) else { continue };
-                match answer {
-                    Ok(fetched) => {
-                        let visible = source.visible_end(&fetched);
-                        let (mut catch, before) = (Catch::new(Order::OldestFirst, limit - scan.progress.matched), *position);
-                        *position = scan.batches(fetched, before..i64::MAX, &mut catch)?;
-                        is_behind |= before < *position && *position < visible;
-                        catch.hits.into_iter().try_for_each(|(hit, _)| scan.send(hit))?;
-                    }
-                    Err(failure) if failure.is(ErrorCode::OffsetOutOfRange) => {
-                        if !troubled.insert(partition) {
-                            let lost = *position;
-                            *position = source.start_after(client, partition, lost)?;
-                            scan.progress.gap(format!(
-                                "The broker deleted offsets {lost} to {} of partition {partition} before the search read them.",
-                                *position - 1
-                            ));
-                        }
-                    }
-                    Err(failure) if failure.may_pass() => troubled.extend([partition]),
-                    Err(failure) => return Err(failure.into()),
-                }
-                if scan.progress.matched == limit {
-                    return Ok(End::Limit);
-                }
+            if scan.progress.matched == limit {
+                return Ok(End::Limit);
             }
         }
         if !is_behind {

@@ -6,14 +6,14 @@
 
 use super::limits::ANSWER_MAX;
 use super::plan::no_partition;
-use crate::client::producer::{Acks, Producer, Settings, partition_of};
+use crate::client::producer::{Producer, Settings, partition_of};
 use crate::datetime::now_ms;
 use crate::decode::json::repeated_name;
 use crate::http::{Call, Refusal, Reply};
 use crate::text_file;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ottla_core::record::{Codec, Draft};
+use ottla_core::record::Draft;
 use serde_json::{Value, json};
 
 /// The fields that a record may have. The last three come from an export, and have no effect.
@@ -42,15 +42,14 @@ pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
     if let Some(partition) = records.iter().filter_map(|record| record.partition).find(|partition| *partition >= count) {
         return Err(no_partition(&topic, partition, count));
     }
-    let settings = Settings { topic, partition: None, acks: Acks::All, batch_records: u32::MAX, codec: Codec::None };
-    let mut producer = Producer::start(call.client(), settings)?;
+    let mut producer = Producer::start(call.client(), Settings::default(), &[&topic])?;
     // The records without a key stay together and in order.
     let keyless = i32::try_from(now_ms().rem_euclid(count.into())).unwrap_or(0);
     let sent = records.iter().try_for_each(|record| {
         let partition = record.partition.or_else(|| record.key.as_deref().map(|key| partition_of(key, count))).unwrap_or(keyless);
         let headers: Vec<_> = record.headers.iter().map(|(key, value)| (&key[..], value.as_deref())).collect();
         let draft = Draft { key: record.key.as_deref(), value: record.value.as_deref(), headers: &headers, timestamp: 0 };
-        producer.add_to(partition, &draft)
+        producer.add_now(&topic, Some(partition), &draft)
     });
     let outcome = sent.and_then(|()| producer.flush());
     let written: i64 = producer.written().values().map(|written| written.records).sum();
@@ -62,8 +61,8 @@ pub fn write(call: &mut Call) -> Result<Reply, Refusal> {
         return Err(refusal);
     }
     let text = |offset: Option<i64>| offset.map(|offset| offset.to_string());
-    let partitions = producer.written().iter().map(|(partition, written)| {
-        json!({"partition": partition, "records": written.records,
+    let partitions = producer.written().iter().map(|(at, written)| {
+        json!({"partition": at.partition, "records": written.records,
             "offset_first": text(written.offset_first), "offset_last": text(written.offset_last)})
     });
     Ok(Reply::Json(json!({"records": written, "partitions": partitions.collect::<Value>()})))

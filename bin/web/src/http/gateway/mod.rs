@@ -51,7 +51,6 @@ impl Gateway {
         here: Here,
         routes: &'static [Route],
     ) -> (Gateway, Passwords) {
-        Client::keep_quiet();
         let listeners: Vec<String> = configuration.clients.iter().map(|listener| listener.name.clone()).collect();
         let listener = listeners.first().cloned().unwrap_or_default();
         // A process that is only a controller has no listener that could tell, and trusts the broker that asks.

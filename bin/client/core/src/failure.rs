@@ -1,7 +1,6 @@
 //! [`Failure`]: the reason why a request to the cluster failed, as one sentence.
 
-use super::Mistake;
-use super::printable;
+use super::{TopicPartition, printable};
 use ottla_core::protocol::{ApiKey, DecodeError, ErrorCode, Text};
 use std::fmt;
 
@@ -60,13 +59,62 @@ pub enum Failure {
     },
     /// TLS or the login has failed.
     Mistaken(Mistake),
+    /// A fetched batch is damaged.
+    Damaged {
+        /// Its partition.
+        at: TopicPartition,
+        /// Its first offset. If its header is unreadable: the first offset that the reader did not get.
+        offset: i64,
+        /// The sign of the damage.
+        why: String,
+    },
+    /// A reader's partition no longer has this offset, or never had it.
+    OutOfRange {
+        /// The partition.
+        at: TopicPartition,
+        /// The offset.
+        offset: i64,
+    },
+    /// The program has made a call that the client can't serve in its present state.
+    Misuse(&'static str),
     /// The answer is invalid.
     Nonsense(String),
     /// The user stopped the program while it waited.
     Stopped,
 }
 
+/// A mistake in the settings of the client or of the broker.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Mistake {
+    /// The error under which Kafka's tools report it.
+    pub code: ErrorCode,
+    /// The problem, in a sentence.
+    pub wrong: String,
+    /// The remedy, with the name of the setting.
+    pub remedy: String,
+}
+
+impl fmt::Display for Mistake {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.wrong, self.remedy)
+    }
+}
+
 impl Failure {
+    /// An error of Kafka's protocol, without a message.
+    pub fn of(code: ErrorCode, about: impl fmt::Display) -> Failure {
+        Failure::Told { code, message: None, about: about.to_string() }
+    }
+
+    /// A response lacks something that its request has named.
+    pub fn unmentioned(what: impl fmt::Display) -> Failure {
+        Failure::Nonsense(format!("the answer does not mention {what}"))
+    }
+
+    pub(crate) fn damaged(at: &TopicPartition, offset: i64, why: impl fmt::Display) -> Failure {
+        Failure::Damaged { at: at.clone(), offset, why: why.to_string() }
+    }
+
     /// Turns an error code of a response into a failure, unless it is none.
     pub fn check(code: i16, message: Option<&Text>, about: impl FnOnce() -> String) -> Result<(), Failure> {
         match ErrorCode::from_code(code) {
@@ -86,6 +134,7 @@ impl Failure {
             Failure::Unreachable { .. } => true,
             Failure::Told { code, .. } => code.is_retriable() || *code == ErrorCode::BrokerNotAvailable,
             Failure::Unspoken { .. } | Failure::Mistaken(_) | Failure::Nonsense(_) | Failure::Stopped => false,
+            Failure::Damaged { .. } | Failure::OutOfRange { .. } | Failure::Misuse(_) => false,
         }
     }
 
@@ -102,6 +151,29 @@ impl Failure {
     /// A frame that can't be read.
     pub fn unreadable(address: &str, error: DecodeError) -> Failure {
         Failure::Nonsense(format!("{address} sent an answer that can't be read: {error}"))
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// A copy of an error of the system keeps its kind and its text.
+impl Clone for Failure {
+    fn clone(&self) -> Failure {
+        match self {
+            Failure::Unreachable { address, why } => {
+                Failure::Unreachable { address: address.clone(), why: std::io::Error::new(why.kind(), why.to_string()) }
+            }
+            Failure::Told { code, message, about } => {
+                Failure::Told { code: *code, message: message.clone(), about: about.clone() }
+            }
+            Failure::Unspoken { key, address } => Failure::Unspoken { key: *key, address: address.clone() },
+            Failure::Mistaken(mistake) => Failure::Mistaken(mistake.clone()),
+            Failure::Damaged { at, offset, why } => Failure::damaged(at, *offset, why),
+            Failure::OutOfRange { at, offset } => Failure::OutOfRange { at: at.clone(), offset: *offset },
+            Failure::Misuse(what) => Failure::Misuse(what),
+            Failure::Nonsense(what) => Failure::Nonsense(what.clone()),
+            Failure::Stopped => Failure::Stopped,
+        }
     }
 }
 
@@ -139,6 +211,9 @@ impl Failure {
                 write!(f, "the broker at {address} and this program have no common version of {key}")
             }
             Failure::Mistaken(mistake) => write!(f, "{mistake}"),
+            Failure::Damaged { at, offset, why } => write!(f, "{at}: the batch at offset {offset} is damaged: {why}"),
+            Failure::OutOfRange { at, offset } => write!(f, "{at}: there is no offset {offset}"),
+            Failure::Misuse(what) => f.write_str(what),
             Failure::Nonsense(what) => f.write_str(what),
             Failure::Stopped => f.write_str("stopped"),
         }

@@ -1,9 +1,11 @@
 //! [`TopicPartition`]: the name of a partition.
 
-use super::Assignment;
 use ottla_core::protocol::Text;
 use std::collections::BTreeMap;
 use std::fmt;
+
+/// The partitions of a member, by topic.
+pub type Assignment = BTreeMap<Text, Vec<i32>>;
 
 /// A topic and the number of one of its partitions.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
