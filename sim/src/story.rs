@@ -8,6 +8,7 @@
 //! invariants.
 
 mod damage;
+mod frames;
 
 use crate::check::promises::Note;
 use crate::cluster::{Cluster, Happening, contiguous};
@@ -159,6 +160,11 @@ impl World {
 
     /// Sends a request of `client` to a broker on their common connection (opened when there is none).
     pub fn send<R: Request>(&mut self, client: usize, broker: usize, version: i16, request: &R) -> Ticket {
+        self.send_frame(client, broker, version, &|correlation, id| encode_request(request, version, correlation, id))
+    }
+
+    /// The same, for a request that `encode` makes from a correlation id and a client id.
+    pub fn send_frame(&mut self, client: usize, broker: usize, version: i16, encode: &dyn Fn(i32, &str) -> Vec<Bytes>) -> Ticket {
         self.next += 1;
         let ticket = self.next;
         let connection = match self.connections.get(&(client, broker)) {
@@ -170,7 +176,7 @@ impl World {
             }
         };
         let correlation = i32::try_from(ticket).expect("stories are short");
-        let frame = contiguous(encode_request(request, version, correlation, &format!("client-{client}")));
+        let frame = contiguous(encode(correlation, &format!("client-{client}")));
         self.cluster.send(connection, &frame, Note::Other);
         self.waiting.insert(ticket, Waiting { connection, version, answer: None });
         Ticket(ticket)

@@ -1,6 +1,7 @@
 //! The tests that run whole simulations. They share one test program, because linking each further one would take time.
 
 mod acls;
+mod client_library;
 mod corpus;
 mod determinism;
 mod elastic;
