@@ -6,6 +6,7 @@ mod access_commands;
 mod attacks;
 mod broker;
 mod client;
+mod client_library;
 mod command_tree;
 mod commands;
 mod committed_records;
