@@ -53,6 +53,11 @@ impl Batch {
         keyed(before, &[index.0, self.term.0, u64::from(self.crc)])
     }
 
+    /// The CRC that this entry has on all replicas. 0 for a filler, which only stands for one.
+    pub(crate) fn own_crc(&self) -> u32 {
+        if self.is_filler { 0 } else { self.crc }
+    }
+
     /// Whether it is the empty entry with which a leader begins. A term has at most one, and all logs have the same one at the same
     /// offset.
     pub(crate) fn is_noop(&self) -> bool {

@@ -40,10 +40,11 @@ use super::producer_bytes::decode_producers;
 use super::producer_entry::ProducerEntry;
 use super::producer_table::{ProducerRules, ProducerTable};
 use super::replica_log::ReplicaLog;
+use super::survey::is_zeros;
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset, Term};
 use crate::mutant::Mutant;
-use crate::record::PrivateKind;
+use crate::record::{BatchHeader, PrivateKind};
 use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
@@ -126,6 +127,10 @@ pub(crate) struct LogScan {
     corrupt: Option<String>,
     stuck: Option<Stuck>,
     doubts_tail: bool,
+    /// Whether damage has reached the durable mark, so that later entries may be gone without a trace.
+    has_lost_end: bool,
+    /// The last entry that the scan has read, and its CRC.
+    last_crc: (Index, u32),
     has_fillers: bool,
     /// The replica's term. No entry up to the durable mark has a later one.
     term: Term,
@@ -284,6 +289,8 @@ impl LogScan {
             corrupt: None,
             stuck: None,
             doubts_tail: false,
+            has_lost_end: false,
+            last_crc: (Index(0), 0),
             has_fillers: false,
             term: meta.term,
             truncate: Vec::new(),
@@ -326,7 +333,7 @@ impl LogScan {
                 return step;
             }
             if self.is_over || self.at == self.files.len() {
-                if !self.is_over && self.log.last_index() < self.durable {
+                if !self.is_over && (self.log.last_index() < self.durable || self.has_lost_end) {
                     self.stop("the files end", false);
                     continue;
                 }
@@ -351,6 +358,11 @@ impl LogScan {
                 self.is_from_disk = true;
                 self.rest = Bytes::new();
             }
+            if self.taken < found.length && self.is_continued_by_next_file() {
+                self.truncate.push((self.name(self.at), self.taken));
+                self.next_file();
+                continue;
+            }
             let have = self.taken + self.rest.len() as u64;
             if have < found.length {
                 let length = (found.length - have).min(CHUNK_BYTES.max(self.need.saturating_sub(self.rest.len() as u64)));
@@ -359,7 +371,7 @@ impl LogScan {
                 return ScanStep::Read { file: self.name(self.at), position: have, length, is_from_disk };
             }
             if !self.rest.is_empty() {
-                self.stop("the file ends within a batch", false);
+                self.stop("the file ends within a batch", !is_zeros(&self.rest));
                 continue;
             }
             self.next_file();
@@ -420,7 +432,14 @@ impl LogScan {
                 // The page cache may show entries that an fsync failed to write.
                 return;
             }
+            if self.is_continued_by_next_file() {
+                return;
+            }
             match self.parse(&data) {
+                Ok(batch) if self.needs_next_header(&batch, data.len()) => {
+                    self.need = (batch.length + BatchHeader::SIZE) as u64;
+                    break;
+                }
                 Ok(batch) => {
                     let bytes = data.split_to(batch.length);
                     if let Err(what) = self.check_term(&batch, &data).and_then(|()| self.take(&batch, &bytes)) {
@@ -434,7 +453,7 @@ impl LogScan {
                     break;
                 }
                 Err(BatchError::Invalid(what)) => {
-                    self.stop(what, !super::survey::is_zeros(&data));
+                    self.stop(what, !is_zeros(&data));
                     return;
                 }
             }
@@ -488,6 +507,7 @@ impl LogScan {
             }
         }
         self.log.found(batch);
+        self.last_crc = (index, batch.own_crc());
         if index <= self.commit {
             self.log.settle(index);
         }

@@ -104,7 +104,7 @@ impl Span {
 
     /// Divides the bytes of the span into whole batches and gaps.
     pub(crate) fn survey(&self, bytes: &Bytes) -> Vec<Part> {
-        let (mut parts, mut uncounted) = (Vec::new(), Vec::new());
+        let (mut parts, mut uncounted) = (Vec::<Part>::new(), Vec::new());
         let (mut at, mut next, mut term) = (0, self.first, *self.terms.start());
         let mut budget = SEARCH_FACTOR * bytes.len();
         while at < bytes.len() {
@@ -116,9 +116,15 @@ impl Span {
             } else if let Some(gap) = self.follow_headers(bytes, at, next.offset, term) {
                 gap
             } else {
+                let from = at;
+                // Of two compacted batches whose offsets overlap, either may have moved.
+                let overlaps = self.is_archived() && self.batch_at(bytes, at, term).is_some();
+                if let Some(before) = parts.pop_if(|before| overlaps && !before.is_gap()) {
+                    (at, next) = (before.bytes.start, before.first);
+                }
                 uncounted.push(parts.len());
                 let last = (bytes.len(), self.border_after().map_or(next.offset, |end| end.offset));
-                let (to, offset) = self.search(bytes, at, next.offset, term, &mut budget).unwrap_or(last);
+                let (to, offset) = self.search(bytes, from, next.offset, term, &mut budget).unwrap_or(last);
                 (to, 1, offset)
             };
             let end = Border { index: Index(next.index.0 + entries), offset };
@@ -131,6 +137,15 @@ impl Span {
                 is_end_sure: uncounted.is_empty(),
             });
             (at, next) = (to, end);
+        }
+        if let (SpanEnd::NotBefore(end), [earlier @ .., last]) = (self.end, &uncounted[..]) {
+            let room: usize = earlier.iter().map(|number| parts[*number].bytes.len() / BatchHeader::SIZE - 1).sum();
+            let is_covered = !earlier.is_empty() && end.0 <= parts[*last].first.index.0 + room as u64;
+            if is_covered && is_zeros(&bytes[parts[*last].bytes.start..]) {
+                // The host keeps zeros after the last batch.
+                parts.pop();
+                uncounted.pop();
+            }
         }
         if self.is_archived() { self.check_hash(parts, bytes.len()) } else { self.count(parts, uncounted, bytes.len()) }
     }

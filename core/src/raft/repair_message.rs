@@ -6,7 +6,7 @@
 //! 1 Ask     number u64, is new u8, since of asker and of donor u64, first index u64, bytes u32,
 //!           and for the archive: base offset i64, made by u64, position u64
 //! 2 Answer  number u64, verdict u8, flags u8, end of the leader's log (term, index), settled u64, term before u64,
-//!           and for each entry: index u64, length u32, bytes
+//!           CRC before u32, and for each entry: index u64, length u32, bytes
 //! 3 Renew
 //! 4 Refuse  base offset i64, base index u64, position u64
 //! 5 Filled
@@ -101,6 +101,7 @@ impl RepairMessage {
                 out.put_u8(u8::from(*is_open) | u8::from(*is_sound) << 1 | u8::from(donation.begins_segment) << 2);
                 let (term, index) = lead.map_or((0, 0), |lead| (lead.term.0, lead.index.0));
                 [term, index, donation.settled.0, donation.term_before.0].into_iter().for_each(|word| out.put_u64_le(word));
+                out.put_u32_le(donation.crc_before);
                 for (index, data) in &donation.entries {
                     out.put_u64_le(index.0);
                     out.put_u32_le(u32::try_from(data.len()).expect("a part of one read"));
@@ -160,7 +161,8 @@ fn answer(input: &mut Bytes) -> Option<Answer> {
     let flags = input.try_get_u8().ok()?;
     let lead = Some(Position { term: Term(word(input)?), index: Index(word(input)?) }).filter(|lead| lead.term.0 > 0);
     let (settled, term_before) = (Index(word(input)?), Term(word(input)?));
-    let mut donation = Donation { entries: Vec::new(), settled, term_before, begins_segment: flags & 4 != 0 };
+    let crc_before = input.try_get_u32_le().ok()?;
+    let mut donation = Donation { entries: Vec::new(), settled, term_before, crc_before, begins_segment: flags & 4 != 0 };
     while !input.is_empty() {
         let (index, length) = (Index(word(input)?), usize::try_from(input.try_get_u32_le().ok()?).ok()?);
         donation.entries.push((index, (length <= input.len()).then(|| input.split_to(length))?));

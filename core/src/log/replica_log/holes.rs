@@ -46,20 +46,25 @@ pub(super) struct Holes {
     list: Vec<Hole>,
     /// Whether startup has assumed fillers that are not on the disk. No index file may describe them.
     is_bridged: bool,
+    /// Whether a survey has found fillers on the disk since.
+    is_filled: bool,
+    is_suspect: bool,
 }
 
 impl ReplicaLog {
     /// Whether a read has met damage that is not repaired yet.
     pub fn is_damaged(&self) -> bool {
-        self.holes.is_some()
+        self.holes.as_ref().is_some_and(|holes| holes.is_suspect || !holes.list.is_empty())
     }
 
     pub(crate) fn suspect(&mut self) {
-        self.holes.get_or_insert_default();
+        self.holes.get_or_insert_default().is_suspect = true;
     }
 
     pub(crate) fn set_sound(&mut self) {
-        self.holes = None;
+        // If the real batches are back, only the next start gets their hashes right.
+        self.holes.take_if(|holes| !holes.is_bridged || holes.is_filled);
+        self.holes.iter_mut().for_each(|holes| holes.is_suspect = false);
     }
 
     pub(crate) fn set_bridged(&mut self) {
@@ -85,7 +90,8 @@ impl ReplicaLog {
         if found.is_empty() && self.holes.is_none() {
             return None;
         }
-        let list = &mut self.holes.get_or_insert_default().list;
+        let Holes { list, is_filled, .. } = &mut **self.holes.get_or_insert_default();
+        *is_filled |= parts.iter().any(|part| part.batch.is_some_and(|batch| batch.is_filler));
         let is_inside = |hole: &mut Hole| hole.file == span.file && span.positions().contains(&hole.positions.start);
         let before: Vec<Hole> = list.extract_if(.., is_inside).collect();
         let mut first_new = None;

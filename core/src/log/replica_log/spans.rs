@@ -4,9 +4,9 @@ use super::ReplicaLog;
 use crate::disk::FileName;
 use crate::ids::{Index, Offset, Term};
 use crate::log::archive::ArchivedFile;
-use crate::log::archive_index::encode_archive_index;
+use crate::log::archive_index::{decode_archive_index, encode_archive_index};
 use crate::log::segment::Mark;
-use crate::log::segment_index::encode_index;
+use crate::log::segment_index::{decode_index, encode_index};
 use crate::log::survey::{Border, Span, SpanEnd};
 use bytes::Bytes;
 
@@ -92,6 +92,16 @@ impl ReplicaLog {
     /// Whether the last segment has no index file, so that it may grow.
     pub(crate) fn has_active_segment(&self) -> bool {
         self.indexed < self.segments.len()
+    }
+
+    /// Whether a start could use an index file with this content.
+    pub(crate) fn is_index_whole(&self, file: FileName, data: Bytes) -> bool {
+        if let Some(archived) = self.archive.files.iter().find(|archived| archived.index_file(self.log_id) == file) {
+            return decode_archive_index(data, &archived.range).is_some();
+        }
+        let FileName::Index { base_index, .. } = file else { return false };
+        self.segment_of_index(base_index)
+            .is_none_or(|segment| decode_index(data, segment.base_offset, segment.base_index).is_some())
     }
 
     /// The content of an index file of this length. `None` for a recovery point, and for forms that this version does not write.

@@ -25,6 +25,8 @@ use std::collections::VecDeque;
 const IDENTITY_BYTES: usize = 21;
 /// Bytes of the marker that ends a transaction.
 const MARKER_BYTES: usize = 78;
+/// Bytes of a record without key and value, uncompressed.
+const RECORD_BYTES_MIN: usize = 7;
 
 /// The place at which a scan waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,8 +48,21 @@ pub(crate) struct Donation {
     pub settled: Index,
     /// The term of the entry before the first one that was asked for.
     pub term_before: Term,
+    /// The CRC of that entry. 0 if the donor has not read it.
+    pub crc_before: u32,
     /// Whether that first entry begins a segment there.
     pub begins_segment: bool,
+}
+
+impl Donation {
+    /// Whether the entries may follow one with this CRC (0: unknown). If not, a misdirected write has put a whole batch there.
+    pub(crate) fn follows(&self, crc: u32) -> bool {
+        crc == 0 || [0, crc].contains(&self.crc_before)
+    }
+
+    pub(crate) fn has_fillers(&self) -> bool {
+        self.entries.iter().any(|(_, data)| Batch::parse(data).is_ok_and(|batch| batch.is_filler))
+    }
 }
 
 impl LogScan {
@@ -55,17 +70,28 @@ impl LogScan {
     pub(super) fn check_term(&self, batch: &Batch, rest: &[u8]) -> Result<(), &'static str> {
         let before = self.log.last_term();
         let goes_back = |next: Batch| next.base_offset == batch.end_offset && (before..batch.term).contains(&next.term);
-        let is_marked = self.log.last_index() < self.durable;
+        // An entry may reach the disk before its term does. A replica with other voters has not acknowledged it then.
+        let is_bounded = self.log.last_index() < self.durable || self.doubts_tail;
         if batch.term < before {
             Err("its leader epoch is older than the one before it")
-        } else if batch.term > before
-            && is_marked
-            && (batch.term > self.term || !batch.is_noop() && Batch::parse(rest).is_ok_and(goes_back))
-        {
+        } else if batch.term > before && (is_bounded && batch.term > self.term || Batch::parse(rest).is_ok_and(goes_back)) {
             Err("its leader epoch is too new")
         } else {
             Ok(())
         }
+    }
+
+    /// Whether [`LogScan::check_term`] needs more than these bytes.
+    pub(super) fn needs_next_header(&self, batch: &Batch, bytes: usize) -> bool {
+        let needed = batch.length + BatchHeader::SIZE;
+        let is_there = || self.taken + needed as u64 <= self.files[self.at].length;
+        batch.term > self.log.last_term() && !batch.is_filler && bytes < needed && is_there()
+    }
+
+    /// Whether the next file begins with the next entry, so that the rest of this one is surplus.
+    pub(super) fn is_continued_by_next_file(&self) -> bool {
+        let next = self.files.get(self.at + 1).map(|next| Border { index: next.base_index, offset: next.base_offset });
+        next == Some(self.next_border()) && self.taken > 0 && self.log.last_index() < self.durable && !self.is_copying
     }
 
     /// The next entry is damaged. Ends the log there if a crash may have torn it. `is_written` says whether other bytes than zeros
@@ -73,8 +99,9 @@ impl LogScan {
     pub(super) fn stop(&mut self, what: &str, is_written: bool) {
         let last = self.log.last_index();
         let is_durable = last < self.durable && !self.mutant.is(Mutant::TruncateAtAnyDamage);
-        let is_doubted =
-            self.doubts_tail && last >= self.durable && (is_written || self.is_open && self.at + 1 < self.files.len());
+        let is_doubted = self.doubts_tail
+            && last >= self.durable
+            && (is_written || self.has_lost_end || self.is_open && self.at + 1 < self.files.len());
         if !is_durable && !is_doubted {
             return self.end_here();
         }
@@ -116,7 +143,18 @@ impl LogScan {
         self.stuck == Some(Stuck::Tail)
     }
 
-    /// Ends the log at those entries.
+    /// Takes the survey of the damaged place.
+    pub(crate) fn surveyed(&mut self, span: &Span, parts: &[Part]) {
+        let is_to_end = matches!(span.end, SpanEnd::NotBefore(_)) && parts.first().is_none_or(|gap| !gap.is_end_sure);
+        self.has_lost_end |= self.doubts_tail && self.stuck == Some(Stuck::Entry) && is_to_end && parts.len() <= 1;
+    }
+
+    /// Whether the scan has got back all entries up to the durable mark, and later ones may be gone too.
+    pub(crate) fn is_at_lost_end(&self) -> bool {
+        self.has_lost_end && self.is_at_tail()
+    }
+
+    /// Ends the log at the tail.
     pub(crate) fn drop_tail(&mut self) {
         (self.stuck, self.corrupt) = (None, None);
         self.end_here();
@@ -243,13 +281,17 @@ impl LogScan {
             let fits = |batch: &Batch| (batch.base_offset, batch.length) == (next.offset, bytes.len()) && batch.term >= term;
             let Some(batch) = Batch::parse_whole(bytes).ok().filter(fits) else { break };
             let (at, is_durable) = (data.len(), *index <= self.durable);
-            let is_in_file = at + batch.length <= own.len() || span.end == SpanEnd::Unknown;
+            let is_in_file = at + batch.length <= own.len() || span.end == SpanEnd::Unknown || self.has_lost_end;
             if *index != next.index || *index >= end || !is_durable && !is_in_file {
                 break;
             }
             let is_in_gap = parts.first().is_none_or(|gap| at + batch.length <= gap.bytes.end || later.is_none());
+            if batch.is_filler && !is_in_gap {
+                break;
+            }
             let is_proven = *index <= self.commit.min(donation.settled)
                 || own.get(at..at + IDENTITY_BYTES) == bytes.get(..IDENTITY_BYTES)
+                || is_last && self.has_lost_end && *index <= donation.settled && batch.term <= self.term
                 || is_in_gap && later.is_some_and(|later| later.term == batch.term)
                 || batch.term == self.term && (is_last || is_durable && self.log.last_term() == self.term)
                 || self.mutant.is(Mutant::DonationNotProven);
@@ -258,10 +300,14 @@ impl LogScan {
             (next, term) = (Border { index: Index(index.0 + 1), offset: batch.end_offset }, batch.term);
         }
         let data = data.split_to(proven).freeze();
-        if own.starts_with(&data) || donation.term_before != self.log.last_term() {
+        let follows = self.last_crc.0 != self.log.last_index() || donation.follows(self.last_crc.1);
+        if !follows || own.starts_with(&data) || donation.term_before != self.log.last_term() {
             return None;
         }
         let is_new_file = own.is_empty() && span.position > 0 && donation.begins_segment;
+        if is_new_file && (0..self.files.len()).any(|number| self.name(number) == self.next_segment()) {
+            return None;
+        }
         let (file, position) = if is_new_file { (self.next_segment(), 0) } else { (span.file, span.position) };
         Some((file, Patch { position, data }))
     }
@@ -297,7 +343,9 @@ impl LogScan {
         } else if parts.len() == 1 && !span.is_archived() {
             let least = usize::try_from(gap.entries()).ok()?.checked_mul(BatchHeader::SIZE)?;
             if is_open_ended && !gap.is_end_sure {
-                gap.end.offset = Offset(gap.first.offset.0.checked_add_unsigned(gap.entries())?);
+                // Too many offsets do no harm. With too few, new records would get the offsets of lost ones.
+                let records = stated_records(own).unwrap_or(0) + gap.entries().max((gap.bytes.len() / RECORD_BYTES_MIN) as u64);
+                gap.end.offset = Offset(gap.first.offset.0.checked_add_unsigned(records)?);
                 gap.bytes.end = 0;
             }
             gap.bytes.end = gap.bytes.end.max(least);
@@ -331,6 +379,13 @@ impl LogScan {
         }
         true
     }
+}
+
+/// The number of records in a damaged header, if its two fields for that agree.
+fn stated_records(header: &[u8]) -> Option<u64> {
+    let field = |at: usize| Some(u64::from(u32::from_be_bytes(header.get(at..at + 4)?.try_into().ok()?)));
+    let (last_offset_delta, record_count) = (field(23)?, field(57)?);
+    (last_offset_delta + 1 == record_count).then_some(record_count)
 }
 
 fn at_most(bytes: u64, bytes_max: u32) -> u32 {

@@ -112,7 +112,7 @@ impl Span {
     /// Fillers for a gap, one for each of its entries. They have the terms that the log knows, or else `term`. `None` if they
     /// don't fit.
     pub(crate) fn fill(&self, gap: &Part, term: Term) -> Option<Patch> {
-        let entries = if self.is_archived() { 1 } else { gap.entries() };
+        let entries = if self.is_archived() { u64::from(gap.first.offset < gap.end.offset) } else { gap.entries() };
         let mut padding = gap.bytes.len().checked_sub(usize::try_from(entries).ok()?.checked_mul(BatchHeader::SIZE)?)?;
         let (mut fillers, mut offset) = (Vec::new(), gap.first.offset);
         for index in (gap.first.index.0..).take(usize::try_from(entries).ok()?).map(Index) {

@@ -133,6 +133,11 @@ fn two_damaged_copies_of_an_archived_row_make_a_whole_one_and_no_read_takes_a_mo
     log.set_archive(Archive { files: vec![file], ..Archive::default() });
     let (span, whole) = (log.span_at(name, 0).expect("a row"), Bytes::from(batches.concat()));
     let ReadPlan::Disk { stretch, .. } = log.plan_read(Offset(0), Offset(50), 1_000) else { panic!("in memory") };
+    let overlapping = gaps(&span, &changed(&whole, |bytes| bytes[87] = 40));
+    assert_eq!(
+        overlapping.iter().map(|gap| (gap.bytes.clone(), gap.first.offset.0..gap.end.offset.0)).collect::<Vec<_>>(),
+        [(80..240, 2..48)]
+    );
     for at in 0..whole.len() {
         let own = changed(&whole, |bytes| bytes[at] ^= 1);
         assert!(log.finish_read(Offset(0), Offset(50), 1_000, stretch, &own.clone().into(), Mutant::None).is_err(), "byte {at}");

@@ -526,7 +526,7 @@ impl RaftGroup {
         old.extend(self.end_mending());
         old.extend(self.forget_starts());
         old.extend(self.forget_compactions(scanned.compacts));
-        old.retain(|file| !names.iter().any(|(_, name)| name == file));
+        old.retain(|file| !names.iter().any(|(copy, name)| copy == file || name == file));
         self.pipeline.install(number, recorded, last, names, old);
         if self.log().last_index() > self.shown_commit {
             self.events.push(LogEvent::Truncated(Index(self.shown_commit.0 + 1)));

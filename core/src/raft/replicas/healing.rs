@@ -36,7 +36,6 @@ use crate::raft::repair_message::{Answer, Ask, RepairMessage};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use bytes::Bytes;
-use std::collections::VecDeque;
 
 /// Milliseconds between two looks at the timers of all repairs.
 const LOOK_MS: u64 = 50;
@@ -60,7 +59,7 @@ pub(super) struct Healing {
     /// Repairs that may have a step to take.
     ready: SortedSet<LogId>,
     /// Files in which a read has met damage.
-    suspects: VecDeque<Check>,
+    suspects: SortedMap<(LogId, FileName), Check>,
     scrubber: Scrubber,
     /// The newest question of each other replica.
     asked: SortedMap<(LogId, BrokerId), Ask>,
@@ -91,7 +90,7 @@ impl Healing {
     /// Ends all work on a replica that is removed, or whose folder has failed.
     pub(super) fn end(&mut self, log_id: LogId) {
         self.repairs.remove(&log_id);
-        self.suspects.retain(|check| check.log_id != log_id);
+        self.suspects.retain(|_, check| check.log_id != log_id);
         self.operations.retain(|_, (other, ..)| *other != log_id);
     }
 }
@@ -161,11 +160,11 @@ impl Replicas {
                 self.healing.asked.insert((log_id, from), ask);
                 self.healing.has_work = true;
                 if ask.is_new {
-                    self.ask_again(now, log_id, from, false);
+                    self.ask_again(now, log_id, from, Some(ask));
                 }
             }
             RepairMessage::Answer(answer) => self.answered(log_id, from, answer),
-            RepairMessage::Filled => self.ask_again(now, log_id, from, true),
+            RepairMessage::Filled => self.ask_again(now, log_id, from, None),
             RepairMessage::Renew => {
                 if let Some(group) = self.groups.get_mut(&log_id).filter(|group| group.is_leader()) {
                     group.renew_follower(from);
@@ -197,7 +196,7 @@ impl Replicas {
         }
         self.healing.down.remove(&peer);
         for log_id in self.healing.repairs.keys().copied().collect::<Vec<_>>() {
-            self.ask_again(now, log_id, peer, true);
+            self.ask_again(now, log_id, peer, None);
         }
     }
 

@@ -1,9 +1,9 @@
 //! Damages the files of replicas, and checks that they get the same bytes back from each other.
 
 use super::cluster::{Cluster, GROUP};
-use crate::disk::{DiskAction, FileName};
+use crate::disk::{DiskAction, DiskOp, FileName};
 use crate::limits::{HEALING_NEWS_MAX, HEALING_OPERATIONS_MAX};
-use crate::log::Batch;
+use crate::log::{Batch, Promises};
 use crate::mutant::Mutant;
 use crate::raft::{Damage, HEALING_LEVEL, HealingNews, Replicas};
 use core::ops::Range;
@@ -118,15 +118,16 @@ fn replicas_heal_each_other_if_each_batch_is_whole_on_one() {
 }
 
 #[test]
-fn a_start_gets_back_short_and_missing_files_and_a_wrong_epoch() {
-    for case in 0..6 {
+fn a_start_gets_back_short_long_and_missing_files_and_a_wrong_epoch() {
+    for case in 0..7 {
         let mut cluster = Cluster::filled(case, 3, 6_000);
         let (whole, files) = (cluster.content(0), cluster.segments(0));
         let file = files[[1, files.len() - 1][case as usize % 2]];
         match case / 2 {
             0 => cluster.spoil(0, file, |data| data.truncate(data.len() / 2)),
             1 => _ = cluster.disks[0].files.remove(&file),
-            _ => cluster.spoil(0, file, |data| data[14] ^= 1),
+            2 => cluster.spoil(0, file, |data| data[14] ^= 1),
+            _ => cluster.spoil(0, file, |data| data.push(b'x')),
         }
         cluster.restart(0..1);
         cluster.scrub(4_000);
@@ -137,15 +138,56 @@ fn a_start_gets_back_short_and_missing_files_and_a_wrong_epoch() {
 
 #[test]
 fn entries_that_were_acknowledged_just_before_a_crash_are_no_torn_tail() {
-    let mut cluster = Cluster::filled(1, 3, 1 << 20);
-    cluster.write(6);
-    let (whole, batches) = (cluster.content(0), cluster.batches(0));
-    for (number, (file, bytes)) in batches.into_iter().rev().take(3).enumerate() {
-        cluster.spoil(number, file, |data| data[bytes.end - 1] ^= 1);
+    // In the offset, the length, the epoch, and the records.
+    for at in [7, 9, 14, 65] {
+        let mut cluster = Cluster::filled(1, 3, 1 << 20);
+        cluster.write(6);
+        let (whole, batches) = (cluster.content(0), cluster.batches(0));
+        for (number, (file, bytes)) in batches.into_iter().rev().take(3).enumerate() {
+            cluster.spoil(number, file, |data| data[bytes.start + at] ^= 1);
+        }
+        cluster.restart(0..3);
+        cluster.pass(3_000);
+        cluster.assert_healed(&whole, &format!("byte {at}"));
     }
-    cluster.restart(0..3);
+}
+
+#[test]
+fn a_replica_that_lost_the_end_of_its_log_answers_for_the_entries_after_its_mark_too() {
+    for restarted in [1..2, 0..3] {
+        let mut cluster = Cluster::filled(1, 3, 1 << 20);
+        cluster.write(6);
+        let (whole, last) = (cluster.content(1), cluster.group(1).log().last_index());
+        cluster.spoil(1, cluster.segments(1)[0], |data| data.truncate(3_000));
+        cluster.restart(restarted);
+        while cluster.engine(1).is_offline(GROUP) {
+            assert!(cluster.now_us < 60_000_000);
+            cluster.step();
+        }
+        let is_bound = matches!(cluster.promises(1), Promises::Bounded(floor) if floor.index >= last);
+        assert!(is_bound || cluster.group(1).log().last_index() >= last);
+        cluster.pass(3_000);
+        cluster.assert_healed(&whole, "the end");
+    }
+}
+
+#[test]
+fn an_only_replica_loses_one_entry_to_a_raised_epoch_and_reuses_no_offset_after_a_lost_end() {
+    let mut cluster = Cluster::filled(2, 1, 1 << 20);
+    cluster.restart(0..1);
+    cluster.write(9);
     cluster.pass(3_000);
-    cluster.assert_healed(&whole, "the tail");
+    let (batches, end) = (cluster.batches(0), cluster.group(0).log().log_end());
+    let (file, last) = batches[batches.len() - 1].clone();
+    cluster.spoil(0, file, |data| [15, last.start + 16].into_iter().for_each(|at| data[at] ^= 1));
+    cluster.chains.clear();
+    cluster.acked.clear();
+    cluster.restart(0..1);
+    cluster.pass(500);
+    assert!(cluster.engine(0).is_offline(GROUP) && cluster.engine(0).give_up(file, last.start as u64));
+    cluster.pass(500);
+    assert!(cluster.group(0).log().log_end() >= end);
+    assert_eq!(cluster.damage(0).iter().map(|it| it.positions.end).collect::<Vec<_>>(), [batches[0].1.end as u64]);
 }
 
 #[test]
@@ -194,8 +236,19 @@ fn a_replica_without_its_producer_state_copies_the_leader_and_keeps_its_files_un
     cluster.spoil(victim, file, |data| data[9] ^= 1);
     let whole = cluster.content(victim);
     cluster.restart(victim..victim + 1);
+    while !cluster.disks[victim].files.keys().any(|file| matches!(file, FileName::Copy { .. })) {
+        assert!(cluster.now_us < 60_000_000);
+        cluster.step();
+    }
+    cluster.crash(victim, false);
+    cluster.come_back(victim);
+    let names_copy = |op: &DiskOp| matches!(&op.action, DiskAction::Remove { files } if files.iter().any(|it| matches!(it, FileName::Copy { .. })));
     while cluster.snapshots == 0 {
         assert!(cluster.content(victim) == whole && cluster.now_us < 60_000_000);
+        cluster.step();
+    }
+    while cluster.group(victim).is_installing() {
+        assert!(!cluster.disks[victim].pending.iter().any(names_copy), "the install deletes a file that it renames");
         cluster.step();
     }
     cluster.write(3);

@@ -11,7 +11,6 @@ use crate::raft::damage::HealingNews;
 use crate::time::Now;
 use bytes::Bytes;
 use core::ops::Range;
-use crc_fast::crc32_iscsi as crc32c;
 
 /// A read has whole rows, until it has so many bytes.
 const READ_BYTES: u64 = 1024 * 1024;
@@ -52,17 +51,18 @@ impl Replicas {
         let (log_id, healing) = (group.id(), &mut self.healing);
         group.log_mut().suspect();
         healing.repairs.entry(log_id).or_default();
-        match healing.suspects.iter_mut().find(|check| check.file == file) {
+        match healing.suspects.get_mut(&(log_id, file)) {
             // The reader comes back if the check has passed its place.
             Some(check) => check.positions.end = check.positions.end.max(positions.end),
-            None => healing.suspects.push_back(Check { log_id, file, positions, chain: None, is_scrub: false }),
+            None => _ = healing.suspects.insert((log_id, file), Check { log_id, file, positions, chain: None, is_scrub: false }),
         }
         healing.has_work = true;
     }
 
     /// Whether a reader's complaint about a log is not checked yet.
     pub(super) fn is_suspected(&self, log_id: LogId) -> bool {
-        self.healing.suspects.iter().chain(self.running_check()).any(|check| check.log_id == log_id && !check.is_scrub)
+        let first = self.healing.suspects.range((log_id, FileName::Meta(0))..).map(|(_, check)| check).take(1);
+        first.chain(self.running_check()).any(|check| check.log_id == log_id && !check.is_scrub)
     }
 
     fn running_check(&self) -> Option<&Check> {
@@ -72,10 +72,9 @@ impl Replicas {
 
     /// Whether the files of a log are changing, or whether it has to repair holes before it can note more.
     pub(super) fn delays_checks(&self, log_id: LogId) -> bool {
-        let is_busy = self.healing.repairs.get(&log_id).is_some_and(|repair| repair.is_busy());
+        let tried = self.healing.repairs.get(&log_id).map_or(0, |repair| repair.tries.len());
         self.group(log_id).is_some_and(|group| {
-            group.generation().is_none() && group.log().bytes() > 0
-                || is_busy && group.log().holes().len() >= HOLES_PER_LOG_MAX / 2
+            group.generation().is_none() && group.log().bytes() > 0 || group.log().holes().len() >= tried + HOLES_PER_LOG_MAX / 4
         })
     }
 
@@ -84,8 +83,8 @@ impl Replicas {
         if self.running_check().is_some() {
             return false;
         }
-        let suspect = self.healing.suspects.iter().position(|check| !self.delays_checks(check.log_id));
-        let suspect = suspect.and_then(|at| self.healing.suspects.remove(at));
+        let suspect = self.healing.suspects.keys().copied().find(|(log_id, _)| !self.delays_checks(*log_id));
+        let suspect = suspect.and_then(|key| self.healing.suspects.remove(&key));
         let Some(mut check) = suspect.or_else(|| self.next_scrub(now)) else { return false };
         let (log_id, file) = (check.log_id, check.file);
         let Some(group) = self.group(log_id) else { return true };
@@ -138,7 +137,7 @@ impl Replicas {
         } else if check.is_scrub {
             self.healing.scrubber.go_on_with(check);
         } else if !check.positions.is_empty() {
-            self.healing.suspects.push_back(check);
+            self.healing.suspects.insert((log_id, file), check);
         }
         self.healing.wake(log_id);
     }
@@ -153,15 +152,18 @@ impl Replicas {
 
     /// The broker has in memory what an index or a producer state says, so it needs no other replica.
     fn check_side_file(&mut self, log_id: LogId, file: FileName, data: Bytes, out: &mut Outputs) {
+        let Some(log) = self.group(log_id).filter(|group| group.files().contains(&file)).map(|group| group.log()) else { return };
         let is_whole = if matches!(file, FileName::Index { .. }) {
-            data.len() >= 8 && data[4..8] == crc32c(&data[8..]).to_le_bytes()
+            log.is_index_whole(file, data.clone())
         } else if log_id == LogId::CONTROLLER {
             (self.config.is_cluster_state)(&data)
         } else {
             decode_producers(data.clone(), self.config.producers).is_some()
         };
-        let Some(group) = self.group(log_id).filter(|group| !is_whole && group.files().contains(&file)) else { return };
-        let action = match group.log().index_content(file, data.len()) {
+        if is_whole {
+            return;
+        }
+        let action = match log.index_content(file, data.len()) {
             Some(data) => DiskAction::Overwrite { file, position: 0, data },
             None => DiskAction::Remove { files: vec![file] },
         };

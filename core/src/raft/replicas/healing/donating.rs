@@ -41,7 +41,7 @@ impl Replicas {
             self.donor_log(log_id).filter(|_| log_id == LogId::CONTROLLER || since == Some(ask.since)).ok_or(Verdict::Later)?;
         let held = self.held(log_id).filter(|held| core::ptr::eq(held.scan.log(), log));
         let span = if ask.bytes == 0 {
-            Err(Verdict::Lacking)
+            Err(if held.is_some() { Verdict::Damaged } else { Verdict::Gone })
         } else if let Some((base_offset, made_by, position)) = ask.archived {
             let file = FileName::Archive { log_id, base_offset, made_by, pass: 0 };
             let is_listed = || self.meta.state().logs[&log_id].archive.files.iter().any(|range| range.file(log_id) == file);
@@ -87,17 +87,19 @@ impl Replicas {
             }
             _ => Verdict::Later,
         };
+        let previous = parts.iter().find(|part| part.first.index == before && part.is_first_sure).and_then(|part| part.batch);
+        let crc_before = previous.map_or(0, |batch| batch.own_crc());
         let term_before = if log.first_index() <= ask.first && before <= log.last_index() {
             log.term(before)
         } else {
-            parts.iter().find(|part| part.first.index == before).and_then(|part| part.batch).map(|it| it.term).unwrap_or_default()
+            previous.map(|batch| batch.term).unwrap_or_default()
         };
         let settled = log.settled().max(self.meta.state().logs[&log_id].commit);
         if !span.epochs.is_empty() {
             self.note_survey(log_id, span, &parts);
         }
         let begins_segment = span.position == 0 && span.first.index == ask.first;
-        self.answer(log_id, to, ask, verdict, Donation { entries, settled, term_before, begins_segment });
+        self.answer(log_id, to, ask, verdict, Donation { entries, settled, term_before, crc_before, begins_segment });
     }
 
     fn answer(&mut self, log_id: LogId, to: BrokerId, ask: Ask, verdict: Verdict, donation: Donation) {

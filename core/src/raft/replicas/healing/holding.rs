@@ -12,7 +12,7 @@ use super::{Purpose, Replicas, inspect};
 use crate::disk::{DiskAction, FileName};
 use crate::ids::LogId;
 use crate::limits::REPAIR_READ_BYTES_MAX;
-use crate::log::{Hole, LogScan, Members, MetaRecord, Part, Position, ScanStep, Span, SpanEnd, majority};
+use crate::log::{Hole, LogScan, Members, MetaRecord, Part, Position, Promises, ScanStep, Span, SpanEnd, majority};
 use crate::output::Outputs;
 use crate::raft::damage::HealingNews;
 use crate::raft::repair_message::Verdict;
@@ -39,7 +39,7 @@ pub(super) struct Held {
 }
 
 impl Held {
-    /// How many bytes an attempt reads after so many failed ones. A batch may be larger than the first read.
+    /// How many bytes an attempt reads after so many that read too little. A batch may be larger than the first read.
     pub(super) fn window(failures: u32) -> u32 {
         (WINDOW_BYTES << (2 * failures.min(6))).min(REPAIR_READ_BYTES_MAX)
     }
@@ -98,7 +98,7 @@ impl Replicas {
                 let Some(key) = held.scan.stuck_span(0).map(|span| (span.file, span.position)).or(side_file) else { return };
                 repair.tries.retain(|other, _| *other == key);
                 let tries = repair.tries.entry(key).or_default();
-                match held.scan.stuck_span(Held::window(tries.count)) {
+                match held.scan.stuck_span(Held::window(tries.widenings)) {
                     _ if now.monotonic < tries.due => {}
                     None => self.ask_for_held(now, log_id, Hole::somewhere_in(key.0, 0..0), None),
                     Some(span) if span.length == 0 => self.held_span_read(now, log_id, span, Bytes::new()),
@@ -114,6 +114,9 @@ impl Replicas {
 
     pub(super) fn held_span_read(&mut self, now: Now, log_id: LogId, span: Span, data: Bytes) {
         let parts = LogScan::survey(&span, &data);
+        if let Some(held) = self.held_mut(log_id) {
+            held.scan.surveyed(&span, &parts);
+        }
         let nothing = Hole { first: span.first, end: span.first, ..Hole::somewhere_in(span.file, span.position..span.position) };
         let hole = parts.first().map_or(nothing, |gap| Hole::of(&span, gap));
         self.ask_for_held(now, log_id, hole, Some((span, data, parts)));
@@ -128,6 +131,19 @@ impl Replicas {
             self.repair_of(log_id).unplaced = Some(Hole { is_lost: known.is_some_and(|known| known.is_lost), ..hole.clone() });
         }
         self.ask_for(now, log_id, hole, read);
+    }
+
+    /// Opens a log that has lost its end, if a leader has answered. As after a lost disk, the replica then helps no candidate to win
+    /// whose log is shorter than that leader's.
+    pub(super) fn bound_lost_end(&mut self, log_id: LogId, attempt: &Attempt) -> bool {
+        let meta = &self.meta.state().logs[&log_id];
+        let Some(lead) = attempt.said().find_map(|(_, answer)| answer.lead.filter(|lead| lead.term >= meta.term)) else {
+            return false;
+        };
+        let Some(held) = self.held_mut(log_id).filter(|held| held.scan.is_at_lost_end()) else { return false };
+        held.scan.drop_tail();
+        self.meta.record(&MetaRecord::Promises { log_id, promises: Promises::Bounded(lead) });
+        true
     }
 
     /// Returns whether the replica has to wait for the operator.
@@ -161,10 +177,18 @@ impl Replicas {
         }
         let tries = repair.tries.entry(hole.key()).or_default();
         // A longer read may show where the damage ends, and how many entries it has.
-        let is_measured = Held::window(tries.count - 1) == REPAIR_READ_BYTES_MAX
+        let is_measured = Held::window(tries.widenings) == REPAIR_READ_BYTES_MAX
             || attempt.read.as_ref().is_none_or(|(span, _, parts)| {
                 span.end != SpanEnd::Unknown || parts.len() > 1 && (hole.is_end_sure || span.is_archived())
             });
+        let is_endless = attempt.read.as_ref().is_some_and(|(.., parts)| parts.len() == 1);
+        tries.widenings += u32::from(!is_measured && (is_endless || failure.is_final && attempt.is_answered_by_all()));
+        if tries.count == 1 && attempt.read.is_some() {
+            // The scan's own read may have been wrong.
+            held.scan.go_on();
+            tries.due = now.monotonic;
+            return false;
+        }
         if failure.is_given_up {
             let Some((span, own, parts)) = &attempt.read else {
                 held.scan.go_on();
@@ -174,6 +198,9 @@ impl Replicas {
             // One replica guesses the number of entries, and the others copy its fillers.
             let knows_better = attempt.said().any(|(from, it)| it.verdict == Verdict::Damaged && (it.is_open || from < me));
             let fillers = match held.scan.fillers(span, own, parts) {
+                _ if !attempt.is_answered_by_all() && !hole.is_end_sure => {
+                    Err("all replicas have to run, to agree on the lost entries")
+                }
                 _ if knows_better && !hole.is_end_sure => Err("another replica has to give it up first"),
                 fillers => fillers.ok_or("the file contradicts the others; restore it from a backup, or delete the topic"),
             };
@@ -182,10 +209,6 @@ impl Replicas {
         }
         let has_help = attempt.said().any(|(_, answer)| matches!(answer.verdict, Verdict::Whole | Verdict::Gone));
         if !failure.is_final || !attempt.is_answered_by_all() || has_help {
-            if tries.count == 1 && attempt.read.is_some() {
-                // The scan's own read may have been wrong.
-                held.scan.go_on();
-            }
             return false;
         }
         if !is_measured {

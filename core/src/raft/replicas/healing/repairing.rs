@@ -13,7 +13,7 @@ use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::MessageKind;
 use crate::raft::damage::HealingNews;
-use crate::raft::repair_message::{Answer, Ask, RepairMessage, Verdict};
+use crate::raft::repair_message::{Answer, Ask, FilePlace, RepairMessage, Verdict};
 use crate::random::keyed;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 /// Milliseconds for which an attempt waits for answers. A late one still counts for the next attempt.
 const ANSWER_MS: u64 = 1_000;
-/// The pause after a failed attempt is as long as the attempts before it took, within these milliseconds.
+/// The pause after a failed attempt is as long as the attempts before it took, within these milliseconds. Later it is a tenth.
 const PAUSE_MS: (u64, u64) = (50, 500);
 /// Milliseconds between the attempts at a lost hole.
 const LOST_PAUSE_MS: u64 = 30_000;
@@ -34,9 +34,13 @@ const RENEW_MS: u64 = 1_000;
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Tries {
     pub count: u32,
+    /// How often a held replica has read too little to see the end of the damage.
+    pub widenings: u32,
     /// When the first of them ended, after the last progress of another replica.
     since: Option<Instant>,
     pub due: Instant,
+    /// What they have asked for.
+    place: Option<(Index, Option<FilePlace>)>,
     /// Whether the operator has given the hole up, if it ends at this offset or before.
     given_up: Option<Offset>,
 }
@@ -61,6 +65,11 @@ impl Attempt {
 
     pub(super) fn is_answered_by_all(&self) -> bool {
         self.said().count() == self.answers.len()
+    }
+
+    /// Whether a replica without damage has the records, or has moved on.
+    fn has_sound_copy(&self) -> bool {
+        self.said().any(|(_, answer)| answer.is_sound && matches!(answer.verdict, Verdict::Whole | Verdict::Gone))
     }
 
     fn gap(&self) -> Option<&Part> {
@@ -110,10 +119,6 @@ pub(super) struct Repair {
 }
 
 impl Repair {
-    pub(super) fn is_busy(&self) -> bool {
-        !matches!(self.step, Step::Idle)
-    }
-
     pub(super) fn answered(&mut self, from: BrokerId, answer: Answer) {
         if let Step::Asking(attempt) = &mut self.step
             && attempt.ask.number == answer.number
@@ -234,6 +239,7 @@ impl Replicas {
         };
         let place = hole.file.numbers().map_or([0; 2], |(offset, index)| [offset.0.unsigned_abs(), index.0]);
         let number = keyed(self.recalls.life(), &[place[0], place[1], hole.positions.start, first.0]);
+        self.repair_of(log_id).tries.entry(hole.key()).or_default().place = Some((first, archived));
         let ask = Ask { number, is_new: count == 0, since: (0, 0), first, bytes, archived };
         let answers: SortedMap<_, _> = self.donors(log_id).into_iter().map(|other| (other, None)).collect();
         answers.keys().for_each(|other| self.send_ask(log_id, *other, ask));
@@ -250,12 +256,13 @@ impl Replicas {
         }
     }
 
-    /// Another replica has made progress or has come back, so it may have bytes that it lacked.
-    pub(super) fn ask_again(&mut self, now: Now, log_id: LogId, peer: BrokerId, is_back: bool) {
+    /// Another replica has come back, or has got as far as its own new question, so it may have bytes that it lacked.
+    pub(super) fn ask_again(&mut self, now: Now, log_id: LogId, peer: BrokerId, its_ask: Option<Ask>) {
+        let (is_back, its_place) = (its_ask.is_none(), its_ask.map(|ask| (ask.first, ask.archived)));
         let Some(repair) = self.healing.repairs.get_mut(&log_id) else { return };
         // A held replica can't go on with another hole meanwhile.
         let is_urgent = is_back || repair.held.is_some();
-        for tries in repair.tries.values_mut() {
+        for tries in repair.tries.values_mut().filter(|tries| tries.place != its_place) {
             (tries.since, tries.due) = (None, if is_urgent { now.monotonic } else { tries.due });
         }
         if let Step::Asking(attempt) = &mut repair.step
@@ -273,26 +280,36 @@ impl Replicas {
         if is_deleted || attempt.generation != self.generation(log_id) {
             return self.healing.wake(log_id);
         }
+        if self.bound_lost_end(log_id, &attempt) {
+            return self.healing.wake(log_id);
+        }
         if !self.repair_of(log_id).has_handed_over {
             let sound = attempt.said().filter(|(_, answer)| answer.is_sound).map(|(from, _)| from);
             self.repair_of(log_id).has_handed_over = self.hand_over(log_id, sound);
         }
-        if let Some((file, patch)) = self.find_patch(log_id, &attempt) {
+        let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
+        let waits = is_open && now.monotonic < attempt.until;
+        // Another replica may still have the records that one has given up.
+        let with_fillers = || if waits { None } else { self.find_patch(log_id, &attempt, true) };
+        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false).or_else(with_fillers) {
             self.healing.totals.bytes_repaired += patch.data.len() as u64;
             self.repair_of(log_id).bytes += patch.data.len() as u64;
             return self.write_patch(log_id, file, patch, out);
         }
-        let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
-        if is_open && now.monotonic < attempt.until {
+        if waits {
             return self.repair_of(log_id).step = Step::Asking(attempt);
         }
         let tries = self.repair_of(log_id).tries.entry(attempt.hole.key()).or_default();
         let waited_ms = (now.monotonic.0 - tries.since.get_or_insert(now.monotonic).0) / 1000;
         let is_final = waited_ms >= PATIENCE_MS || attempt.answers.is_empty();
         let is_given_up = tries.given_up.take_if(|_| is_final).is_some_and(|end| attempt.hole.end.offset <= end);
-        (tries.count, tries.due) =
-            (tries.count.saturating_add(1), now.monotonic.plus_ms(waited_ms.clamp(PAUSE_MS.0, PAUSE_MS.1)));
-        let failure = Failure { is_final, is_given_up };
+        let pause_ms = waited_ms.clamp(PAUSE_MS.0, PAUSE_MS.1).max(LOST_PAUSE_MS.min(waited_ms / 10));
+        (tries.count, tries.due) = (tries.count.saturating_add(1), now.monotonic.plus_ms(pause_ms));
+        let is_refused = is_given_up && attempt.read.is_some() && attempt.has_sound_copy();
+        if is_refused {
+            self.write_fillers(log_id, &attempt.hole, Err("another replica has a whole log, which this one can copy"), out);
+        }
+        let failure = Failure { is_final, is_given_up: is_given_up && !is_refused };
         let is_lost = match self.held(log_id) {
             Some(_) => self.held_attempt_failed(now, log_id, &attempt, failure, out),
             None => self.attempt_failed(log_id, &attempt, failure, out),
@@ -303,9 +320,9 @@ impl Replicas {
         self.healing.wake(log_id);
     }
 
-    fn find_patch(&self, log_id: LogId, attempt: &Attempt) -> Option<(FileName, Patch)> {
+    fn find_patch(&self, log_id: LogId, attempt: &Attempt, has_fillers: bool) -> Option<(FileName, Patch)> {
         let (span, own, parts) = attempt.read.as_ref()?;
-        let mut donations = attempt.said().map(|(_, answer)| &answer.donation);
+        let mut donations = attempt.said().map(|(_, answer)| &answer.donation).filter(|it| it.has_fillers() == has_fillers);
         if span.is_archived() {
             return donations.find_map(|donation| Some((span.file, span.merge(own, &donation.entries.first()?.1)?)));
         }
@@ -314,6 +331,9 @@ impl Replicas {
         }
         let (log, gap) = (self.group(log_id)?.log(), attempt.gap()?);
         let in_memory = (gap.first.index.0..gap.end.index.0).map(Index).filter_map(|index| Some((index, log.entry(index)?)));
+        let before = parts.iter().find(|part| part.bytes.end == gap.bytes.start).and_then(|part| part.batch);
+        let mut donations =
+            donations.filter(|donation| !gap.is_first_sure || donation.follows(before.map_or(0, |batch| batch.own_crc())));
         let patch = span.place(own, gap, &in_memory.collect::<Vec<_>>());
         Some((span.file, patch.or_else(|| donations.find_map(|donation| span.place(own, gap, &donation.entries)))?))
     }
