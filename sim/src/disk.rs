@@ -82,6 +82,8 @@ pub struct SimDisk {
     full_until: u64,
     /// The sum of the lengths of the damaged files, once for each damage.
     pub(crate) damaged_bytes: u64,
+    /// The original bytes of damaged producer states that the running broker has deleted.
+    deleted: SortedMap<FileName, Vec<u8>>,
     lies: SortedMap<FileName, Lie>,
     /// Before this time, syncs of segments only claim to succeed.
     lie_until: u64,
@@ -122,6 +124,7 @@ impl SimDisk {
             hung_until: 0,
             full_until: 0,
             damaged_bytes: 0,
+            deleted: SortedMap::new(),
             lies: SortedMap::new(),
             lie_until: 0,
             misread_until: 0,

@@ -3,9 +3,11 @@
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, same, slot};
+use crate::batch::{crc_of, crc32c};
 use crate::disk::{SimDisk, batches};
 use ottla_core::disk::FileName;
 use ottla_core::ids::{Index, LogId};
+use ottla_core::record::BatchHeader;
 
 /// The original bytes of a batch, or of a whole file without batches.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +22,13 @@ pub(crate) struct Piece<'a> {
 impl Piece<'_> {
     pub(crate) fn end(&self) -> u64 {
         self.position + self.bytes.len() as u64
+    }
+
+    /// Whether a misdirected write has put another whole batch with the same offset in its place. Only a snapshot repairs that.
+    pub(crate) fn is_replaced(&self, disk: &SimDisk) -> bool {
+        let read = |length: usize| disk.read_now(self.file, self.position, u32::try_from(length).ok()?).ok();
+        let shown = read(BatchHeader::SIZE).and_then(|header| read(BatchHeader::parse(&header).ok()?.total_len()));
+        shown.is_some_and(|it| it[..8] == self.bytes[..8] && it.len() != self.bytes.len() && crc32c(&it[21..]) == crc_of(&it))
     }
 
     pub(crate) fn is_damaged(&self, disk: &SimDisk) -> bool {

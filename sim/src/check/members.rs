@@ -154,7 +154,7 @@ impl Watch {
     }
 
     /// Whether these brokers are a majority of a log's voters, before or after the pending change.
-    pub(crate) fn is_quorum(&self, log_id: LogId, counts: impl Fn(usize) -> bool) -> bool {
+    pub(super) fn is_quorum(&self, log_id: LogId, counts: impl Fn(usize) -> bool) -> bool {
         let is_majority = |voters: &mut dyn Iterator<Item = BrokerId>| {
             voters.map(|voter| if usize::try_from(voter.0).is_ok_and(&counts) { 1 } else { -1 }).sum::<i32>() > 0
         };
@@ -167,6 +167,14 @@ impl Watch {
                 first.is_none_or(|promised| is_majority(&mut promised.voters.iter().copied()))
             }
         }
+    }
+
+    /// Whether these brokers are a majority of a log's voters, whichever of them knows of the last change.
+    pub(crate) fn can_elect(&self, log_id: LogId, counts: impl Fn(usize) -> bool) -> bool {
+        let is_counted = |voter: &&BrokerId| usize::try_from(voter.0).is_ok_and(&counts);
+        let mut known = (0..self.nodes.len()).filter(|node| counts(*node)).filter_map(|node| self.promised(node, log_id));
+        self.is_quorum(log_id, &counts)
+            && known.all(|it| it.voters.iter().filter(is_counted).count() >= majority(it.voters.len()))
     }
 
     /// Whether a broker has a replica of a log, as far as the controller's decisions are known.

@@ -209,9 +209,10 @@ impl Watch {
         for (log_id, promised) in before.logs() {
             let after = watched.meta.log(log_id);
             let is_kept = after.is_none_or(|a| {
+                // A checkpoint leaves out a start at the first entry, which has index 2.
                 let is_emptied = a.is_forgetful && watched.given_up.contains_key(&log_id);
                 (a.term, a.vote.is_some()) >= (promised.term, promised.vote.is_some())
-                    && (is_emptied || (a.start, a.start_offset) >= (promised.start, promised.start_offset))
+                    && (is_emptied || (a.start.max(Index(2)), a.start_offset) >= (promised.start, promised.start_offset))
             });
             if !is_kept {
                 return breach(

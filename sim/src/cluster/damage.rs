@@ -99,7 +99,7 @@ impl Cluster {
     /// Bits flip on the disk of a running broker.
     pub(crate) fn rot_live(&mut self, node: usize, pick: u64) {
         let mut dice = draw(pick, Stream::Disk, &[n64(node)]);
-        for _ in 0..dice.between(4, 40) {
+        for _ in 0..dice.log_between(1, 40) {
             if let Some(place) = self.any_target(node, &mut dice) {
                 self.flip(node, place, &mut dice);
             }
@@ -142,22 +142,11 @@ impl Cluster {
             data.get(usize::try_from(begin).ok()?..usize::try_from(end).ok()?).map(Bytes::copy_from_slice)
         };
         let Some(bytes) = written(file, begin, end) else { return };
-        // Equal bytes are no damage: the empty entries of new leaders are often equal. A broker can't notice a difference in the
-        // leader epoch only, because no checksum of Kafka's format covers it. Nor can it tell two entries without offsets apart, such
-        // as commands of the controller, that have the same offset, length and epoch: a batch has no place for the index.
-        // It also accepts any batch with the right offset in place of the last marked entry, because a torn tail may follow there.
-        let last = other.log_id().and_then(|log_id| self.watch.mirror(node).log(log_id)?.place(self.provable_end(node, log_id)));
-        if last.is_some_and(|(file, begin, _)| (file, begin) == (other, at))
-            && written(other, at, at + 8).as_deref() == bytes.get(..8)
-        {
-            return;
-        }
-        let is_unnoticed = |there: &Bytes| {
-            let has_no_offset = BatchHeader::parse(&bytes).is_ok_and(|header| header.is_private());
-            there.get(..12) == bytes.get(..12)
-                && (there.get(16..) == bytes.get(16..) || (has_no_offset && there.get(12..16) == bytes.get(12..16)))
-        };
-        if written(other, at, at + (end - begin)).as_ref().is_some_and(is_unnoticed) {
+        // A batch has no place for its index, so a broker accepts any whole one with the expected offset. It notices that only if the
+        // length differs, and if a marked entry has to follow: after the last one, there may be a torn tail.
+        let last = other.log_id().and_then(|log_id| self.targets(node, other, self.provable_end(node, log_id)).pop());
+        let alike = if last.is_some_and(|last| last.position == at) { 8 } else { 12 };
+        if written(other, at, at + n64(alike)).as_deref() == bytes.get(..alike) {
             return;
         }
         self.replace_bytes(node, file, begin, vec![0; bytes.len()].into());

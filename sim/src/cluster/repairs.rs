@@ -94,6 +94,10 @@ impl Cluster {
 
     /// Before a start: restores the files that no broker can repair.
     pub(super) fn restore_lost(&mut self, node: usize) {
+        self.nodes[node].disk.miss_deleted();
+        if self.disk(node).is_rotten() {
+            self.watch_damage();
+        }
         for file in self.lost_files(node) {
             self.trace.fault(self.now, Some(node), format!("the operator restores {file:?} of broker {node}"));
             self.nodes[node].disk.restore(file);
@@ -125,12 +129,13 @@ impl Cluster {
                 .index
                 .is_none_or(|index| is_open || index <= self.provable_end(node, log_id).min(self.provable_end(other, log_id)))
         };
-        let donates = |other: usize| is_proven(other) && self.watch.has_whole(other, self.disk(other), piece);
+        let is_replaced = piece.is_replaced(self.disk(node));
+        let donates = |other: usize| !is_replaced && is_proven(other) && self.watch.has_whole(other, self.disk(other), piece);
         let is_sound = |other: usize| {
             self.watch.promised(other, log_id).is_some_and(|promised| !promised.is_forgetful)
                 && self.disk(other).damaged_files().all(|file| file.log_id() != Some(log_id))
         };
-        own.voters.len() + own.learners > 1 && ((0..self.shape.brokers).any(donates) || self.watch.is_quorum(log_id, is_sound))
+        own.voters.len() + own.learners > 1 && ((0..self.shape.brokers).any(donates) || self.watch.can_elect(log_id, is_sound))
     }
 
     /// A broker has started, and has read these damaged files from these positions on.
@@ -156,6 +161,8 @@ impl Cluster {
             self.counters.repaired += 1;
             self.trace.bytes(data);
             self.judge(self.watch.may_overwrite(node, self.disk(node), (*file, *position), data));
+        } else if let DiskAction::Remove { files } = action {
+            files.iter().for_each(|file| self.nodes[node].disk.note_deleted(*file));
         } else if let DiskAction::Append { file: file @ FileName::Copy { .. }, position: 0, .. } = action
             && self.repairs.is_watching
         {

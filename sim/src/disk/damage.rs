@@ -127,6 +127,27 @@ impl SimDisk {
         self.files.entry(file).and_modify(|slot| slot.rot.is_missing = slot.rot.is_short());
     }
 
+    /// The broker deletes a damaged producer state to write it again. Keeps its original bytes until the next start.
+    pub(crate) fn note_deleted(&mut self, file: FileName) {
+        if matches!(file, FileName::Producers { .. }) && self.is_damaged(file, 0, u32::MAX) {
+            self.deleted.insert(file, self.files[&file].data.clone());
+        }
+    }
+
+    /// Before a start, which may still need these files: those that are not back count as vanished.
+    pub(crate) fn miss_deleted(&mut self) {
+        for (file, data) in std::mem::take(&mut self.deleted) {
+            let has_folder =
+                file.log_id().is_some_and(|log_id| self.logs.contains_key(&log_id) && !self.further.lost.contains(&log_id));
+            if has_folder && self.files.get(&file).is_none_or(|slot| *slot.found() != *data) {
+                let mut slot = SimFile::default();
+                slot.data = data;
+                self.files.insert(file, slot);
+                self.lose_file(file);
+            }
+        }
+    }
+
     /// Drops the original bytes of the vanished files of logs that do without them.
     pub(crate) fn forget_missing(&mut self, is_complete: impl Fn(LogId) -> bool) -> Vec<DiskChange> {
         let is_spare = |file: &FileName| self.files[file].rot.is_missing && file.log_id().is_some_and(&is_complete);

@@ -101,11 +101,18 @@ fn wipe(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
     }
 }
 
-/// Several damages on any brokers, in two seeds of five.
+/// Several damages on any brokers, in a third of the seeds. In one seed of six, all disks decay throughout the run.
 fn damage(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
     let mut dice = draw(seed, Stream::Faults, &[3]);
-    for _ in 0..if dice.chance(2, 5) { dice.log_between(1, 8) } else { 0 } {
+    for _ in 0..if dice.chance(1, 3) { dice.log_between(1, 8) } else { 0 } {
         one_damage(draw(dice.next(), Stream::Faults, &[]), brokers, heal_at, faults);
+    }
+    if dice.chance(1, 6) {
+        let ppm = dice.log_between(50_000, 500_000);
+        for second in 2..heal_at / SECOND {
+            faults
+                .push(Fault { at: second * SECOND, kind: FaultKind::Decay { ppm, meanwhile: Meanwhile::Running, pick: second } });
+        }
     }
 }
 

@@ -38,7 +38,8 @@ pub(super) fn archives(drill: &mut Drill) {
     drill.set(Setting::SegmentBytesCap, 512, 2_048);
     let backoff = drill.dice.between(100, 1_500);
     drill.line(format_args!("config log.cleaner.backoff.ms {backoff}\nclient 1 plain"));
-    drill.line(format_args!("topic t0 partitions=1 replicas=3 cleanup.policy=compact min.cleanable.dirty.ratio=0 segment.ms=10"));
+    let settings = "cleanup.policy=compact min.cleanable.dirty.ratio=0 min.compaction.lag.ms=0 segment.ms=10";
+    drill.line(format_args!("topic t0 partitions=1 replicas=3 {settings}"));
     drill.writer(0, 1, "all", 60, 100);
     for at in drill.times(2_500, 700) {
         let (broker, pick) = (drill.dice.below(3), drill.dice.below(0xffff));
