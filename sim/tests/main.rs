@@ -3,6 +3,7 @@
 mod acls;
 mod client_library;
 mod corpus;
+mod damage;
 mod determinism;
 mod elastic;
 mod heap_seeds;
