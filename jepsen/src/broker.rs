@@ -197,16 +197,21 @@ impl<'a> Broker<'a> {
         Some(life.number)
     }
 
-    /// Ends one pause. Returns whether the kernel shows the process as stopped until then.
-    pub fn resume(&self, number: u64) -> bool {
-        let life = &mut *locked(&self.life);
+    /// Whether the kernel shows the process of this life as stopped.
+    pub fn is_stopped(&self, number: u64) -> bool {
+        let life = locked(&self.life);
         let Some(process) = life.process.as_ref().filter(|_| life.number == number) else { return false };
-        let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
+        std::fs::read_to_string(format!("/proc/{}/status", process.id())).is_ok_and(|status| status.contains("T (stopped)"))
+    }
+
+    /// Ends one pause, unless another fault has ended that life.
+    pub fn resume(&self, number: u64) {
+        let life = &mut *locked(&self.life);
+        let Some(process) = life.process.as_ref().filter(|_| life.number == number) else { return };
         life.pauses -= 1;
         if life.pauses == 0 {
             signal(process, Signal::CONT);
         }
-        status.contains("T (stopped)")
     }
 
     /// Lets all writes and flushes of the disk fail until the next start. False if the broker is down.

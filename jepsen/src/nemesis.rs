@@ -87,12 +87,7 @@ impl<'a> Nemesis<'a> {
         match strike {
             Strike::Crash(id, ending) => self.crash(&[self.broker(id)], ending, us),
             Strike::CrashAll(ending) => self.crash(&self.cluster.brokers.iter().collect::<Vec<_>>(), ending, us),
-            Strike::Pause(id) => {
-                let broker = self.broker(id);
-                let Some(life) = broker.pause() else { return Ok(Outcome::Missed) };
-                self.wait(us);
-                Ok(Outcome::of(broker.resume(life)))
-            }
+            Strike::Pause(id) => Ok(self.pause(self.broker(id), us)),
             Strike::Jump(id, ms) => {
                 let clock = self.broker(id).clock.as_ref().ok_or("the broker has the machine's clock")?;
                 clock.jump(ms)?;
@@ -124,6 +119,18 @@ impl<'a> Nemesis<'a> {
                 Ok(Outcome::of(free < RESERVE_BYTES))
             }
         }
+    }
+
+    /// The fault bit if the process stood still at any time. Another fault may end the process before the pause is over.
+    fn pause(&self, broker: &Broker<'_>, us: u64) -> Outcome {
+        let Some(life) = broker.pause() else { return Outcome::Missed };
+        let (end, mut has_stopped) = (Instant::now() + self.rest().min(Duration::from_micros(us)), false);
+        while let Some(rest) = end.checked_duration_since(Instant::now()) {
+            std::thread::sleep(rest.min(WATCH));
+            has_stopped = has_stopped || broker.is_stopped(life);
+        }
+        broker.resume(life);
+        Outcome::of(has_stopped)
     }
 
     fn crash(&self, brokers: &[&'a Broker<'a>], ending: Ending, us: u64) -> Result<Outcome> {
