@@ -89,7 +89,11 @@ final class Worker implements ConsumerRebalanceListener {
             case "poll" -> {
                 return poll(Duration.ofMillis(Long.parseLong(words.get(0))));
             }
-            case "commit" -> consumer.commitSync(offsets(words), PATIENCE);
+            case "commit" -> {
+                int generation = consumer.groupMetadata().generationId();
+                consumer.commitSync(offsets(words), PATIENCE);
+                return moved.isEmpty() ? List.of(generation) : List.of();
+            }
             case "committed" -> {
                 var found = consumer.committed(new HashSet<>(places(words)), PATIENCE);
                 return places(words).stream().map(found::get).map(offset -> offset == null ? -1 : offset.offset()).toList();

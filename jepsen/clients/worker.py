@@ -11,7 +11,7 @@ A worker decides nothing and repeats nothing. No command takes much longer than 
     assign T:P:OFFSET…                    -1 is the start of the log
     subscribe T…
     poll MILLISECONDS                     -> T:P:OFFSET:VALUE for each record, and T:P for each partition that came or went
-    commit T:P:OFFSET…
+    commit T:P:OFFSET…                    -> the member's generation, unless a partition came or went since its last poll
     committed|earliest|latest T:P…        -> an offset for each; -1 is none
     leave                                 closes the consumer in order
     create T PARTITIONS REPLICAS NAME=VALUE… | delete T | delete-records T:P:OFFSET
@@ -20,6 +20,7 @@ A worker decides nothing and repeats nothing. No command takes much longer than 
 """
 import logging
 import os
+import struct
 import sys
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
@@ -48,6 +49,14 @@ def value_of(message):
     """A damaged record becomes a value that no producer sends."""
     word = (message.value() or b"").split(b" ")[0]
     return int(word) if word.isdigit() else 0
+
+
+def generation_of(consumer: Consumer) -> int:
+    """Only the serialised metadata of the group shows the generation."""
+    magic, generation = struct.unpack_from("=7si", consumer.consumer_group_metadata())
+    if magic != b"CGMDv2:":
+        raise ValueError(f"the group's metadata has the unknown format {magic!r}")
+    return generation
 
 
 class Session(logging.Handler):
@@ -136,7 +145,9 @@ class Session(logging.Handler):
         return records + moved
 
     def do_commit(self, *words):
+        generation = generation_of(self.consumer)
         checked(self.consumer.commit(offsets=places(words), asynchronous=False))
+        return [] if self.moved else [generation]
 
     def do_committed(self, *words):
         found = {(p.topic, p.partition): p.offset for p in checked(self.consumer.committed(places(words), PATIENCE))}

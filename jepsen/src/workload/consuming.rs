@@ -18,6 +18,18 @@ pub const SCRATCH_TOPIC: &str = "jepsen-scratch";
 const POLL_MS: u64 = 20;
 /// The rest between two polls of `consume`.
 const POLL_REST: Duration = Duration::from_millis(50);
+/// A library backs off for longer than this before it repeats a request. An earlier attempt may have stored the offsets.
+const ONE_ATTEMPT: Duration = Duration::from_millis(50);
+/// The libraries' names for the errors with which a group refuses a commit.
+const REFUSALS: [&str; 7] = [
+    "CommitFailedException",
+    "RebalanceInProgressException",
+    "ILLEGAL_GENERATION",
+    "UNKNOWN_MEMBER_ID",
+    "STALE_MEMBER_EPOCH",
+    "REBALANCE_IN_PROGRESS",
+    "_ASSIGNMENT_LOST",
+];
 
 impl Client<'_> {
     /// Adds partitions to the assignment, from their start.
@@ -137,7 +149,17 @@ impl Client<'_> {
         details.is_retried = self.scene.now() - began >= RETRY_TIME_MIN;
         self.count("commit offsets", answer.is_ok());
         let is_quick = answer.is_ok() && !details.is_retried;
-        self.scene.record(process, if answer.is_ok() { Type::Ok } else { Type::Info }, action, details);
+        // Kafka lets a member of the present generation commit any partition, so only its own ones prove a stale commit.
+        let is_owner = offsets.keys().all(|place| self.life.positions.contains_key(place));
+        details.generation = answer.as_ref().ok().filter(|_| is_owner).and_then(|word| word.trim().parse().ok());
+        let outcome = match &answer {
+            Ok(_) => Type::Ok,
+            Err(error) if self.scene.now() - began < ONE_ATTEMPT && REFUSALS.iter().any(|name| error.contains(name)) => {
+                Type::Fail
+            }
+            Err(_) => Type::Info,
+        };
+        self.scene.record(process, outcome, action, details);
         if is_quick {
             self.fetch_committed(&topics.iter().flat_map(|topic| Place::all(self.scene.topic(topic))).collect::<Vec<_>>())?;
         }

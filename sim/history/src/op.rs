@@ -162,6 +162,8 @@ pub struct Details {
     /// `:new-epoch?` (ours): librdkafka sent the records again under another producer epoch (its issue 4953). No broker can
     /// recognise such duplicates.
     pub has_new_epoch: bool,
+    /// `:generation` (ours): a member commits keys that the group gave it for this generation, or member epoch.
+    pub generation: Option<u64>,
 }
 
 const NO_DETAILS: Details = Details {
@@ -173,4 +175,5 @@ const NO_DETAILS: Details = Details {
     topic: String::new(),
     is_retried: false,
     has_new_epoch: false,
+    generation: None,
 };

@@ -59,6 +59,8 @@ anomalies! {
     StaleOffset "stale-offset" "A group's committed offset went back, or no client committed it.",
     ConsumedTwice "consumed-twice" "Two committed transactions of one group consumed the same record.",
     Malformed "malformed" "The history breaks its own rules, so the checker cannot trust it.",
+    GroupRewind "group-rewind" "A member of a group went back without a rebalance, or to before the committed offset.",
+    StaleCommit "stale-commit" "A group accepted the commit of a member whose partition had a newer owner.",
 }
 
 /// All cases of one anomaly that are allowed for the same reason, or not at all.

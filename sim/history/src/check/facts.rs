@@ -32,6 +32,11 @@ impl Call<'_> {
         matches!(self.op.action, Action::Txn(_))
     }
 
+    /// Whether a request of the call may take effect after the call has ended.
+    pub(super) fn may_be_late(&self) -> bool {
+        self.outcome == Type::Info || self.op.details().is_retried
+    }
+
     pub(super) fn name(&self) -> String {
         format!("operation {} of process {}", self.index, self.process)
     }

@@ -114,8 +114,8 @@ fn check_fetches(facts: &Facts<'_>, progress: &mut Progress, name: &dyn Fn() -> 
     for (offset, fetch) in progress.fetches.iter().map(|(offset, call)| (*offset, &facts.calls[*call])) {
         let latest = settled[..settled.partition_point(|(index, ..)| *index < fetch.invoked)].last();
         let may_be_last = |commit: &Call<'_>| {
-            let may_be_late = commit.outcome == Type::Info || commit.op.details().is_retried;
-            commit.invoked < fetch.index && (may_be_late || latest.is_none_or(|(_, _, latest)| commit.index >= latest.invoked))
+            commit.invoked < fetch.index
+                && (commit.may_be_late() || latest.is_none_or(|(_, _, latest)| commit.index >= latest.invoked))
         };
         let same = &progress.commits[progress.commits.partition_point(|(other, _)| *other < offset)..];
         let same = &same[..same.partition_point(|(other, _)| *other == offset)];

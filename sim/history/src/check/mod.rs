@@ -3,7 +3,7 @@
 //!
 //! Ottla's checker of client results is stricter than Jepsen's in three places:
 //! - If a test subscribes to topics, Jepsen lets all its consumers skip or repeat offsets (`poll-skip`, `nonmonotonic-poll`).
-//!   Ottla allows that only for the consumers that have subscribed.
+//!   Ottla allows that only for the consumers that have subscribed, and `members` limits it for those that name their group.
 //! - Operations may depend on each other in a cycle of writes and reads (`G1c`). Jepsen allows all such cycles if it infers the
 //!   order of writes from offsets. Ottla allows only cycles that include a dependency between two writes, because Kafka does not
 //!   isolate writes.
@@ -14,6 +14,7 @@ mod cycles;
 mod facts;
 mod graph;
 mod groups;
+mod members;
 mod order;
 mod records;
 
@@ -28,6 +29,7 @@ pub fn check(history: &History) -> Verdict {
     records::check(&facts, &mut verdict);
     order::check(&facts, &mut verdict);
     groups::check(&facts, &mut verdict);
+    members::check(&facts, &mut verdict);
     cycles::check(&facts, &mut verdict);
     verdict.findings.sort_by_key(|finding| (finding.allowed.is_some(), finding.anomaly));
     verdict

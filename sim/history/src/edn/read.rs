@@ -60,6 +60,7 @@ fn op(scanner: &mut Scanner<'_>) -> Result<Op, Error> {
             ":offsets" => details.offsets = offsets(scanner)?,
             ":rebalance-log" => details.rebalanced = rebalanced(scanner)?,
             ":seek-to-beginning?" => details.seeks_to_beginning = scanner.word() == "true",
+            ":generation" => details.generation = Some(scanner.unsigned("a generation")?),
             ":retried?" => details.is_retried = scanner.word() == "true",
             ":new-epoch?" => details.has_new_epoch = scanner.word() == "true",
             _ => scanner.skip()?,

@@ -69,7 +69,7 @@ fn write_steps(f: &mut Formatter<'_>, name: &str, steps: &[Step]) -> fmt::Result
 }
 
 fn write_details(f: &mut Formatter<'_>, details: &Details) -> fmt::Result {
-    let Details { error, rebalanced, seeks_to_beginning, group, offsets, topic, is_retried, has_new_epoch } = details;
+    let Details { error, rebalanced, seeks_to_beginning, group, offsets, topic, is_retried, has_new_epoch, generation } = details;
     for (name, text) in [("group", group), ("topic", topic), ("error", error)] {
         if !text.is_empty() {
             write!(f, ", :{name} {}", Text(text))?;
@@ -77,6 +77,9 @@ fn write_details(f: &mut Formatter<'_>, details: &Details) -> fmt::Result {
     }
     if !offsets.is_empty() {
         write!(f, ", :offsets {}", Offsets(offsets))?;
+    }
+    if let Some(generation) = generation {
+        write!(f, ", :generation {generation}")?;
     }
     if !rebalanced.is_empty() {
         write!(f, ", :rebalance-log [{{:keys {}}}]", Keys(rebalanced))?;

@@ -160,6 +160,7 @@ impl Model {
         };
         self.begun += 1;
         self.record(client.process, Type::Invoke, action.clone(), details.clone());
+        details.generation = client.generation.filter(|_| matches!(action, Action::Commit(_)));
         details.is_retried = self.below(50) == 0;
         let transaction = matches!(action, Action::Txn(_)).then(|| self.kafka.begin());
         client.work =
