@@ -7,6 +7,7 @@
 use super::Broker;
 use crate::controller::VoterRequest;
 use crate::ids::LogId;
+use crate::log::Promises;
 use crate::mutant::Mutant;
 use crate::raft::{Goal, NextChange, RaftGroup, VoterChange};
 use crate::time::Now;
@@ -77,9 +78,16 @@ impl Broker {
     }
 
     /// Tells the controller that a replica is back after the loss of its disk. Otherwise it would count as lost for ever.
+    ///
+    /// Also tells it of a loss from before level 1, when it could not record one. Otherwise it would count on this replica for an
+    /// election, and refuse an unclean one.
     fn report_recovery(&self, raft: &RaftGroup) -> Option<NextChange> {
-        (self.cluster().names_lost_folder(raft.id(), self.config.broker) && raft.is_recovered())
-            .then_some(NextChange::Ask(VoterChange::Recovered))
+        if self.cluster().names_lost_folder(raft.id(), self.config.broker) {
+            return raft.is_recovered().then_some(NextChange::Ask(VoterChange::Recovered));
+        }
+        let is_stuck = raft.promises() != Promises::Known && raft.leader().is_none() && raft.has_followers();
+        (is_stuck && raft.id() != LogId::CONTROLLER && self.local.controller.is_registered())
+            .then_some(NextChange::Ask(VoterChange::Lost))
     }
 
     /// A client wants this broker's replicas to lead these logs (u64 each), whatever records they lack.
