@@ -37,6 +37,7 @@ mod farewell;
 pub(crate) mod first_leaders;
 mod folders;
 mod group_lag;
+mod growth;
 mod healing;
 mod intakes;
 mod joining;
@@ -152,6 +153,8 @@ pub struct Broker {
     leader_rebalance_at: Instant,
     /// When to run the next upkeep.
     upkeep_at: Instant,
+    /// When to look whether internal topics need further replicas.
+    growth_at: Instant,
     /// The last command of the controller when the upkeep last looked at the voters of all replicas.
     voters_checked: Option<Index>,
     /// Logs whose new replica waits until the folder of the old one is deleted.

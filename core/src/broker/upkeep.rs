@@ -32,6 +32,7 @@ impl Broker {
         self.create_postponed(now, out);
         self.update_throttles();
         self.run_balancer(now);
+        self.grow_internal_topics(now);
         self.look_at_voters(now, requests);
     }
 

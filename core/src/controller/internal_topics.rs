@@ -10,6 +10,7 @@
 //! Source: Kafka `Topic.isInternal`, `AutoTopicCreationManager.creatableTopic`; answers of a real Kafka 4.3.1.
 
 use super::request::NewTopic;
+use super::state::{ClusterState, TopicState};
 use crate::config::BrokerSettings;
 use crate::security::SCHEMAS_TOPIC;
 
@@ -37,6 +38,22 @@ pub(crate) fn replicas_setting(name: &str) -> &'static str {
 
 /// Replicas of a coordinator's topic, if no setting says otherwise and the cluster has so many brokers.
 const REPLICAS: i64 = 3;
+
+/// The internal topics whose replication factor nobody chose at their creation, as far as a broker with these settings can tell:
+/// no setting names the factor, and the topic has every override of [`auto_created_topic`]. Each comes with its factor in a large
+/// cluster.
+pub(crate) fn topics_with_default_factor<'a>(
+    state: &'a ClusterState,
+    settings: &'a BrokerSettings,
+) -> impl Iterator<Item = (&'a TopicState, usize)> {
+    [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE, SCHEMAS_TOPIC].into_iter().filter_map(|name| {
+        let topic = state.topic(name)?;
+        let model = auto_created_topic(name, settings, usize::MAX);
+        let is_set = name != SCHEMAS_TOPIC && settings.given.contains_key(replicas_setting(name));
+        let is_automatic = model.configs.iter().all(|(setting, _)| topic.configs.contains_key(setting));
+        (is_automatic && !is_set).then_some((topic, usize::try_from(model.replication_factor).ok()?))
+    })
+}
 
 /// A topic that is created because a client needs it. Coordinators' topics have three replicas, or as many as the cluster has
 /// brokers; Kafka creates them only where there are three brokers, or where a setting allows fewer.

@@ -80,6 +80,22 @@ fn place(log_id: LogId, turn: u64, count: usize, live: &[Candidate], fenced: &[C
     chosen.into_iter().map(|candidate| candidate.id).collect()
 }
 
+/// A partition's replicas, and further ones on live brokers with room: `factor` in all, if there are so many.
+pub(crate) fn with_further_replicas(state: &ClusterState, log_id: LogId, present: &[BrokerId], factor: usize) -> Vec<BrokerId> {
+    let (mut free, _) = candidates(state);
+    free.retain(|candidate| !present.contains(&candidate.id) && state.profile(candidate.id).is_none_or(|own| !own.is_full));
+    let first = log_id.0.checked_rem(free.len() as u64).and_then(|first| usize::try_from(first).ok());
+    free.rotate_left(first.unwrap_or(0));
+    let mut replicas = present.to_vec();
+    while replicas.len() < factor {
+        let racks = || replicas.iter().filter_map(|id| state.broker(*id)?.registration.rack.as_ref());
+        let load = |place: &usize| racks().filter(|rack| Some(*rack) == free[*place].rack.as_ref()).count();
+        let Some(place) = (0..free.len()).min_by_key(load) else { break };
+        replicas.push(free.remove(place).id);
+    }
+    replicas
+}
+
 /// The brokers that take replicas: the live ones with room, and the others.
 fn candidates(state: &ClusterState) -> (Vec<Candidate>, Vec<Candidate>) {
     let (mut live, mut fenced) = (Vec::new(), Vec::new());

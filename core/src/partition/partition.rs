@@ -55,6 +55,8 @@ pub struct Partition {
     pub label: String,
     /// The replication factor.
     pub factor: usize,
+    /// Of an internal topic: its last number of replicas, if that follows the size of the cluster (`broker/growth.rs`).
+    pub(crate) growing_from: Option<u8>,
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
     /// Parked requests that wait for the next commit, mostly fetches.
@@ -85,6 +87,7 @@ impl Partition {
             partition: place.partition,
             label,
             factor,
+            growing_from: None,
             acks: AckQueue::default(),
             fetchers: SortedSet::new(),
             traffic: Traffic::default(),
