@@ -24,6 +24,9 @@ use crate::protocol::{ErrorCode, Text};
 use crate::raft::RaftGroup;
 use crate::sorted::{SortedMap, SortedSet};
 
+/// With this replica id, a tool gets the log end of any replica as its latest offset, as in Kafka.
+const DEBUGGING_REPLICA: i32 = -2;
+
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
@@ -171,6 +174,9 @@ impl ListOffsetsJob {
                 let state = match is_twice {
                     // The first mention of a partition has answered the others.
                     Some(0) => continue,
+                    Some(1) if (asked.replica_id, partition.timestamp) == (DEBUGGING_REPLICA, LATEST) => {
+                        log_end(view, &topic.name, partition)
+                    }
                     Some(1) => begin(view, version, &topic.name, partition, is_committed, late),
                     Some(_) | None => Err(ErrorCode::InvalidRequest),
                 };
@@ -421,6 +427,16 @@ fn begin(
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => State::Found(Found::NOTHING),
         time => Wanted::AtOrAfter(time).seek(readable),
     })
+}
+
+/// The end of this broker's replica, whether it leads or not. A follower counts only what it could acknowledge: its durable records.
+fn log_end(view: &View<'_>, topic: &str, asked: &request::Partitions) -> Result<State, ErrorCode> {
+    let log_id = view.log_of(TopicKey::Name(topic), asked.partition_index)?;
+    let (_, raft) = view.replica(log_id).ok_or_else(|| view.why_no_replica(log_id))?;
+    super::view::check_epoch(asked.current_leader_epoch, raft.term().leader_epoch())?;
+    let (log, durable) = (raft.log(), raft.durable_end());
+    let offset = if raft.is_leader() || durable >= log.last_index() { log.log_end() } else { log.offset_end_at(durable) };
+    Ok(State::Found(Found { offset, epoch: view.leaders.epoch(log_id), ..Found::NOTHING }))
 }
 
 /// Whether new records can change the answer for this timestamp.
