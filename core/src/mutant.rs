@@ -290,6 +290,12 @@ catalogue! {
     HollowReplicaVotes = 186,
     /// A start truncates damaged entries after the durable mark without asking the other replicas.
     TailNotDoubted = 187,
+    /// A new leader counts all voters as in sync for `replica.lag.time.max.ms`.
+    AllInSyncAfterElection = 200,
+    /// A new leader trusts the last ISR that it has heard of for `replica.lag.time.max.ms`.
+    InheritedIsrTrusted = 201,
+    /// A follower that answers its leader is in sync, whatever it lacks.
+    AnswerCountsAsCaughtUp = 202,
 }
 
 impl Mutant {

@@ -15,6 +15,7 @@ use super::TopicKey;
 use super::View;
 use crate::controller::{BrokerState, ClusterState, PartitionState, TopicState, check_topic_name, is_internal_topic};
 use crate::ids::{BrokerId, TopicId};
+use crate::log::Promises;
 use crate::mutant::Mutant;
 use crate::partition::Leadership;
 use crate::protocol::messages::metadata::request::Topics as AskedTopic;
@@ -216,12 +217,16 @@ fn without_unreachable(view: &View<'_>, mut partition: Partitions) -> Partitions
 /// The replicas that the last leader had in sync and that still vote, in the order of the assignment. Some may be offline.
 pub(super) fn last_in_sync(view: &View<'_>, partition: &PartitionState, leader: Option<BrokerId>) -> Vec<i32> {
     let told = view.leaders.get(partition.log_id).map_or(&[][..], |known| &known.in_sync);
-    // A new leader begins with all replicas in sync.
-    let told = if told.is_empty() && leader.is_some() { &partition.replicas[..] } else { told };
+    // This broker knows before the leader that its replica has lost records.
+    let is_lost = |id: BrokerId| {
+        id == view.broker
+            && view.replica(partition.log_id).is_some_and(|(_, raft)| raft.promises() != Promises::Known || raft.is_hollow())
+    };
     let assignment = view.cluster.changed_assignment(partition.log_id);
     let votes = |id: BrokerId| assignment.is_none_or(|known| known.members.is_settled_voter(id));
     // A leader is always in sync, also before its first list or its assignment has arrived.
-    let listed = partition.replicas.iter().copied().filter(|id| Some(*id) == leader || told.contains(id) && votes(*id));
+    let listed =
+        partition.replicas.iter().copied().filter(|id| Some(*id) == leader || told.contains(id) && votes(*id) && !is_lost(*id));
     listed.chain(leader.filter(|id| !partition.replicas.contains(id))).map(|id| id.0).collect()
 }
 

@@ -30,8 +30,7 @@ impl Broker {
             LogEvent::Leadership { term, leader } => {
                 let is_ours = leader == Some(self.config.broker);
                 if is_ours && log_id != LogId::CONTROLLER {
-                    let before = self.local.leaders.get(log_id).map_or(&[][..], |known| &known.in_sync);
-                    self.local.replicas.inherit_in_sync(log_id, before);
+                    self.inherit_in_sync(now, log_id);
                 }
                 self.observe_leadership(now, log_id);
                 self.tell_controller(now, log_id);

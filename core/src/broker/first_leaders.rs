@@ -95,7 +95,8 @@ impl Broker {
         }
         let before = self.first_leaders.until.len();
         let leaders = &self.local.leaders;
-        let is_led = |log_id| leaders.get(log_id).is_some_and(|known| known.leader.is_some());
+        // A follower learns the leader through raft, just before the leader tells the ISR.
+        let is_led = |log_id| leaders.get(log_id).is_some_and(|known| known.leader.is_some() && !known.in_sync.is_empty());
         self.first_leaders.until.retain(|log_id, until| now.monotonic < *until && !is_led(*log_id));
         if self.first_leaders.until.len() == before {
             return;

@@ -1,13 +1,22 @@
 //! Each broker tells all other brokers which partitions it leads, and which of their replicas are in sync.
 
 use super::Broker;
-use crate::ids::LogId;
+use crate::ids::{BrokerId, LogId};
 use crate::mutant::Mutant;
 use crate::partition::{Leadership, REPEAT_MS, SPREAD_MS, Tell};
 use crate::raft::{MessageKind, RaftGroup};
 use crate::time::Now;
 
 impl Broker {
+    /// Gives a new leader the last ISR that this broker knows, without the brokers to which it has no connection.
+    pub(super) fn inherit_in_sync(&mut self, now: Now, log_id: LogId) {
+        let known = self.local.leaders.get(log_id).filter(|known| !known.in_sync.is_empty());
+        let is_connected =
+            |broker: &BrokerId| self.peers_up.contains(broker) || self.config.mutant.is(Mutant::InheritedIsrTrusted);
+        let connected: Option<Vec<BrokerId>> = known.map(|known| known.in_sync.iter().copied().filter(is_connected).collect());
+        self.local.replicas.inherit_in_sync(now, log_id, connected.as_deref());
+    }
+
     /// Updates the table of leaders with what this broker's replica knows.
     pub(super) fn observe_leadership(&mut self, now: Now, log_id: LogId) {
         let Some(raft) = self.local.replicas.group(log_id) else { return };
@@ -59,6 +68,7 @@ impl Broker {
         let mut news = if self.local.leaders.has_news() { self.local.leaders.take_delta() } else { None };
         if now.monotonic >= self.repeat_at && !self.config.mutant.is(Mutant::LeadersNotRepeated) {
             self.repeat_at = now.monotonic.plus_ms(REPEAT_MS);
+            self.local.leaders.drop_doubted(now.monotonic, &self.peers_up);
             news = if self.peers_up.is_empty() { None } else { self.local.leaders.full(self.config.broker) };
         }
         if let Some(news) = news {

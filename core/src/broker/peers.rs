@@ -14,6 +14,9 @@ impl Broker {
     /// A broker connected. It may have missed earlier messages, so it gets the whole table.
     pub(super) fn peer_up(&mut self, now: Now, peer: BrokerId) {
         self.local.replicas.peer_up(now, peer);
+        // The peer may have left ISRs just now. All brokers learn that in this round.
+        self.spread_at = now.monotonic;
+        self.local.leaders.doubt(now.monotonic, peer);
         self.farewells.forget(peer);
         self.ask_to_compact(peer);
         if let Some(all) = self.local.leaders.full(self.config.broker) {

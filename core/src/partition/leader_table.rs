@@ -23,6 +23,7 @@
 
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Term};
 use crate::sorted::{SortedMap, SortedSet};
+use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// Milliseconds between two deltas of a leader; also the age a leader hint may reach.
@@ -58,6 +59,8 @@ pub struct LeaderTable {
     unsaid: SortedSet<LogId>,
     /// The epoch of the last known leader, of logs that have lost it.
     lost: SortedMap<LogId, LeaderEpoch>,
+    /// Logs whose leader has not named them since it connected, each with the time by which it must.
+    doubted: SortedMap<LogId, Instant>,
 }
 
 impl LeaderTable {
@@ -103,6 +106,9 @@ impl LeaderTable {
     /// Returns the previous entry, or `None` if `seen` is no news.
     fn replace(&mut self, log_id: LogId, seen: Leadership) -> Option<Leadership> {
         let known = self.logs.entry(log_id).or_default();
+        if seen.term >= known.term {
+            self.doubted.remove(&log_id);
+        }
         if seen.term < known.term || *known == seen {
             return None;
         }
@@ -112,6 +118,25 @@ impl LeaderTable {
             self.lost.insert(log_id, known.epoch());
         }
         Some(std::mem::replace(known, seen))
+    }
+
+    /// A broker has connected, perhaps with a new process that leads nothing. If a log can't elect a successor, nobody says so.
+    pub(crate) fn doubt(&mut self, now: Instant, broker: BrokerId) {
+        let led = self.logs.iter().filter(|(_, known)| known.leader == Some(broker));
+        self.doubted.extend(led.map(|(log_id, _)| (*log_id, now.plus_ms(2 * REPEAT_MS))));
+    }
+
+    /// Forgets the leaderships that a connected broker has not repeated in time.
+    pub(crate) fn drop_doubted(&mut self, now: Instant, connected: &SortedSet<BrokerId>) {
+        for (log_id, until) in std::mem::take(&mut self.doubted) {
+            if now < until {
+                self.doubted.insert(log_id, until);
+            } else if let Some(known) =
+                self.get(log_id).filter(|known| known.leader.is_some_and(|leader| connected.contains(&leader)))
+            {
+                self.replace(log_id, Leadership { leader: None, ..known.clone() });
+            }
+        }
     }
 
     /// Whether a delta is due.
@@ -167,6 +192,8 @@ impl LeaderTable {
             }
             let leader = seen.leader;
             if self.replace(log_id, seen).is_some_and(|before| (before.term, before.leader) != (term, leader)) {
+                // Only a log's leader tells its ISR. An echo could arrive after that leader's next news.
+                self.unsaid.remove(&log_id);
                 changed.push(log_id);
             }
         }
@@ -206,6 +233,15 @@ mod tests {
         there.observe(LogId(3), led(3, 2, &[2]), Tell::Nobody);
         assert!(there.merge(delta.clone()).is_empty(), "an old term must not win");
         assert!(there.merge(delta.slice(..delta.len() - 1)).is_empty(), "a cut entry is left out");
+    }
+
+    #[test]
+    fn a_replaced_leader_does_not_repeat_the_news_of_its_successor() {
+        let (mut old, mut new) = (LeaderTable::default(), LeaderTable::default());
+        old.observe(LogId(3), led(2, 1, &[1, 2]), Tell::Everyone);
+        new.observe(LogId(3), led(3, 2, &[1, 2, 3]), Tell::Everyone);
+        old.merge(new.take_delta().expect("one log changed"));
+        assert_eq!(old.take_delta(), None);
     }
 
     #[test]

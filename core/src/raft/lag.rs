@@ -6,6 +6,10 @@
 //! current time (the *mark*). When the follower reaches that log end, it counts as caught up as of the noted time, and the leader
 //! sets a new mark.
 //!
+//! After an election or a new connection, the leader does not know what a follower has. A follower that was in sync is then *on
+//! trial*: it stays in sync for a short time, in which it must reach the log end of that moment. So a healthy election leaves the
+//! ISR as it is, and outdated knowledge does not last.
+//!
 //! This file does not use the Raft library. The leader's replica passes it the responses of the followers.
 
 use crate::ids::{BrokerId, Index};
@@ -24,6 +28,8 @@ struct Follower {
     caught_up_at: Instant,
     /// The follower lost records or missed new ones while it was away, and has not caught up since.
     is_behind: bool,
+    /// From this time on, the follower is out of sync until it has reached its mark.
+    trial_ends_at: Option<Instant>,
 }
 
 /// All followers of a group that this broker leads.
@@ -44,6 +50,7 @@ impl Lag {
             mark: Some((last, now)),
             caught_up_at: now,
             is_behind: false,
+            trial_ends_at: None,
         }));
     }
 
@@ -53,7 +60,14 @@ impl Lag {
         self.followers.retain(|Follower { broker, .. }| before.since(*broker) == after.since(*broker) && !is_demoted(*broker));
         for broker in after.brokers().filter(|broker| *broker != me) {
             if self.follower(broker).is_none() {
-                self.followers.push(Follower { broker, heard_at: now, mark: None, caught_up_at: now, is_behind: true });
+                self.followers.push(Follower {
+                    broker,
+                    heard_at: now,
+                    mark: None,
+                    caught_up_at: now,
+                    is_behind: true,
+                    trial_ends_at: None,
+                });
             }
         }
     }
@@ -82,13 +96,13 @@ impl Lag {
         if held >= last {
             follower.caught_up_at = now;
             follower.is_behind = false;
-            follower.mark = None;
+            (follower.mark, follower.trial_ends_at) = (None, None);
             return;
         }
         if let Some((_, marked_at)) = follower.mark.filter(|(mark, _)| held >= *mark) {
             follower.caught_up_at = follower.caught_up_at.max(marked_at);
             follower.is_behind &= now.since_us(marked_at) > REJOIN_US;
-            follower.mark = None;
+            (follower.mark, follower.trial_ends_at) = (None, None);
         }
         follower.mark.get_or_insert((last, now));
     }
@@ -98,6 +112,14 @@ impl Lag {
         if let Some(follower) = self.follower(broker) {
             follower.is_behind = true;
             follower.mark = None;
+        }
+    }
+
+    /// Puts a follower on trial, unless it is already. The leader's log ends at `last`.
+    pub(crate) fn begin_trial(&mut self, broker: BrokerId, last: Index, now: Instant, trial_ms: u64) {
+        if let Some(follower) = self.follower(broker) {
+            follower.mark.get_or_insert((last, now));
+            follower.trial_ends_at.get_or_insert(now.plus_ms(trial_ms));
         }
     }
 
@@ -123,6 +145,7 @@ impl Lag {
         self.followers
             .iter()
             .filter(move |follower| !follower.is_behind && now.since_us(follower.caught_up_at) <= lag_us_max)
+            .filter(move |follower| follower.trial_ends_at.is_none_or(|end| now < end))
             .map(|follower| follower.broker)
     }
 }
@@ -185,6 +208,17 @@ mod tests {
         // The leader writes one record per millisecond.
         let (ms, lacks) = rejoined_at.expect("it catches up");
         assert!(lacks <= REJOIN_US / 1000, "after {ms} ms it still lacked {lacks} records");
+    }
+
+    #[test]
+    fn a_follower_on_trial_stays_in_sync_only_if_it_reaches_the_log_end_of_that_moment() {
+        let mut lag = led();
+        lag.begin_trial(FOLLOWER, Index(2), at(0), 900);
+        lag.heard(FOLLOWER, Some(Index(1)), Index(5), at(500));
+        lag.begin_trial(FOLLOWER, Index(5), at(800), 900);
+        assert_eq!([899, 900].map(|ms| is_in_sync(&lag, ms)), [true, false], "a second trial gives no more time");
+        lag.heard(FOLLOWER, Some(Index(2)), Index(9), at(2_000));
+        assert_eq!([2_000, LAG_MS_MAX + 1].map(|ms| is_in_sync(&lag, ms)), [true, false]);
     }
 
     #[test]

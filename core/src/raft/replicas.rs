@@ -297,9 +297,9 @@ impl Replicas {
     }
 
     /// Tells a group that has just won an election which replicas were in sync before.
-    pub(crate) fn inherit_in_sync(&mut self, log_id: LogId, in_sync: &[BrokerId]) {
+    pub(crate) fn inherit_in_sync(&mut self, now: Now, log_id: LogId, in_sync: Option<&[BrokerId]>) {
         if let Some(group) = self.groups.get_mut(&log_id) {
-            group.inherit_in_sync(in_sync);
+            group.inherit_in_sync(&self.config, now.monotonic, in_sync);
         }
     }
 

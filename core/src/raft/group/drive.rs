@@ -143,7 +143,9 @@ impl RaftGroup {
         }
         if is_led && self.is_leader() {
             self.probe(config, from, kind, is_rejected, index);
-            self.lag.heard(from, self.confirmed(from), self.last_proposed(), now);
+            let held =
+                if config.mutant.is(Mutant::AnswerCountsAsCaughtUp) { Some(self.last_proposed()) } else { self.confirmed(from) };
+            self.lag.heard(from, held, self.last_proposed(), now);
         }
         self.impose_timeout(config);
         is_accepted

@@ -40,13 +40,30 @@ impl RaftGroup {
         if self.matched(peer) < self.last_proposed() {
             self.lag.returned(peer, now);
         }
+        // The peer may be a new process with another disk.
+        self.begin_trial(config, now, peer);
     }
 
-    /// A new leader takes over the in-sync replicas of the previous one; the list is empty if this broker does not know them. Each
-    /// other voter is out of sync until it has caught up. Nobody lags behind a log that never had a record.
-    pub(crate) fn inherit_in_sync(&mut self, in_sync: &[BrokerId]) {
-        if !in_sync.is_empty() || self.log().log_end().0 > 0 {
-            self.members.voters().filter(|voter| !in_sync.contains(voter)).for_each(|voter| self.lag.forget(voter));
+    /// A new leader takes over the in-sync replicas of the previous one; `None` if this broker does not know them. The list may be
+    /// outdated, so its followers are on trial (`raft/lag.rs`). Each other voter is out of sync until it has caught up.
+    pub(crate) fn inherit_in_sync(&mut self, config: &ReplicasConfig, now: Instant, in_sync: Option<&[BrokerId]>) {
+        let is_new = in_sync.is_none() && self.log().log_end().0 == 0;
+        if is_new || config.mutant.is(Mutant::AllInSyncAfterElection) {
+            return;
+        }
+        for voter in self.voters() {
+            if !in_sync.unwrap_or_default().contains(&voter) {
+                self.lag.forget(voter);
+            } else if !config.mutant.is(Mutant::InheritedIsrTrusted) {
+                self.begin_trial(config, now, voter);
+            }
+        }
+    }
+
+    /// A trial lasts one election timeout. Nobody lags behind a log that never had a record.
+    fn begin_trial(&mut self, config: &ReplicasConfig, now: Instant, follower: BrokerId) {
+        if self.log().log_end().0 > 0 {
+            self.lag.begin_trial(follower, self.last_proposed(), now, config.raft.tick_ms * config.raft.election_ticks as u64);
         }
     }
 

@@ -85,6 +85,10 @@ impl RaftGroup {
         if !self.is_leader() || !self.is_open {
             return false;
         }
+        if is_mute {
+            // A new leader has no acknowledgement to take back, but may have inherited the follower as in sync.
+            self.lag.forget(follower);
+        }
         let next = self.node.last_index() + 1;
         let Some(progress) = self.node.raw().raft.mut_prs().get_mut(follower.peer()) else { return false };
         if progress.matched <= last.0 && !(is_mute && progress.state != ProgressState::Probe) {
