@@ -281,6 +281,11 @@ impl World {
         self.cluster.stop(broker, 1_000);
     }
 
+    /// Restarts an outdated broker with the present release.
+    pub fn upgrade(&mut self, broker: usize) {
+        self.cluster.upgrade(broker);
+    }
+
     /// Sends SIGTERM to these brokers, and waits until they have ended. Returns how many milliseconds that took.
     pub fn stop(&mut self, brokers: &[usize]) -> u64 {
         const FOR_EVER_US: u64 = u64::MAX / 4;

@@ -7,6 +7,8 @@
 
 mod catching_up;
 mod folders;
+mod growth;
+mod in_sync;
 mod stops;
 
 use ottla_core::broker::{Balancer, Upkeep};
@@ -27,8 +29,12 @@ impl Cluster {
     }
 
     fn with(upkeep: Upkeep, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
+        Cluster::of(Shape { founders: 1, upkeep, raft: Default::default(), ..Shape::calm(4, 1) }, partitions, replicas, settings)
+    }
+
+    fn of(shape: Shape, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
         use create_topics::request::{Assignments, Configs, Topics};
-        let mut world = World::with_shape(1, Shape { founders: 1, upkeep, raft: Default::default(), ..Shape::calm(4, 1) });
+        let mut world = World::with_shape(1, shape);
         world.advance(3_000);
         let assignments =
             (0..partitions).map(|partition_index| Assignments { partition_index, broker_ids: replicas.to_vec() }).collect();
@@ -45,6 +51,11 @@ impl Cluster {
 
     /// The offset of a record with acks=all, if the partition takes it at once.
     fn write(&mut self, bytes: usize) -> Option<i64> {
+        self.produce(bytes)?.ok()
+    }
+
+    /// The leader's answer to a record with acks=all: the offset, or the error code.
+    fn produce(&mut self, bytes: usize) -> Option<Result<i64, i16>> {
         let mut batch = BatchBuilder::new();
         batch.push(0, Some(&self.0.now_us().to_le_bytes()), Some(&vec![b'x'; bytes]));
         let partition_data = vec![produce::request::PartitionData { index: 0, records: Some(batch.build().freeze().into()) }];
@@ -52,7 +63,7 @@ impl Cluster {
         let request = produce::Request { acks: -1, timeout_ms: 100, topic_data, transactional_id: None };
         let answer = self.0.request(0, self.0.leader(TOPIC, 0)?.broker, 9, &request).ok()?;
         let answer = &answer.responses[0].partition_responses[0];
-        (answer.error_code == 0).then_some(answer.base_offset)
+        Some(if answer.error_code == 0 { Ok(answer.base_offset) } else { Err(answer.error_code) })
     }
 
     fn write_after(&mut self, ms: u64) -> Option<i64> {

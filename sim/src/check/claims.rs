@@ -104,6 +104,7 @@ impl Watch {
             if now.is_leader && (!before.is_leader || now.term != before.term) {
                 self.leader_appeared(node, view.log_id, now.term)?;
                 self.elected(node, view, now.candidacy)?;
+                self.nodes[node].leaderships.begin(view);
                 now.unproved = Some(now.term);
             }
             if now.unproved.is_some() && self.prove_leader(node, view)? {

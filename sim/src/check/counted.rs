@@ -17,6 +17,13 @@ use ottla_core::sorted::SortedMap;
 #[derive(Debug, Default)]
 pub(super) struct Acknowledged(SortedMap<(LogId, usize, usize), (Term, Index)>);
 
+impl Acknowledged {
+    /// The latest acknowledgement of a voter to a leader.
+    pub(super) fn last(&self, log_id: LogId, voter: usize, leader: usize) -> (Term, Index) {
+        self.0.get(&(log_id, voter, leader)).copied().unwrap_or_default()
+    }
+}
+
 impl Watch {
     /// A voter acknowledges everything up to `index` to the leader of `term`.
     pub(super) fn acknowledged(&mut self, voter: usize, leader: usize, log_id: LogId, term: Term, index: Index) {
@@ -35,7 +42,7 @@ impl Watch {
     ) -> Result<(), Breach> {
         let others = counts.filter_map(|(voter, matched)| Some((usize::try_from(voter.0).ok()?, matched)));
         for (voter, matched) in others.filter(|(voter, matched)| *voter != leader && matched.0 > 0) {
-            let told = self.acknowledged.0.get(&(log_id, voter, leader)).copied().unwrap_or_default();
+            let told = self.acknowledged.last(log_id, voter, leader);
             // A voter that acknowledged something in a later term has left this leader, and its earlier acknowledgement is not
             // kept here.
             if told.0 <= term && told < (term, matched) {

@@ -17,6 +17,7 @@
 //! - Installing a snapshot gives the same state as replaying the log (I17): `claims`, `installs`.
 //! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
 //! - Votes and leader epochs stay safe after the loss of a disk (I19, I22): `wiped`.
+//! - The replicas in an ISR have the records: `in_sync`.
 //! - Conditional appends, and the ids and states of schema registries: `schemas`.
 
 pub(crate) mod atomicity;
@@ -34,6 +35,7 @@ pub(crate) mod generations;
 pub(crate) mod group_log;
 pub(crate) mod history;
 pub(crate) mod holders;
+mod in_sync;
 pub(crate) mod installs;
 pub(crate) mod isolation;
 pub(crate) mod log_mirror;

@@ -77,6 +77,7 @@ pub(super) struct WatchedNode {
     pub(super) said: SortedMap<LogId, Said>,
     /// Its last claims, so that equal ones need no check. Empty while a new leader is not yet proved.
     pub(super) seen: Vec<LogSeen>,
+    pub(super) leaderships: super::in_sync::Leaderships,
 }
 
 impl WatchedNode {
@@ -94,6 +95,7 @@ impl WatchedNode {
     /// The process ended. Its claims do not bind the next one.
     pub(super) fn forget_life(&mut self) {
         self.said.clear();
+        self.leaderships = Default::default();
         self.seen.clear();
     }
 }

@@ -104,6 +104,7 @@ impl Cluster {
         this.inbox = inputs;
         let views = &this.views.logs;
         let verdict = self.watch.decided(views, broker.cluster()).and_then(|()| self.watch.said(node, views));
+        let verdict = verdict.and_then(|()| self.watch.in_sync(self.now, node, broker, views, &self.shape));
         let verdict = verdict.and_then(|()| self.counts(node));
         self.judge(verdict);
         self.perform(node);

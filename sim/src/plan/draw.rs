@@ -86,7 +86,17 @@ fn drill_or_ordinary(seed: u64) -> Plan {
         warm_up(&mut plan);
     }
     operations::add_registries(&mut plan);
+    shorten_lag_time(&mut plan);
     plan
+}
+
+/// The default of `replica.lag.time.max.ms` outlasts all faults of a run, so with it no follower leaves the ISR for its lag.
+fn shorten_lag_time(plan: &mut Plan) {
+    let mut dice = draw(plan.seed, Stream::Swarm, &[200]);
+    if dice.below(3) == 0 {
+        let election_ms = plan.get(Setting::RaftTickMs) * plan.get(Setting::RaftElectionTicks);
+        plan.configs.insert("replica.lag.time.max.ms".into(), (2 * election_ms + dice.between(1_000, 3_000)).to_string());
+    }
 }
 
 /// Delays the first faults until the cluster has probably formed and has its topics. Otherwise many seeds would have no records

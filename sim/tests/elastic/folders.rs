@@ -3,8 +3,10 @@
 
 use super::{Cluster, TOPIC};
 use ottla_core::broker::Upkeep;
+use ottla_core::controller::LEVEL_FEATURE;
 use ottla_core::ids::LogId;
-use ottla_core::protocol::messages::delete_topics;
+use ottla_core::protocol::messages::{delete_topics, update_features};
+use ottla_sim::Shape;
 
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
@@ -103,6 +105,25 @@ fn the_last_in_sync_replica_does_not_lead_after_the_loss_of_its_folder() {
     assert_eq!(cluster.write_after(15_000), None);
     assert_eq!(cluster.elect_uncleanly(), 0);
     assert_eq!((cluster.write_after(3_000), cluster.in_sync()), (Some(1), vec![1, 2]));
+}
+
+#[test]
+fn a_folder_that_was_given_up_before_the_upgrade_was_finalized_does_not_block_an_unclean_election() {
+    let mut cluster =
+        Cluster::of(Shape { is_outdated: true, ..Shape::calm(4, 1) }, 1, &[1, 2, 3], &[("min.insync.replicas", "2")]);
+    (0..4).for_each(|broker| cluster.0.upgrade(broker));
+    cluster.0.settle();
+    // The empty replica can't recover without that of broker 2.
+    cluster.give_up_folder(1);
+    cluster.fail_folder(2);
+    assert_eq!(cluster.write_after(5_000), None);
+    let update =
+        update_features::request::FeatureUpdates { feature: LEVEL_FEATURE.into(), max_version_level: 1, ..Default::default() };
+    let request = update_features::Request { feature_updates: vec![update], ..Default::default() };
+    assert_eq!(cluster.0.request(0, 0, 1, &request).expect("an answer").error_code, 0);
+    cluster.0.kill(2);
+    assert_eq!((cluster.write_after(15_000), cluster.elect_uncleanly()), (None, 0));
+    assert_eq!((cluster.write_after(3_000), cluster.in_sync()), (Some(1), vec![1, 3]));
 }
 
 #[test]
