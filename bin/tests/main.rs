@@ -46,6 +46,8 @@ mod metrics;
 mod network_threads;
 mod reference;
 mod registry;
+mod replicas;
+mod rolling_restarts;
 mod sasl;
 mod schema_tool;
 mod secure_client;

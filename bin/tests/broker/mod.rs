@@ -120,6 +120,12 @@ impl Broker {
         taken
     }
 
+    /// Starts another process after this one has ended, and does not wait for it.
+    pub fn start_again(&mut self) {
+        self.process.wait().expect("it was started here");
+        self.process = self.start.spawn().expect("the program was built for this test");
+    }
+
     fn wait(&mut self) {
         let start = Instant::now();
         while !self.tool(&["cluster", "status", "--patience-ms", "1000"]).status.success() {
