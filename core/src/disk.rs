@@ -12,19 +12,22 @@
 //! - Before a broker starts, the host fsyncs all files and folders, so that no record is lost after recovery has deleted files
 //!   because of it. Where recovery asks for it, the host reads from the disk itself, because an fsync also succeeds on bytes that
 //!   an earlier fsync failed to write.
-//! - If the volume is full, an append or a new folder waits until there is room, and so do all operations after it. The host
-//!   removes what it has written of them. It tells the broker with [`crate::input::Input::DiskFull`], in advance if possible, so
-//!   that the broker stops to append.
+//! - If the volume is full, an append or a new folder waits in a [`Backlog`] until there is room. The host removes what it has
+//!   written of it. A [`RoomWatch`] tells the broker how much space is left, so that the broker stops to append before that.
 //! - The host reports a failed operation once and performs no further ones. The core then stops. The broker never retries an
 //!   fsync: after a failure, the next one may succeed without writing the bytes.
 //! - If a data folder other than the first one fails, the host first reports its logs with [`FolderNews::Offline`]. Then it
 //!   completes each of their open and later operations, usually with `Abandoned`. It still performs `RemoveLog`.
 
+mod backlog;
 mod folders;
 mod read_bytes;
+mod room;
 
+pub use backlog::Backlog;
 pub use folders::{Folder, FolderNews, FolderOrder, FolderRules, Volume};
 pub use read_bytes::ReadBytes;
+pub use room::{RoomReport, RoomWatch, Space};
 
 use crate::ids::{DiskId, Index, LogId, Offset};
 use bytes::Bytes;
@@ -201,6 +204,13 @@ pub enum DiskAction {
 }
 
 impl DiskAction {
+    /// The bytes that the work adds to a file.
+    #[must_use]
+    pub fn appended_bytes(&self) -> u64 {
+        let DiskAction::Append { data, .. } = self else { return 0 };
+        data.iter().map(|part| part.len() as u64).sum()
+    }
+
     /// The log that the work belongs to. `None` for the meta log.
     #[must_use]
     pub fn log_id(&self) -> Option<LogId> {
@@ -234,7 +244,7 @@ pub enum DiskStage {
     Read(ReadBytes),
     /// The operation failed, described in one sentence. The broker stops.
     Failed(String),
-    /// The log is offline. The host may have performed any part of the operation.
+    /// The log is offline or removed. The host may have performed any part of the operation.
     Abandoned,
 }
 

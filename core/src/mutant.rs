@@ -290,6 +290,12 @@ catalogue! {
     HollowReplicaVotes = 186,
     /// A start truncates damaged entries after the durable mark without asking the other replicas.
     TailNotDoubted = 187,
+    /// A follower uses up the reserve of its disk, and metadata then waits behind its records.
+    FollowerFillsDisk = 190,
+    /// A full follower learns of a new log start only from its entry, behind records that it can't take.
+    StartNotSent = 191,
+    /// A leader whose followers are full leaves its last records uncommitted, and with them each deletion.
+    LeaderNeverInsists = 192,
     /// A new leader counts all voters as in sync for `replica.lag.time.max.ms`.
     AllInSyncAfterElection = 200,
     /// A new leader trusts the last ISR that it has heard of for `replica.lag.time.max.ms`.

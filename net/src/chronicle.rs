@@ -197,6 +197,7 @@ impl Chronicle {
                 rows.tell(if *is_full { Event::DiskFull {} } else { Event::DiskRoom {} });
             }
             Input::Folders(FolderNews::Offline(logs)) => rows.tell(Event::FolderFailed { partitions: logs.len() as u64 }),
+            Input::Folders(FolderNews::Room(_) | FolderNews::Places(_)) => {}
             Input::Folders(FolderNews::Full(logs)) => {
                 let is_full = !logs.is_empty();
                 if core::mem::replace(&mut self.is_folder_full, is_full) != is_full {

@@ -198,7 +198,7 @@ impl Watch {
             | Input::PeerDown { .. }
             | Input::Searched { .. }
             | Input::Computed(_)
-            | Input::Folders(FolderNews::Offline(_))
+            | Input::Folders(FolderNews::Offline(_) | FolderNews::Room(_) | FolderNews::Places(_))
             | Input::Stop => {}
             Input::DiskFull { is_full } => self.is_full = *is_full,
             Input::Folders(FolderNews::Full(logs)) => self.has_full_logs = !logs.is_empty(),

@@ -127,10 +127,10 @@ impl<'a> View<'a> {
         self.leaders.get(log_id)?.leader.filter(|leader| !self.is_offline(*leader, log_id))
     }
 
-    /// Whether the data folder of a log is too full for records.
+    /// Whether the data folder of a log, or those of too many followers, are too full for records.
     #[must_use]
     pub fn is_full(&self, log_id: LogId) -> bool {
-        self.is_disk_full || self.full_logs.contains(&log_id)
+        self.is_disk_full || self.full_logs.contains(&log_id) || self.replicas.refuses_records(log_id)
     }
 
     /// The topic, if the client has the ACL that its API needs on topics.

@@ -22,6 +22,8 @@ impl Broker {
     pub(super) fn folder_news(&mut self, now: Now, news: FolderNews, out: &mut Outputs) {
         match news {
             FolderNews::Offline(logs) => logs.into_iter().for_each(|log_id| self.take_offline(now, log_id, out)),
+            FolderNews::Room(report) => self.local.replicas.set_room(report),
+            FolderNews::Places(places) => self.local.replicas.set_places(places),
             FolderNews::Full(logs) => {
                 self.local.full_logs = logs;
                 self.set_disk_full(self.local.is_disk_full);
@@ -33,6 +35,7 @@ impl Broker {
     pub(super) fn set_disk_full(&mut self, is_full: bool) {
         self.local.is_disk_full = is_full;
         self.local.replicas.set_disk_full(is_full || !self.local.full_logs.is_empty());
+        self.local.replicas.set_full_logs(is_full, &self.local.full_logs);
         self.local.controller.set_disk_full(is_full);
     }
 

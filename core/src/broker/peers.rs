@@ -44,7 +44,12 @@ impl Broker {
                 Some(MessageKind::Offline) => self.local.offline.merge(now.monotonic, from, message.body),
                 // Raft has taken its own; others are of a later version, and nothing here depends on them.
                 Some(
-                    MessageKind::Copy | MessageKind::Repair | MessageKind::Recall | MessageKind::Members | MessageKind::Sleep,
+                    MessageKind::Copy
+                    | MessageKind::Repair
+                    | MessageKind::LogStart
+                    | MessageKind::Recall
+                    | MessageKind::Members
+                    | MessageKind::Sleep,
                 )
                 | None => {}
             }

@@ -1,7 +1,7 @@
 //! Defines the data types for multiple data folders (`log.dirs`). The storage layer (the *host*) decides which folder holds a
 //! log, and moves logs between folders.
 //!
-//! The broker's state machine does not know where its logs are, only which of them are offline. The first data folder has the
+//! The broker's state machine knows only which logs are offline, and how much space each has. The first data folder has the
 //! Raft state of all logs (the *meta log*) and the controller's log. So the broker stops if that folder fails.
 //!
 //! Source: KIP-112, KIP-113, KIP-1066; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
@@ -40,6 +40,10 @@ pub enum FolderNews {
     Offline(Vec<LogId>),
     /// These are all logs whose folder has less free space than its reserve.
     Full(SortedSet<LogId>),
+    /// The host has measured the free space.
+    Room(super::RoomReport),
+    /// The folder of each log, by its place in a [`super::RoomReport`]. All other logs count as logs of the first folder.
+    Places(SortedMap<LogId, usize>),
 }
 
 /// The operator moves a log to another folder, or changes the settings of folders.
@@ -49,6 +53,8 @@ pub enum FolderOrder {
     Move(LogId, usize),
     /// The settings have changed.
     Rules(FolderRules),
+    /// The log is removed: complete its operations that wait for space as abandoned.
+    Abandon(LogId),
 }
 
 /// The settings that concern folders.

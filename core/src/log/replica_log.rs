@@ -258,6 +258,18 @@ impl ReplicaLog {
         self.segments.iter().map(|segment| segment.length).sum()
     }
 
+    /// Size of the entries that are not committed.
+    pub(crate) fn unsettled_bytes(&self) -> u64 {
+        let mut bytes = 0;
+        for segment in self.segments.iter().rev() {
+            if segment.base_index <= self.settled {
+                return bytes + segment.length.saturating_sub(self.settled_position_end);
+            }
+            bytes += segment.length;
+        }
+        bytes
+    }
+
     // Append and truncate.
 
     /// Appends an entry, which is one batch with the next offset. Adds the disk's work to `writes`, where appends to the same

@@ -3,6 +3,7 @@
 //! Disk operations get ascending numbers. So a queue in that order is enough to find the code that waits for a completed
 //! operation. The queue begins with the oldest operation that has not completed.
 
+use super::room::Room;
 use crate::disk::{DiskAction, DiskOp, FileName};
 use crate::ids::{BrokerId, DiskId, LogId};
 use crate::output::{Output, Outputs};
@@ -60,11 +61,13 @@ pub(crate) struct DiskQueue {
     owners: VecDeque<Option<Owner>>,
     /// The length of each index and producer state, and the operation that wrote it. The scrubber needs them.
     side_files: SortedMap<(LogId, FileName), (u64, DiskId)>,
+    /// The space that the operations leave.
+    pub room: Room,
 }
 
 impl DiskQueue {
     pub(crate) fn new() -> DiskQueue {
-        DiskQueue { first: 1, owners: VecDeque::new(), side_files: SortedMap::new() }
+        DiskQueue { first: 1, owners: VecDeque::new(), side_files: SortedMap::new(), room: Room::default() }
     }
 
     /// The number of the next operation.
@@ -89,6 +92,7 @@ impl DiskQueue {
             _ => {}
         }
         self.owners.push_back(Some(owner));
+        self.room.appended_bytes += action.appended_bytes();
         out.push(Output::Disk(DiskOp { id, action }));
         id
     }

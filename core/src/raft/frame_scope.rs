@@ -18,9 +18,10 @@ pub fn is_only_metadata(frame: &Bytes) -> bool {
         PeerMessage::Other(message) if message.kind == MessageKind::Repair.number() => {
             RepairMessage::decode(message.body).is_some_and(|(log_id, _)| log_id == LogId::CONTROLLER)
         }
-        PeerMessage::Other(message) => {
-            !matches!(MessageKind::of(message.kind), Some(MessageKind::Markers | MessageKind::Verification))
-        }
+        PeerMessage::Other(message) => !matches!(
+            MessageKind::of(message.kind),
+            Some(MessageKind::Markers | MessageKind::Verification | MessageKind::LogStart)
+        ),
     };
     decode(BrokerId(0), BrokerId(0), frame).is_ok_and(|messages| messages.into_iter().all(is_metadata))
 }

@@ -35,6 +35,8 @@ pub enum MessageKind {
     Sleep = 15,
     /// Bytes that are damaged on the disk of a replica.
     Repair = 40,
+    /// The log start of a leader, for a follower whose disk is full.
+    LogStart = 41,
 }
 
 impl MessageKind {
@@ -66,6 +68,7 @@ impl MessageKind {
             Sizes,
             UncleanElections,
             Offline,
+            MessageKind::LogStart,
             Sleep,
             MessageKind::Repair,
         ]

@@ -12,6 +12,7 @@
 //! | `throttle`, `tail_budget` | how fast learners may copy; how many entries all logs keep in memory |
 //! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which code waits for each |
 //! | `frame`, `outbox`, `intake` | messages between brokers, and how much memory they may take |
+//! | `room` | how much disk space each log has |
 //! | `sleepers` | which idle groups sleep, and what wakes them |
 //! | `lag`, `quorum` | which followers are in sync, and what DescribeQuorum shows |
 //! | `recovery`, `term_repair` | loads the groups at startup; lowers Raft terms that no election can reach |
@@ -40,6 +41,7 @@ mod recalls;
 mod recovery;
 mod repair_message;
 mod replicas;
+mod room;
 mod settings;
 mod sleepers;
 mod storage;

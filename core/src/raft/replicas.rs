@@ -19,6 +19,7 @@ mod members;
 mod offline;
 mod recalling;
 mod removing;
+mod room;
 mod sleeping;
 mod throttling;
 
@@ -326,6 +327,9 @@ impl Replicas {
                 PeerMessage::Other(message) if message.kind == MessageKind::Recall.number() => {
                     self.recall_message(now, from, message.body)
                 }
+                PeerMessage::Other(message) if message.kind == MessageKind::LogStart.number() => {
+                    self.start_message(from, message.body)
+                }
                 PeerMessage::Other(message) if message.kind == MessageKind::Members.number() => {
                     self.members_message(now, from, message.body)
                 }
@@ -339,11 +343,12 @@ impl Replicas {
                 PeerMessage::Raft(id, message) if self.is_throttled(id, from) && Held::is_answer(&message) => {
                     self.throttle.hold(id, from, Held::Answer(Box::new(message)));
                 }
-                PeerMessage::Raft(id, message) => {
+                PeerMessage::Raft(id, mut message) => {
                     let Some(group) = self.groups.get_mut(&id) else {
                         self.dropped.unknown_log += 1;
                         continue;
                     };
+                    group.make_room_for(&self.config, &mut self.disk.room, &mut message);
                     let bytes = message.entries.iter().map(|entry| entry.data.len()).sum();
                     if bytes > 0 && !self.intake.take_in(bytes) {
                         self.dropped.refused += 1;
@@ -500,6 +505,8 @@ impl Replicas {
             }
         }
         self.intake.end_round();
+        self.disk.room.arrived_bytes = 0;
+        self.abandon_backlog(out);
         dirty.clear();
         self.dirty = dirty;
         self.forget_removed();

@@ -88,6 +88,7 @@ fn of_module(kind: u8) -> &'static str {
         Some(MessageKind::Joining) => "a message about the search for the controller, or about a graceful stop",
         Some(MessageKind::Sizes) => "the sizes of partitions",
         Some(MessageKind::UncleanElections) => "a message about an unclean election",
+        Some(MessageKind::LogStart) => "the start of a log, for a full follower",
         Some(MessageKind::Sleep) => "a sign of life, or news of a sleeping partition",
         Some(MessageKind::Offline) => "the replicas whose data folder has failed",
         None => "a message of an unknown kind",

@@ -11,25 +11,27 @@
 
 mod copy;
 mod moves;
+mod room;
 #[cfg(test)]
 mod tests;
 
 use super::flush::Kernel;
 use super::layout::name_of;
 use super::links::Link;
-use super::room::{Room, is_no_room, volume_of};
+use super::room::{is_no_room, volume_of};
 use super::whole_volume::WholeVolume;
 use super::{FileDisk, Flushes, Layout, Links, Report, ignore_missing, sync_folder};
 use moves::Moves;
-use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Folder, FolderNews, FolderOrder, FolderRules};
+use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Folder, FolderNews, FolderOrder, FolderRules, RoomWatch};
 use ottla_core::ids::{DiskId, LogId};
 use ottla_core::input::Input;
-use ottla_core::sorted::{SortedMap, SortedSet};
+use ottla_core::sorted::SortedMap;
 use ottla_net::{Disk, Inbox};
-use slog::{Logger, error, info, warn};
+use slog::{Logger, error};
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
+use std::time::Instant;
 
 /// A data folder as the start has found it.
 #[derive(Debug)]
@@ -56,9 +58,10 @@ pub struct Folders {
     moves: Moves,
     /// `ottla.disk.reserve.bytes`.
     reserve: u64,
-    /// The last report to the core: whether all folders are full, and the logs of the full ones.
+    room: RoomWatch,
+    measured_at: Instant,
+    /// The last report to the core: whether all folders are full.
     is_full: bool,
-    full_logs: SortedSet<LogId>,
     /// Whether a log has come, gone or moved since.
     are_logs_new: bool,
     /// From the start of a graceful stop: the reports of the folders that were online then, with their paths.
@@ -72,7 +75,6 @@ struct Place {
     /// `None` after a failure. It comes before the lock in `spec`, because it trims segments when it is dropped.
     disk: Option<FileDisk>,
     spec: FolderSpec,
-    is_full: bool,
 }
 
 #[derive(Debug)]
@@ -101,22 +103,20 @@ impl Folders {
         for spec in specs {
             let report = if places.is_empty() { first.clone() } else { first.further() };
             let mut start = || {
-                let room = Room::watch(spec.root.clone(), reserve, inbox.clone())?;
                 FileDisk::start(
                     layout.part(&spec.root),
                     report.clone(),
                     handles_max,
-                    room,
                     Box::new(Kernel(WholeVolume::of(&spec.root))),
                 )
             };
             let disk = spec.lock.is_some().then(&mut start).transpose()?;
-            places.push(Place { spec, disk, is_full: false });
+            places.push(Place { spec, disk });
         }
         let links = Links::of(layout.root());
         let absent = links.logs()?.into_iter().filter(|(log_id, _)| layout.log_folder(*log_id).is_none());
         let absent = absent.map(|(log_id, link)| (log_id, Absent { name: link.name, is_from_start: true })).collect();
-        let (rules, moves, full_logs) = Default::default();
+        let (rules, moves, room) = Default::default();
         let mut folders = Folders {
             places,
             links,
@@ -125,8 +125,9 @@ impl Folders {
             moves,
             reserve,
             is_full: false,
-            full_logs,
-            are_logs_new: false,
+            room,
+            measured_at: Instant::now(),
+            are_logs_new: true,
             stopping: None,
             inbox,
             log,
@@ -135,6 +136,7 @@ impl Folders {
             assert!(folders.place_of(log_id).is_some(), "{} is in no data folder, and would be deleted", path.display());
         }
         folders.resume_moves();
+        folders.look_for_room();
         Ok(folders)
     }
 
@@ -187,7 +189,7 @@ impl Folders {
         let rank = |(place, disk): &(usize, &FileDisk)| {
             let usable = volume_of(disk.layout.root()).map_or(0, |volume| volume.usable_bytes);
             let is_open = !self.rules.is_cordoned(&self.places[*place].spec.path);
-            (is_open, !disk.room.is_full(), usable / (disk.layout.logs().len() as u64 + 1))
+            (is_open, !self.room.is_full(*place), usable / (disk.layout.logs().len() as u64 + 1))
         };
         self.disks().filter(|(_, disk)| !disk.report.has_failed()).max_by_key(rank).map_or(0, |(place, _)| place)
     }
@@ -204,6 +206,9 @@ impl Folders {
             let (folder, report) = (self.disk(place).layout.add_log(log_id, label), self.disk(place).report.clone());
             if let Err(error) = fs::create_dir(&folder) {
                 self.disk(place).release(log_id);
+                if is_no_room(&error) {
+                    break;
+                }
                 report.broke(format!("{} can't be made: {error}", folder.display()));
                 continue;
             }
@@ -268,42 +273,20 @@ impl Folders {
         self.are_logs_new = true;
     }
 
-    /// Tells the core which logs have to refuse records.
-    fn look_for_room(&mut self) {
-        let (is_alone, mut has_news) = (self.places.len() == 1, std::mem::take(&mut self.are_logs_new));
-        for Place { spec, disk, is_full } in &mut self.places {
-            let Some(disk) = disk.as_ref().filter(|disk| disk.room.is_full() != *is_full) else { continue };
-            (*is_full, has_news) = (disk.room.is_full(), true);
-            if !is_alone && *is_full {
-                warn!(self.log, "the data folder {} is almost full: its partitions refuse new records", spec.path);
-            } else if !is_alone {
-                info!(self.log, "the data folder {} has space again", spec.path);
-            }
+    /// Hands operations to their folders.
+    fn dispatch(&mut self, operations: Vec<DiskOp>) {
+        if self.places.len() == 1 && self.absent.is_empty() {
+            return self.disk(0).submit(operations);
         }
-        // While the meta log waits for space, no replica gets far.
-        let is_full = self.is_waiting() || self.disks().all(|(place, _)| self.places[place].is_full);
-        if is_full != std::mem::replace(&mut self.is_full, is_full) {
-            self.inbox.send(Input::DiskFull { is_full });
-        }
-        if has_news && !is_alone {
-            let full = self.disks().filter(|(place, _)| self.places[*place].is_full);
-            let logs: SortedSet<LogId> = full.flat_map(|(_, disk)| disk.layout.logs()).map(|(log_id, _)| log_id).collect();
-            if logs != self.full_logs {
-                self.full_logs.clone_from(&logs);
-                self.inbox.send(Input::Folders(FolderNews::Full(logs)));
-            }
-        }
+        operations.into_iter().for_each(|operation| self.route(operation));
+        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::end_round);
     }
 }
 
 impl Disk for Folders {
     fn submit(&mut self, operations: Vec<DiskOp>) {
-        if self.places.len() == 1 && self.absent.is_empty() {
-            return self.disk(0).submit(operations);
-        }
-        self.disk(0).try_again();
-        operations.into_iter().for_each(|operation| self.route(operation));
-        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::end_round);
+        operations.iter().for_each(|operation| self.room.count(&operation.action));
+        self.dispatch(operations);
     }
 
     fn folders(&self) -> Vec<Folder> {
@@ -324,6 +307,9 @@ impl Disk for Folders {
         match order {
             FolderOrder::Move(log_id, place) => self.want_move(log_id, place),
             FolderOrder::Rules(rules) => self.rules = rules,
+            FolderOrder::Abandon(log_id) => {
+                self.place_of(log_id).into_iter().for_each(|place| self.disk(place).abandon_backlog(log_id))
+            }
         }
     }
 
@@ -335,7 +321,7 @@ impl Disk for Folders {
     }
 
     fn is_waiting(&self) -> bool {
-        !self.first().waiting.is_empty()
+        self.disks().any(|(_, disk)| !disk.backlog.is_empty())
     }
 
     fn begin_stop(&mut self) {

@@ -7,8 +7,7 @@
 //! while `handles_max` files already wait for an fsync.
 //! - `FileDisk` performs and reports the appends to one file in the order in which the broker issued them.
 //! - It reports the first failure once. After that it performs and reports nothing.
-//! - In the first data folder, a full volume does not count as a failure. `FileDisk` truncates the incomplete append, and retries
-//!   it and all later ones when there is space.
+//! - A full volume does not count as a failure. `FileDisk` truncates the incomplete append, and keeps it in its [`Backlog`].
 //! - It caches at most `handles_max` open files. Up to `handles_max` more are open while they wait for an fsync, a few
 //!   while they are preallocated, and each thread may have one or two open.
 
@@ -43,16 +42,16 @@ pub use room::volume_of;
 use bytes::Bytes;
 use flush::{Flusher, Hints, NewFile, Syncs};
 use handles::Handles;
-use ottla_core::disk::{DiskAction, DiskOp, DiskStage, FileName, ReadBytes};
+use ottla_core::disk::{Backlog, DiskAction, DiskOp, DiskStage, FileName, ReadBytes};
 use ottla_core::ids::{DiskId, LogId};
 use overwrite::{Overwrite, Overwrites};
 use preallocation::Preallocation;
 use reads::Reads;
 use report::Report;
-use room::{Room, is_no_room};
+use room::is_no_room;
 use rustix::buffer::spare_capacity;
 use rustix::io::{Errno, pread, pwritev};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -79,9 +78,7 @@ struct FileDisk {
     pool: Sender<(DiskId, Job, Arc<()>)>,
     /// Each job since the last fence has a clone of it.
     era: Arc<()>,
-    room: Room,
-    /// Operations that wait for free space, in the order of issue.
-    waiting: VecDeque<DiskOp>,
+    backlog: Backlog,
 }
 
 /// The reason why an operation did not succeed.
@@ -134,7 +131,7 @@ impl Fence {
 
 impl FileDisk {
     /// Starts the threads for a scanned folder. At most about twice `handles_max` files are open.
-    fn start(layout: Layout, report: Report, handles_max: usize, room: Room, syncs: Box<dyn Syncs>) -> io::Result<FileDisk> {
+    fn start(layout: Layout, report: Report, handles_max: usize, syncs: Box<dyn Syncs>) -> io::Result<FileDisk> {
         let handles = Arc::new(Mutex::new(Handles::new(handles_max)));
         let flusher = Flusher::start(report.clone(), handles_max, syncs)?;
         let (pool, jobs) = channel();
@@ -143,17 +140,16 @@ impl FileDisk {
             let (jobs, report, handles) = (jobs.clone(), report.clone(), handles.clone());
             thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
         }
-        let (lengths, waiting, era, reads, overwrites) = Default::default();
+        let (lengths, backlog, era, reads, overwrites) = Default::default();
         let preallocation = Preallocation::new(handles_max);
-        Ok(FileDisk { layout, report, handles, lengths, preallocation, flusher, reads, overwrites, pool, era, room, waiting })
+        Ok(FileDisk { layout, report, handles, lengths, preallocation, flusher, reads, overwrites, pool, era, backlog })
     }
 
     /// The only folder of a test.
     #[cfg(test)]
     fn of_test(root: &Path, inbox: ottla_net::Inbox, syncs: Box<dyn Syncs>) -> FileDisk {
         let (layout, _) = Layout::scan(root).expect("readable");
-        let room = Room::watch(root.to_path_buf(), 0, inbox.clone()).expect("its thread starts");
-        FileDisk::start(layout, Report::first(inbox), 4, room, syncs).expect("threads start")
+        FileDisk::start(layout, Report::first(inbox), 4, syncs).expect("threads start")
     }
 
     /// A fence behind the jobs of the pool. Wait for it before you set the next one.
@@ -177,42 +173,37 @@ impl FileDisk {
     /// Performs an operation, or keeps it until there is space.
     fn take(&mut self, operation: DiskOp) {
         self.report.opened(operation.id);
-        if self.report.has_failed() {
-            return;
+        if self.backlog.holds_up(&operation.action) || !self.attempt(&operation) {
+            self.backlog.push(operation);
         }
-        let needs_room = matches!(operation.action, DiskAction::Append { .. } | DiskAction::CreateLog { .. });
-        if needs_room && !self.waiting.is_empty() {
-            self.waiting.push_back(operation);
-            return;
+    }
+
+    /// Returns false if the volume has no space for the operation.
+    fn attempt(&mut self, operation: &DiskOp) -> bool {
+        if self.report.has_failed() {
+            return true;
         }
         match self.perform(operation.id, &operation.action) {
             Ok(()) => {}
-            // Its waiting appends would use up the memory that the followers of all folders share.
-            Err(Trouble::NoRoom) if self.report.is_further() => self.report.failed(operation.id, "its volume is full".into()),
-            Err(Trouble::NoRoom) => {
-                self.room.none();
-                self.waiting.push_back(operation);
-            }
+            Err(Trouble::NoRoom) => return false,
             Err(Trouble::Failed(reason)) => self.report.failed(operation.id, reason),
         }
+        true
     }
 
     /// Retries the operations that wait for free space.
     fn try_again(&mut self) {
-        if self.waiting.is_empty() {
-            return;
+        if !self.backlog.is_empty() {
+            let mut backlog = std::mem::take(&mut self.backlog);
+            backlog.retry(|operation| self.attempt(operation));
+            self.backlog = backlog;
+            self.end_round();
         }
-        while let Some(operation) = self.waiting.pop_front() {
-            match self.perform(operation.id, &operation.action) {
-                Ok(()) => {}
-                Err(Trouble::NoRoom) => {
-                    self.waiting.push_front(operation);
-                    return;
-                }
-                Err(Trouble::Failed(reason)) => return self.report.failed(operation.id, reason),
-            }
-        }
-        self.room.found();
+    }
+
+    /// Ends the waiting operations of a removed log.
+    fn abandon_backlog(&mut self, log_id: LogId) {
+        self.report.all(self.backlog.abandon(log_id).into_iter().map(|operation| (operation.id, DiskStage::Abandoned)));
     }
 
     fn perform(&mut self, id: DiskId, action: &DiskAction) -> Result<(), Trouble> {
@@ -326,7 +317,6 @@ impl FileDisk {
         };
         self.lengths.insert(name, position + added);
         self.preallocation.after_append(name, &file, position + added, added, hints.is_awaited);
-        self.room.written(added);
         self.report.all(std::iter::once((id, DiskStage::Written)));
         let is_cold = hints.is_cold && uncached::is_due(position, added);
         self.flusher.written(id, name, &file, new, Hints { is_cold, ..hints });
@@ -402,7 +392,6 @@ impl FileDisk {
 
     /// Takes the operations of one round.
     fn submit(&mut self, operations: Vec<DiskOp>) {
-        self.try_again();
         operations.into_iter().for_each(|operation| self.take(operation));
         self.end_round();
     }

@@ -44,10 +44,6 @@ impl Report {
         Report { first_error: Arc::default(), further: Some(Arc::default()), ..self.clone() }
     }
 
-    pub fn is_further(&self) -> bool {
-        self.further.is_some()
-    }
-
     pub fn has_failed(&self) -> bool {
         self.first_error().is_some()
     }

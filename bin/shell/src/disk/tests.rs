@@ -355,17 +355,16 @@ fn an_append_that_finds_no_room_waits_for_it() {
     let first = fixture.append(segment(0), 0, &[b"abc"]);
     let second = fixture.append(segment(0), 3, &[b"def"]);
     let other = fixture.append(segment(9), 0, &[b"x"]);
-    assert!(matches!(next(&mut fixture.inbox), Some(Input::Tick)) && fixture.disk.room.is_full());
-    assert!(matches!(next(&mut fixture.inbox), Some(Input::Tick)), "the broker is kept awake");
-    assert!(!fixture.disk.waiting.is_empty());
-    fixture.disk.submit(Vec::new());
-    assert!(!fixture.disk.waiting.is_empty(), "there is no room yet");
+
+    assert!(!fixture.disk.backlog.is_empty());
+    fixture.disk.try_again();
+    assert!(!fixture.disk.backlog.is_empty(), "there is no room yet");
     fs::remove_file(&segment_path).expect("the name goes");
-    fixture.disk.submit(Vec::new());
-    assert!(fixture.disk.waiting.is_empty());
+    fixture.disk.try_again();
+    assert!(fixture.disk.backlog.is_empty());
     let mut written = Vec::new();
     let mut durable = 0;
-    while durable < 3 || fixture.disk.room.is_full() {
+    while durable < 3 {
         match next(&mut fixture.inbox) {
             Some(Input::Disk(DiskDone { id, stage: DiskStage::Written })) => written.push(id),
             Some(Input::Disk(DiskDone { stage: DiskStage::Durable, .. })) => durable += 1,

@@ -27,6 +27,17 @@ impl ReplicaLog {
         }
     }
 
+    /// Whether the active segment has records, and all of them are before `offset`.
+    pub(crate) fn deletes_active_segment(&self, offset: Offset) -> bool {
+        offset >= self.log_end && self.segments.last().is_some_and(|segment| segment.base_offset < self.log_end)
+    }
+
+    /// The start that leaves no entry. All entries must be committed.
+    pub(crate) fn start_at_end(&self) -> LogStart {
+        let (index, chain) = (Index(self.last_index.0 + 1), self.chain_at(self.last_index));
+        LogStart { offset: self.log_end, index, base_offset: self.log_end, term: self.last_term(), chain }
+    }
+
     /// Moves the log start. Returns the files that can be deleted.
     pub(crate) fn set_start(&mut self, start: LogStart) -> Vec<FileName> {
         assert!(start.offset >= self.start.offset && start.index >= self.start.index, "a log start never goes back: {start:?}");

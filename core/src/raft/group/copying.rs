@@ -15,6 +15,8 @@
 //!
 //! Source: Raft section 7. The follower fetches the snapshot itself, as in KIP-630 (`FetchSnapshot`).
 
+mod room;
+
 use super::{LogEvent, RaftGroup, Role, Round};
 use crate::disk::{DiskAction, FileName};
 use crate::ids::{BrokerId, DiskId, Index, LogId, Offset};
@@ -320,6 +322,7 @@ impl RaftGroup {
     pub(super) fn go_on_copying(&mut self, round: &mut Round<'_>) {
         let now = round.now.monotonic;
         self.finish_install(round);
+        self.check_room_for_copy(round);
         if let Some(copying) = &self.copies.now {
             let is_current = self.node.term() == copying.name.term.0 && self.role() == Role::Follower;
             let is_alone = now >= copying.heard_at.plus_ms(SNAPSHOT_LEASE_MS) && !matches!(copying.step, Step::Queued);

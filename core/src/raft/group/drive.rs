@@ -34,7 +34,7 @@ impl RaftGroup {
 
     pub(super) fn is_idle_on_disk(&self) -> bool {
         // The only voter wins at once, so raft must have handed out all entries, too.
-        self.tickets.is_empty() && (self.node.unstable().is_empty() || !self.is_only_voter())
+        self.tickets.is_empty() && (self.node.unstable().is_empty() || !self.is_only_voter()) && !self.is_emptying()
     }
 
     /// Index and offset of the next proposal. `None` if the group would refuse it.
@@ -99,6 +99,9 @@ impl RaftGroup {
         if self.could_break_a_promise(config, &message) || !self.is_continued_by(&message) {
             return false;
         }
+        if kind == MessageType::MsgAppend && self.is_emptying() {
+            return false;
+        }
         if kind == MessageType::MsgSnapshot {
             return self.snapshot_offered(config, now, from, message);
         }
@@ -128,7 +131,7 @@ impl RaftGroup {
             (kind == MessageType::MsgRequestVote && !self.is_leader()).then_some(self.node.raw().raft.election_elapsed);
         let is_led = is_answer && self.is_leader() && message.term == self.node.term();
         if is_led {
-            if message.reject && kind == MessageType::MsgHeartbeatResponse && self.pause(from) {
+            if self.pause_if_asked(config, from, &message) {
                 self.lag.heard(from, None, self.last_proposed(), now);
                 return true;
             }

@@ -13,6 +13,7 @@
 //!
 //! Source: `core/decisions/2026-12-25-the-controller-decides-the-members.md`.
 
+use super::room::Headroom;
 use super::{RaftGroup, Role, Round};
 use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::log::{Member, Members, MetaLog, MetaRecord};
@@ -20,11 +21,12 @@ use crate::mutant::Mutant;
 use crate::raft::{MessageKind, ReplicasConfig};
 use crate::time::Instant;
 use bytes::{BufMut, BytesMut};
+use core::cell::Cell;
 use raft::INVALID_ID;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeType, ConfChangeV2, Message, MessageType};
 
 /// What a replica has heard from another member.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Contact {
     pub broker: BrokerId,
     since: u64,
@@ -32,6 +34,10 @@ pub(super) struct Contact {
     pub heard_at: u64,
     /// In this term, it had this epoch on disk.
     pub confirmed: (Term, u64),
+    /// Its disk space, when it last answered this replica as its leader.
+    pub headroom: Headroom,
+    /// Whether it is full, and the leader has refused records because of that.
+    pub blocks_records: Cell<bool>,
 }
 
 /// The state that a replica keeps beside its members.
@@ -175,12 +181,14 @@ impl RaftGroup {
         let known = core::mem::take(&mut self.membership.contacts);
         for member in self.members.list.iter().filter(|member| member.broker != self.me) {
             let (broker, since) = (member.broker, member.since);
-            let old = known.iter().copied().find(|contact| (contact.broker, contact.since) == (broker, since));
-            self.membership.contacts.push(old.unwrap_or(Contact {
+            let old = known.iter().find(|contact| (contact.broker, contact.since) == (broker, since));
+            self.membership.contacts.push(old.cloned().unwrap_or(Contact {
                 broker,
                 since,
                 heard_at: self.ticks,
                 confirmed: (Term(0), 0),
+                headroom: Headroom::PLENTY,
+                blocks_records: Cell::new(false),
             }));
         }
     }

@@ -92,7 +92,7 @@ impl RaftGroup {
         }
         let contacts = &self.membership.contacts;
         self.members.settled_voters().count() == self.members.list.len()
-            && contacts.iter().all(|contact| is_heard(contact.heard_at))
+            && contacts.iter().all(|contact| is_heard(contact.heard_at) && !contact.blocks_records.get())
             && self.lag.in_sync(now, lag_ms_max).count() == contacts.len()
     }
 
@@ -204,7 +204,8 @@ impl Look<'_> {
         let is_wanted =
             |learner: &BrokerId| goal.target.contains(learner) || goal.origin.contains(learner) && !self.is_target_ready();
         let is_ready = |learner: &BrokerId| self.keeps_up(*learner) || self.config.mutant.is(Mutant::VoterWithoutLog);
-        let learner = self.group.members.learners().filter(is_wanted).find(is_ready);
+        let learner =
+            self.group.members.learners().filter(is_wanted).filter(|learner| !self.group.is_full(*learner)).find(is_ready);
         learner.filter(|_| self.group.is_serving()).map(VoterChange::Promote)
     }
 
@@ -234,7 +235,11 @@ impl Look<'_> {
         let is_out = |voter: &BrokerId| {
             self.silence(*voter) >= SILENT_TIMEOUTS * self.timeout || lags(*voter) || is_urgent && self.is_dead(*voter)
         };
-        let out = group.members.voters().filter(is_out).find(|voter| self.is_spare(*voter));
+        let out = group
+            .members
+            .voters()
+            .filter(|voter| is_out(voter) || group.blocks_records(self.config, *voter))
+            .find(|voter| self.is_spare(*voter));
         out.filter(|_| group.is_serving()).map(VoterChange::Demote)
     }
 }

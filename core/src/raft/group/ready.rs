@@ -24,6 +24,7 @@ impl RaftGroup {
             self.check_if_caught_up(round.meta);
             self.go_on_copying(round);
             self.handle_readies(round);
+            self.follow_start(round);
             self.lend(round);
             self.fill_vacancy(round.config, round.now.monotonic);
             if !self.is_leader() && self.is_only_voter() {
@@ -42,6 +43,7 @@ impl RaftGroup {
             self.start_catch_up_reads(round);
             self.pump(round);
             self.report(round);
+            self.count_uncommitted(round);
             self.say(round);
             self.tell_wish();
         }
@@ -144,6 +146,7 @@ impl RaftGroup {
             if !message.entries.iter().all(is_here) && !round.config.mutant.is(Mutant::StaleEntriesSent) {
                 continue;
             }
+            self.add_room(&mut message, round);
             self.add_epochs(round.config, &mut message);
             round.throttle.count_append(round.now.monotonic, self.id, &message);
             let payload = |index| log.entry(Index(index)).expect("looked at above");
@@ -262,7 +265,7 @@ impl RaftGroup {
 
     /// Truncates the log, because the leader has other entries from `from` on. The log in memory changes at once, the files when
     /// the record of the truncation is durable.
-    fn truncate(&mut self, from: Index, round: &mut Round<'_>) {
+    pub(super) fn truncate(&mut self, from: Index, round: &mut Round<'_>) {
         assert!(from > self.shown_commit, "committed entries are never truncated: {} from {from}", self.id);
         self.truncations += 1;
         let number = self.truncations;

@@ -77,6 +77,8 @@ impl RaftGroup {
             && self.members.pending.is_none()
             && self.is_steady(config, now, config.raft.tick_ms * config.raft.election_ticks as u64)
             && self.partners().all(is_ready)
+            // Only its answers say that a full follower has space again.
+&& !self.partners().any(|follower| self.is_full(follower))
             && self.is_quiet()
     }
 

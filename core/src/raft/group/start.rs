@@ -81,6 +81,12 @@ impl RaftGroup {
         self.start_due.is_none() && self.starting.is_empty()
     }
 
+    /// Whether a log start is being recorded that deletes the active segment (see `early_start`).
+    pub(super) fn is_emptying(&self) -> bool {
+        let newest = self.start_due.as_ref().map(|due| &due.start).or(self.starting.back().map(|starting| &starting.start));
+        newest.is_some_and(|start| start.index > self.log().last_index())
+    }
+
     /// Forgets log starts that are being recorded. Returns the files of archives that do not become part of the log.
     pub(super) fn forget_starts(&mut self) -> Vec<FileName> {
         let due = self.start_due.take().and_then(|due| due.archive);
@@ -180,6 +186,7 @@ impl RaftGroup {
         let before = self.starting.back().map_or(self.log().start(), |starting| starting.start);
         let mut start = match decided {
             None => before,
+            Some(offset) if self.may_empty(offset, last) => self.log().start_at_end(),
             Some(offset) => match self.log().plan_start(offset.max(before.offset), last) {
                 start if start.index < before.index => LogStart { offset: start.offset, ..before },
                 start => start,

@@ -68,6 +68,7 @@ impl Replicas {
         self.healing.end(log_id);
         let Some(dropped) = self.groups.remove(&log_id) else { return false };
         self.intake.recount(dropped.counted, 0);
+        self.disk.room.forget(log_id);
         self.sleepers.remove(&self.config, &dropped, &mut self.outbox);
         self.copies.remove(&log_id);
         self.cleaner.end(log_id);

@@ -82,6 +82,7 @@ impl Recorder {
                 logs.clone_from(offline);
                 (Kind::Disk, format!("notices that a data folder with {} has failed", plural(offline.len(), "log")))
             }
+            Input::Folders(FolderNews::Room(_) | FolderNews::Places(_)) => (Kind::Disk, "measures its free space".into()),
             Input::Folders(FolderNews::Full(full)) => {
                 (Kind::Disk, format!("finds {} in full folders", plural(full.len(), "log")))
             }

@@ -24,7 +24,6 @@ use ottla_core::disk::{DiskAction, DiskOp, FileName};
 use ottla_core::ids::LogId;
 use ottla_core::input::Input;
 use ottla_core::sorted::{SortedMap, SortedSet};
-use ottla_net::Disk;
 use slog::{info, warn};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -204,7 +203,7 @@ impl Folders {
         let held = ended.and_then(|outcome| self.end_move(&mut running, outcome.err()));
         self.moves.running = Some(running);
         if let Some(held) = held {
-            self.submit(held);
+            self.dispatch(held);
         }
     }
 
@@ -242,12 +241,12 @@ impl Folders {
     /// Prepares the next pass. It is the last one if little is missing.
     fn fence(&mut self, running: &mut Move, behind: u64) -> io::Result<()> {
         self.check(running)?;
-        let (is_waiting, disk) = (self.is_waiting(), self.disk(running.from));
+        let disk = self.disk(running.from);
         let stale = std::mem::take(&mut running.stale);
         let stale: SortedSet<String> =
             stale.into_iter().filter_map(|file| disk.layout.path(file)).map(|path| name_of(&path)).collect();
         // An append that waits for space would go to the old folder later.
-        if behind <= REST_BYTES_MAX && stale.is_empty() && !is_waiting {
+        if behind <= REST_BYTES_MAX && stale.is_empty() && !disk.backlog.has(Some(running.log_id)) {
             running.held = Some(Vec::new());
         }
         running.stage = Stage::Fenced(disk.fence(), Some(stale));

@@ -92,6 +92,7 @@ impl Fixture {
                         assert!(stage != DiskStage::Abandoned || !self.news.is_empty(), "the news come first");
                         assert_eq!(self.done.insert(id, stage), None, "an operation completes once");
                     }
+                    Input::Folders(FolderNews::Room(_) | FolderNews::Places(_)) => {}
                     Input::Folders(news) => self.news.push(news),
                     other @ (Input::Opened { .. }
                     | Input::Closed { .. }
