@@ -90,6 +90,7 @@ impl Strike {
             | FaultKind::Misdirect { .. }
             | FaultKind::Decay { .. }
             | FaultKind::Misread { .. } => return Err("only the simulator damages durable records"),
+            FaultKind::SmallDisk { .. } => return Err("these brokers get small disks in a test of their own, before the rounds"),
             FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
             FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => return Err("these brokers have one data folder"),
             FaultKind::CutOneWay { .. }

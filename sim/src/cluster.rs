@@ -23,6 +23,7 @@ mod looking;
 mod pipes;
 mod rebuild;
 mod repairs;
+mod room;
 mod round;
 mod shells;
 mod shuffle;
@@ -318,6 +319,7 @@ impl Cluster {
             Event::Disk { node, life, id, is_written } => {
                 if self.nodes[node].life == life && self.nodes[node].broker.is_some() {
                     self.disk_event(node, id, is_written);
+                    self.attend_disk(node);
                 }
                 None
             }

@@ -19,6 +19,7 @@ mod preallocation;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod volume;
 
 pub use change::{DiskChange, DiskEvent};
 pub use crash::{CrashKind, CrashLoss};
@@ -38,6 +39,7 @@ use ottla_core::log::CheckedBlock;
 use ottla_core::mutant::Mutant;
 use ottla_core::sorted::SortedMap;
 use std::borrow::Cow;
+use volume::Volume;
 
 #[derive(Debug)]
 struct Folder {
@@ -69,6 +71,7 @@ pub struct SimDisk {
     files: SortedMap<FileName, SimFile>,
     logs: SortedMap<LogId, Folder>,
     further: Further,
+    volume: Volume,
     pending: SortedMap<DiskId, Pending>,
     broken: Option<String>,
     /// Whether a sync of a name or a length failed. The file system then stops until a mount, which empties the page cache.
@@ -115,6 +118,7 @@ impl SimDisk {
             files: SortedMap::new(),
             logs: SortedMap::new(),
             further: Further::default(),
+            volume: Volume::default(),
             pending: SortedMap::new(),
             broken: None,
             is_stopped: false,
@@ -189,6 +193,7 @@ impl SimDisk {
     pub fn start(&mut self) -> Inventory {
         self.life += 1;
         self.pending.clear();
+        self.forget_room();
         self.renamed_over.clear();
         self.last_read = None;
         self.broken = None;
@@ -284,8 +289,8 @@ impl SimDisk {
         dice.ppm(self.settings.failure_cut_ppm) || self.is_stopped
     }
 
-    /// Accepts an operation. Pass the returned events to [`SimDisk::advance`] at their times.
-    pub fn submit(&mut self, now: u64, op: DiskOp) -> Vec<DiskEvent> {
+    /// Begins an operation for which the volume has space.
+    fn begin(&mut self, now: u64, op: DiskOp) -> Vec<DiskEvent> {
         if self.broken.is_some() {
             return Vec::new();
         }

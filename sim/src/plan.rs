@@ -10,6 +10,7 @@ mod faults;
 mod folders;
 mod links;
 mod operations;
+mod small_disks;
 mod survivable;
 mod topics;
 

@@ -230,6 +230,8 @@ counters! {
     hangs,
     /// Appends that waited for space on a full disk.
     disk_full,
+    /// Times that the files of a broker filled its small disk up to the reserve.
+    reserves_reached,
     /// Produce requests that a broker refused because of a full disk.
     storage_errors,
     /// Connections reset.

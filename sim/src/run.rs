@@ -18,6 +18,7 @@ mod leaders;
 mod operator;
 mod quiet;
 pub(crate) mod recorded;
+mod small_disks;
 mod verdict;
 
 use self::operator::Operator;

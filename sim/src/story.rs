@@ -265,6 +265,17 @@ impl World {
         assert!(self.cluster.lose_folder(broker, 1 << (log_id.0 % 64), None), "one loss at a time");
     }
 
+    /// From now on, the disk of a broker has space for its present files, `room_bytes` more, and its reserve.
+    pub fn shrink_disk(&mut self, broker: usize, room_bytes: u64, reserve_bytes: u64) {
+        self.cluster.shrink_disk(broker, room_bytes, reserve_bytes, 0);
+    }
+
+    /// The free bytes on the disk of a broker, with its reserve.
+    #[must_use]
+    pub fn free_bytes(&self, broker: usize) -> u64 {
+        self.cluster.disk(broker).space_of(LogId::CONTROLLER).0.usable_bytes
+    }
+
     /// Whether the disk of a broker has the folder of a log.
     #[must_use]
     pub fn has_log(&self, broker: usize, log_id: LogId) -> bool {

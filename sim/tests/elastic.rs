@@ -7,6 +7,7 @@
 
 mod catching_up;
 mod folders;
+mod full_disks;
 mod growth;
 mod in_sync;
 mod stops;

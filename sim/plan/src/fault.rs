@@ -226,6 +226,13 @@ statements! {
             /// The disk is only below the broker's reserve, and still takes writes.
             is_nearly: bool as Flag "nearly" = "no",
         }
+        /// The disk stays full until the broker deletes files. With `logs`, it is a further data folder with the logs whose bit is set.
+        SmallDisk "small-disk" "the disk of broker {broker} has only {room} bytes left above a reserve of {reserve}" {
+            node: usize as Broker "broker",
+            room_bytes: u64 as Number "room",
+            reserve_bytes: u64 as Number "reserve",
+            pick: u64 as Dice "logs" = "0",
+        }
         FailSync "fail-fsync" "the next fsync of broker {broker} fails" {
             node: usize as Broker "broker",
         }

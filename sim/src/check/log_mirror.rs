@@ -97,7 +97,9 @@ impl LogMirror {
 
     /// Whether the broker deleted a record at the start of the log, with its whole segment.
     pub(crate) fn is_offset_gone(&self, offset: Offset) -> bool {
-        offset < self.start_offset
+        // A log that was emptied gets its first segment later than its start.
+        let first = self.segments.get(&self.start.0).map(|segment| segment.file);
+        offset < self.start_offset || matches!(first, Some(FileName::Segment { base_offset, .. }) if offset < base_offset)
     }
 
     /// Whether all entries up to `index` are durable, except those that the broker deleted.

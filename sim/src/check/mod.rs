@@ -18,6 +18,7 @@
 //! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
 //! - Votes and leader epochs stay safe after the loss of a disk (I19, I22): `wiped`.
 //! - The replicas in an ISR have the records: `in_sync`.
+//! - A full disk harms only writes to it: `room`.
 //! - Conditional appends, and the ids and states of schema registries: `schemas`.
 
 pub(crate) mod atomicity;
@@ -46,6 +47,7 @@ pub(crate) mod meta_mirror;
 pub(crate) mod once;
 mod pending;
 pub(crate) mod promises;
+pub(crate) mod room;
 pub(crate) mod schemas;
 pub(crate) mod sequences;
 pub(crate) mod starts;

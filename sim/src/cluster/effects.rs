@@ -11,7 +11,7 @@ use crate::panics::catch;
 use crate::report::FailureKind;
 use crate::tally::CONNECTIONS;
 use bytes::{Bytes, BytesMut};
-use ottla_core::disk::{DiskAction, DiskDone, DiskStage, FileName};
+use ottla_core::disk::{DiskAction, DiskDone, DiskStage, FileName, FolderOrder};
 use ottla_core::error::Fatal;
 use ottla_core::ids::{BrokerId, DiskId};
 use ottla_core::input::Input;
@@ -67,6 +67,9 @@ impl Cluster {
                 for event in self.nodes[node].disk.submit(self.now, op) {
                     self.schedule(event.at, Event::Disk { node, life, id: event.id, is_written: event.is_written });
                 }
+                if !self.nodes[node].disk.backlog().is_empty() {
+                    self.attend_disk(node);
+                }
             }
             Output::Search { token, search } => {
                 self.trace.event(self.now, n64(node), 64);
@@ -86,6 +89,7 @@ impl Cluster {
                 let us = draw(self.seed, Stream::Schedule, &key).log_between(10, 100_000);
                 self.schedule(self.now + us, Event::Computed { node, life, compaction });
             }
+            Output::Folders(FolderOrder::Abandon(log_id)) => self.abandon_backlog(node, log_id),
             Output::Security(_) => {}
             Output::Intakes(news) => self.nodes[node].intakes.learn(news),
             Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}

@@ -122,6 +122,7 @@ impl Cluster {
                 }
                 // The first round performs the outputs of recovery.
                 self.round_soon(node);
+                self.attend_disk(node);
                 if self.now < self.nodes[node].full_until {
                     self.tell_room(node);
                 }
@@ -320,7 +321,7 @@ impl Cluster {
 
     /// Tells a running broker whether its disk has space.
     pub(super) fn tell_room(&mut self, node: usize) {
-        let is_full = self.now < self.nodes[node].full_until;
+        let is_full = self.now < self.nodes[node].full_until || self.nodes[node].disk.is_full();
         if self.nodes[node].broker.is_some() {
             self.input(node, Input::DiskFull { is_full }, 47, &[u8::from(is_full)]);
         }

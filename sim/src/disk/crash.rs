@@ -24,6 +24,7 @@ impl SimDisk {
     /// The process ends. Afterwards, the disk has what the next start will find.
     pub fn crash(&mut self, kind: CrashKind) -> CrashLoss {
         let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX]);
+        self.forget_room();
         let pending = std::mem::take(&mut self.pending);
         // An operation in flight may be lost. Appends to one file happen in order, so a lost one takes all later ones with it.
         let mut stopped: Vec<FileName> = Vec::new();

@@ -20,6 +20,7 @@ pub(super) fn add(plan: &mut Plan, theme: Theme, clients: usize) {
     }
     folders::add(seed, brokers, heal_at, &mut plan.faults);
     links::add(seed, brokers, clients, heal_at, &mut plan.faults);
+    super::small_disks::add(plan);
     crate::aim::add_aims(seed, heal_at, &mut plan.faults);
     if plan.faults.iter().any(|fault| fault.kind.is_loss()) {
         plan.set(Setting::NetReplayPpm, 0);

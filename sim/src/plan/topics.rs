@@ -85,6 +85,8 @@ fn plain(plan: &Plan, changes: &mut Changes) -> Vec<Topic> {
 fn shorten(plan: &mut Plan, topics: &mut [Topic], changes: &mut Changes) {
     let mut dice = draw(plan.seed, Stream::Swarm, &[4]);
     let (share, interval_ms, segment_bytes) = (dice.below(4), dice.log_between(200, 4_000), dice.log_between(512, 16 * 1024));
+    // Only deletions free a small disk.
+    let share = if plan.faults.iter().any(|fault| matches!(fault.kind, super::FaultKind::SmallDisk { .. })) { 4 } else { share };
     for topic in topics.iter_mut().filter(|topic| !changes.mortal.contains(&topic.name)) {
         if dice.below(4) >= share {
             continue;

@@ -69,6 +69,9 @@ impl Run {
             FaultKind::HangDisk { node, us } => self.cluster.hang_disk(node, us),
             FaultKind::FillDisk { node, us, is_nearly: false } => self.cluster.fill_disk(node, us),
             FaultKind::FillDisk { node, us, is_nearly: true } => self.cluster.fill_disk_nearly(node, us),
+            FaultKind::SmallDisk { node, room_bytes, reserve_bytes, pick } => {
+                self.cluster.shrink_disk(node, room_bytes, reserve_bytes, pick);
+            }
             FaultKind::Reset { client, node } => self.cluster.reset(client, node),
             FaultKind::Rot { node, pick, down_us } => self.cluster.rot(node, pick, down_us),
             FaultKind::Decay { ppm, meanwhile, pick } => self.cluster.decay(ppm, meanwhile, pick),

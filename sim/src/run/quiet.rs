@@ -9,6 +9,7 @@ use super::{RECOVERY_US, Run, Waiting};
 use crate::action::Outcome;
 use crate::report::FailureKind;
 use ottla_core::disk::FileName;
+use ottla_core::ids::Index;
 
 /// Microseconds between two comparisons.
 const LOOK_US: u64 = 50_000;
@@ -31,13 +32,22 @@ pub(super) struct Quiet {
     equal_at: Option<u64>,
     /// The bytes of all segments at the last look before the loss.
     bytes: u64,
+    /// The end of the controller's log at the healing.
+    metadata_end: Index,
 }
 
 impl Run {
     /// The faults are over. From now on, clients wait.
     pub(super) fn begin_quiet(&mut self) {
         let forgets = self.forgetting.is_some();
-        self.quiet = Some(Quiet { held: Vec::new(), until: self.cluster.now + RECOVERY_US, forgets, equal_at: None, bytes: 0 });
+        self.quiet = Some(Quiet {
+            held: Vec::new(),
+            until: self.cluster.now + RECOVERY_US,
+            forgets,
+            equal_at: None,
+            bytes: 0,
+            metadata_end: self.metadata_end(),
+        });
         self.cluster.wake_at(self.cluster.now + LOOK_US, super::QUIET_TOKEN);
     }
 
@@ -57,6 +67,10 @@ impl Run {
     /// Compares the replicas.
     pub(super) fn look_at_quiet(&mut self) {
         let now = self.cluster.now;
+        if self.look_at_small_disks(self.quiet.as_ref().map_or(Index(0), |quiet| quiet.metadata_end)) {
+            self.quiet.iter_mut().for_each(|quiet| quiet.until = now + RECOVERY_US);
+            return self.cluster.wake_at(now + LOOK_US, super::QUIET_TOKEN);
+        }
         let difference = self.difference().or_else(|| self.unknown_leader());
         // A disk may forget only entries that the others can read.
         let is_early = difference.is_none() && self.forgetting.is_some() && !self.cluster.scrub_until_clean();

@@ -27,7 +27,7 @@ impl Run {
     }
 
     /// Describes a replica of a deleted topic that a broker still has.
-    fn left_behind(&self) -> Option<String> {
+    pub(super) fn left_behind(&self) -> Option<String> {
         (0..self.cluster.shape.brokers).find_map(|node| {
             let cluster = self.cluster.broker(node)?.cluster();
             let is_left = |log_id: &LogId| *log_id != LogId::CONTROLLER && cluster.partition_of(*log_id).is_none();
