@@ -28,6 +28,7 @@ mod doctor_security;
 mod dynamic_stores;
 mod earlier_cluster;
 mod examples;
+mod full_disks;
 mod golden_folders;
 mod groups;
 mod http_login;

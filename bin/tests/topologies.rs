@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 
 const RECORD: &str = "a record that nobody else may read\n";
 const ACLS: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
-const NO_HTTP: &str = "ottla.metrics.listener=off\nottla.console.listener=off\nottla.registry.listener=off\n";
+pub const NO_HTTP: &str = "ottla.metrics.listener=off\nottla.console.listener=off\nottla.registry.listener=off\n";
 
 /// A port in front of another one, which keeps all bytes of both directions.
 struct Tap {
@@ -47,17 +47,17 @@ impl Tap {
 }
 
 /// A process that need not serve clients.
-struct Node(Option<Process>, PathBuf);
+pub struct Node(Option<Process>, PathBuf);
 
 impl Node {
-    fn start(name: &str, settings: &str) -> Node {
+    pub fn start(name: &str, settings: &str) -> Node {
         let mut node = Node(None, folder(name));
         std::fs::write(node.1.join("file"), format!("{settings}\nlog.dirs={}", node.1.join("data").display())).unwrap();
         node.restart();
         node
     }
 
-    fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.0 = None;
         let log = std::fs::File::create(self.1.join("log")).unwrap();
         self.0 = Some(Process::start(

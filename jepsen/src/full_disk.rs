@@ -1,16 +1,19 @@
-//! A hand-written test with real brokers: one broker's disk fills up with its own records, and an operator frees space.
+//! Hand-written tests with real brokers: their disks fill up with their own records, and an operator frees space.
 //!
 //! The test expects a broker with less than `ottla.disk.reserve.bytes` free to reject records with KAFKA_STORAGE_ERROR, and still
 //! serve consumers. With no byte free, the broker must keep running, although it can't create partitions. After an operator
 //! deletes a topic, the broker must accept records again, and still have every acknowledged record of the other topics.
+//!
+//! In a cluster with unequal volumes, one or two followers fill up. They must stop at their reserve, and a deletion must free them.
 
 use crate::Result;
-use crate::broker::Ending;
+use crate::broker::{Broker, Ending};
 use crate::cluster::{Cluster, PATIENCE, RESERVE_BYTES};
 use crate::lab::Lab;
 use crate::tool::{Doing, output, retry};
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::process::Command;
 use std::time::Duration;
 
 const RECORD_BYTES: usize = 10_000;
@@ -21,10 +24,15 @@ const ROOM_BYTES: u64 = 14 << 20;
 /// The time after which a request that must fail counts as refused.
 const REFUSAL: Duration = Duration::from_secs(2);
 
-/// Tells the story. An error is a broken promise; the broker's log is then in `full-disk/` of the run's folder.
+/// Tells the stories. An error is a broken promise; the brokers' logs are then in `full-disk/` of the run's folder.
 pub fn check(lab: &Lab) -> Result<()> {
-    let cluster = Cluster::new(lab, 1, &BTreeMap::new())?;
-    let outcome = Story { cluster: &cluster, value: "x".repeat(RECORD_BYTES) }.tell();
+    tell(lab, 1, |story| story.tell())?;
+    if lab.brokers_max >= 3 { tell(lab, 3, |story| story.tell_of_followers()) } else { Ok(()) }
+}
+
+fn tell(lab: &Lab, brokers: u32, story: impl FnOnce(&Story<'_>) -> Result<()>) -> Result<()> {
+    let cluster = Cluster::new(lab, brokers, &BTreeMap::new())?;
+    let outcome = story(&Story { cluster: &cluster, value: "x".repeat(RECORD_BYTES) });
     let folder = lab.folder.join("full-disk");
     if outcome.is_err() && std::fs::create_dir_all(&folder).is_ok() {
         cluster.move_logs(&folder);
@@ -75,6 +83,39 @@ impl Story<'_> {
         broker.take_findings().into_iter().next().map_or(Ok(()), Err)
     }
 
+    /// Broker 1 leads and has a large volume. Broker 3 fills up first, and then broker 2.
+    fn tell_of_followers(&self) -> Result<()> {
+        let volume = |place: usize| self.cluster.brokers[place].volume.as_ref().ok_or("a broker has no volume");
+        self.cluster.heal().and_then(|()| self.cluster.wait_whole())?;
+        for topic in ["large", "other"] {
+            let replicas = ["--replica-assignment", "1:2:3", "--config", "min.insync.replicas=2"];
+            output(self.kafka_tool(&["kafka-topics", "--create", "--topic", topic]).args(replicas))?;
+        }
+        volume(1)?.fill(RESERVE_BYTES + ROOM_BYTES)?;
+        volume(2)?.fill(RESERVE_BYTES + ROOM_BYTES / 2)?;
+        let offsets = self.cluster.lab.folder.join("cluster/offsets.json");
+        std::fs::write(&offsets, r#"{"version": 1, "partitions": [{"topic": "large", "partition": 0, "offset": -1}]}"#)
+            .doing("write offsets to a file")?;
+        let mut delete_records = self.kafka_tool(&["kafka-delete-records", "--offset-json-file"]);
+        delete_records.arg(offsets);
+        for mut deletion in [delete_records, self.kafka_tool(&["kafka-topics", "--delete", "--topic", "large"])] {
+            self.produce_until_refused("large")?;
+            let free = volume(1)?.free_bytes()?.min(volume(2)?.free_bytes()?);
+            expect(free > RESERVE_BYTES / 2, &format!("a follower has used its reserve up to {free} bytes"))?;
+            output(&mut deletion)?;
+            self.produce("other", BATCH, PATIENCE).doing("produce after a deletion")?;
+            self.cluster.wait_whole()?;
+        }
+        self.expect_records("other", 2 * BATCH)?;
+        self.cluster.brokers.iter().flat_map(Broker::take_findings).next().map_or(Ok(()), Err)
+    }
+
+    fn kafka_tool(&self, words: &[&str]) -> Command {
+        let mut tool = Command::new(&self.cluster.lab.binary);
+        tool.arg(words[0]).args(["--bootstrap-server", &self.cluster.bootstrap()]).args(&words[1..]);
+        tool
+    }
+
     fn run(&self, words: &[&str], patience: Duration) -> Result<String> {
         output(&mut self.cluster.tool(words, &self.cluster.bootstrap(), patience))
     }
@@ -101,8 +142,7 @@ impl Story<'_> {
     }
 
     fn count(&self, topic: &str) -> Result<usize> {
-        let mut tool = std::process::Command::new(&self.cluster.lab.binary);
-        tool.args(["kafka-get-offsets", "--topic", topic, "--bootstrap-server", &self.cluster.bootstrap()]);
+        let mut tool = self.kafka_tool(&["kafka-get-offsets", "--topic", topic]);
         retry(PATIENCE, || output(&mut tool)?.trim().rsplit(':').next().unwrap_or_default().parse().doing("read the end offset"))
     }
 

@@ -89,7 +89,7 @@ impl Run {
                 println!("seed {seed} (repeat the plans with --seed {seed})");
                 if self.bug.is_none() && lab.disks.is_ok() && self.drawing.faults().contains(&Family::Full) {
                     if let Err(finding) = full_disk::check(lab) {
-                        println!("FAILED: one broker with a full disk: {finding}");
+                        println!("FAILED: brokers with full disks: {finding}");
                         return Ok(ExitCode::FAILURE);
                     }
                     println!("a broker with a full disk refuses records, serves consumers, and recovers when a topic is deleted");
