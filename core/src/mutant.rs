@@ -254,7 +254,7 @@ catalogue! {
     StandInNotTold = 160,
     /// The only voter of a log with learners leads before its own vote is durable.
     OnlyVoterLeadsEarly = 161,
-    /// The next pass of a compaction reads a file before the write of it is complete.
+    /// A compaction puts a file to use before the write of it is complete.
     PassReadsEarly = 162,
     /// A replica of a lost folder does not tell the leader of its later term.
     LostReplicaSilent = 163,
@@ -296,6 +296,16 @@ catalogue! {
     StartNotSent = 191,
     /// A leader whose followers are full leaves its last records uncommitted, and with them each deletion.
     LeaderNeverInsists = 192,
+    /// A compaction writes its whole result before it deletes a file.
+    CompactionInOnePiece = 195,
+    /// A leader starts compactions while a replica copies the log, so the copy begins again each time.
+    CompactionStarvesCopy = 196,
+    /// Only new records start a compaction, so an idle log keeps its tombstones and markers.
+    IdleLogNotCompacted = 197,
+    /// After a restart, a compaction does not know the transactions and delete horizons of its earlier pieces.
+    EarlierPiecesForgotten = 198,
+    /// A fetch lists aborted transactions whose markers a compaction has removed.
+    CompactedAbortsListed = 199,
     /// A new leader counts all voters as in sync for `replica.lag.time.max.ms`.
     AllInSyncAfterElection = 200,
     /// A new leader trusts the last ISR that it has heard of for `replica.lag.time.max.ms`.

@@ -215,7 +215,11 @@ impl FetchJob {
                 let run = run.inspect_err(|_| answers[part] = Answer::failed(being_repaired(self.version), None))?;
                 answers[part].records = cut(run, read.bytes_max, read.whole_first);
                 if self.isolation == READ_COMMITTED {
-                    answers[part].aborted = Some(aborted_in(partition, read.from, &answers[part].records, view.mutant));
+                    // Compacted files have no aborted records. Without the marker, a consumer would drop committed ones.
+                    let is_clean =
+                        matches!(read.file, FileName::Archive { .. }) && !view.mutant.is(Mutant::CompactedAbortsListed);
+                    let aborted = (!is_clean).then(|| aborted_in(partition, read.from, &answers[part].records, view.mutant));
+                    answers[part].aborted = Some(aborted.unwrap_or_default());
                 }
             }
             // A client has deleted the topic, or the replica has moved.
@@ -456,6 +460,9 @@ fn aborted_in(partition: &Partition, from: Offset, records: &Records, mutant: Mu
         return Vec::new();
     }
     let Some(end) = run.slices.iter().rev().find_map(offset_end) else { return Vec::new() };
+    // A compaction may have removed markers before the first batch.
+    let from =
+        run.slices.first().and_then(|slice| BatchHeader::parse(slice).ok()).map_or(from, |first| first.base_offset.max(from));
     let is_told = |first: Offset| first >= from || !mutant.is(Mutant::AbortedOnlyFromHere);
     let aborted = table.aborted_within(from, end).filter(|aborted| is_told(aborted.first));
     aborted.map(|a| AbortedTransactions { producer_id: a.producer_id, first_offset: a.first.0 }).collect()

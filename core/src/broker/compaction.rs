@@ -13,8 +13,11 @@
 //! first appends an entry that only marks the current end of the log. When that mark is old enough and all transactions before it
 //! have ended, the leader orders a compaction up to the mark.
 //!
-//! A compaction replaces the files that a new replica copies, so its copy begins again. The leader therefore starts none while
-//! such a replica catches up, unless the new records grow beyond a bound.
+//! When a delete horizon passes and no other compaction is due, the leader has the archive compacted alone. That sets no horizon
+//! for new tombstones, so one such compaction does not lead to the next for ever.
+//!
+//! A compaction replaces the files that a replica copies, so its copy begins again. The leader therefore starts none while a
+//! replica catches up after a move or a snapshot, unless the new records grow beyond a bound.
 //!
 //! A leader starts a compaction by appending a special log entry, which older releases of Ottla can't replicate. While such
 //! brokers may be in the cluster (`ottla.version` is 0), the leader first asks the other replicas whether they support that
@@ -25,11 +28,13 @@
 
 use super::Broker;
 use crate::config::{BrokerSettings, TopicSettings};
-use crate::ids::{BrokerId, LogId, Offset};
+use crate::controller::HEALING_LEVEL;
+use crate::ids::{BrokerId, Index, LogId, Offset};
 use crate::log::{CompactCommand, ReplicaLog, Until};
+use crate::mutant::Mutant;
 use crate::partition::Partition;
 use crate::raft::{CleanerLimits, MessageKind, Proposal, RaftGroup};
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use bytes::Bytes;
 
@@ -40,6 +45,8 @@ const COORDINATOR_BYTES: u64 = 256 * 1024;
 /// A compaction waits for a new replica only until the new records have this size, and this many times that of the archive.
 const HELD_BYTES: u64 = 1 << 30;
 const HELD_ARCHIVES: u64 = 4;
+/// It does not wait for a follower that has made no progress for so many milliseconds after its snapshot.
+const STALLED_MS: u64 = 10_000;
 
 const QUESTION: &[u8] = &[0];
 const ANSWER: &[u8] = &[1, 1];
@@ -55,12 +62,22 @@ pub struct CompactionTotals {
     pub bytes_after: u64,
 }
 
+/// A follower that copies a snapshot, or the entries that the log got meanwhile.
+#[derive(Clone, Copy, Debug)]
+struct CatchingUp {
+    /// Its last entry, and the leader's commit index, at the last look.
+    matched: Index,
+    commit: Index,
+    advanced_at: Instant,
+}
+
 /// The state that the broker keeps between two looks at its logs.
 #[derive(Debug)]
 pub(super) struct Compactions {
     look_at: Instant,
     /// Brokers that know Compact entries.
     able: SortedSet<BrokerId>,
+    catching_up: SortedMap<(LogId, BrokerId), CatchingUp>,
     pub(super) totals: CompactionTotals,
 }
 
@@ -68,7 +85,7 @@ impl Compactions {
     pub(super) fn new(settings: &BrokerSettings, now: Now) -> Compactions {
         let is_enabled = settings.text("log.cleaner.enable").as_deref() != Some("false");
         let look_at = if is_enabled { now.monotonic.plus_ms(interval_ms(settings)) } else { NEVER };
-        Compactions { look_at, able: SortedSet::new(), totals: CompactionTotals::default() }
+        Compactions { look_at, able: SortedSet::new(), catching_up: SortedMap::new(), totals: CompactionTotals::default() }
     }
 
     pub(super) fn next_deadline(&self) -> Instant {
@@ -101,7 +118,7 @@ fn cleanable_bytes(topic: &str, log: &ReplicaLog, now_ms: i64) -> u64 {
 /// The entry that the leader of a log should propose now, if any. `stable` is the last stable offset.
 fn due(settings: &TopicSettings, raft: &RaftGroup, stable: Offset, cleanable: u64, now_ms: i64) -> Option<Until> {
     let log = raft.log();
-    if !settings.cleanup_policy.compact || raft.is_compacting() || !log.has_live_records() {
+    if !log.has_live_records() {
         return None;
     }
     let lag_ms = settings.min_compaction_lag_ms;
@@ -129,17 +146,72 @@ fn due(settings: &TopicSettings, raft: &RaftGroup, stable: Offset, cleanable: u6
     (is_border_due && (lag_ms > 0 || is_due(cleanable))).then_some(Until::Nothing)
 }
 
-/// Whether a log with so many bytes of new and of compacted records can wait for its compaction.
-fn can_wait(live: u64, archived: u64) -> bool {
-    live < HELD_BYTES.max(archived.saturating_mul(HELD_ARCHIVES))
+/// Whether a log with so many bytes of new and of compacted records can wait for its compaction. Waiting must not fill the volume.
+fn can_wait(live: u64, archived: u64, free: u64) -> bool {
+    live < HELD_BYTES.max(archived.saturating_mul(HELD_ARCHIVES)).min(free)
 }
 
 impl Broker {
-    /// Whether a compaction would disturb a replica that a reassignment adds, and can wait for it.
-    fn waits_for_move(&self, raft: &RaftGroup) -> bool {
-        let Some(assignment) = self.cluster().changed_assignment(raft.id()) else { return false };
-        let is_added = |broker: BrokerId| !assignment.origin.contains(&broker) && self.peers_up.contains(&broker);
-        raft.members().learners().any(is_added) && can_wait(raft.log().live_bytes(), raft.log().archived_bytes())
+    /// Whether a compaction would disturb a replica that catches up, and can wait for it.
+    fn waits_for_copy(&self, raft: &RaftGroup) -> bool {
+        let assignment = self.cluster().changed_assignment(raft.id());
+        let is_added =
+            |broker| assignment.is_some_and(|moved| !moved.origin.contains(&broker)) && self.peers_up.contains(&broker);
+        let is_catching_up = |broker| self.compactions.catching_up.contains_key(&(raft.id(), broker));
+        (raft.members().learners().any(is_added) || raft.members().brokers().any(is_catching_up))
+            && can_wait(raft.log().live_bytes(), raft.log().archived_bytes(), self.local.replicas.room_to_compact(raft.id()))
+            && !self.config.mutant.is(Mutant::CompactionStarvesCopy)
+    }
+
+    /// The compacted partitions that this broker leads.
+    fn compacted_partitions(&self) -> impl Iterator<Item = (&Partition, &RaftGroup)> {
+        let compacted = self.local.partitions.iter().filter(|partition| partition.settings().cleanup_policy.compact);
+        compacted.filter_map(|partition| {
+            Some((partition, self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving())?))
+        })
+    }
+
+    /// The followers that catch up now.
+    fn followers_catching_up(&self, now: Instant) -> SortedMap<(LogId, BrokerId), CatchingUp> {
+        let mut found = SortedMap::new();
+        for (_, raft) in self.compacted_partitions() {
+            for (broker, matched) in raft.positions() {
+                let advanced_at = match self.compactions.catching_up.get(&(raft.id(), broker)) {
+                    _ if raft.is_copied_by(broker) => now,
+                    Some(before) if matched < before.commit => {
+                        if matched > before.matched {
+                            now
+                        } else {
+                            before.advanced_at
+                        }
+                    }
+                    Some(_) | None => continue,
+                };
+                if now < advanced_at.plus_ms(STALLED_MS) {
+                    found.insert((raft.id(), broker), CatchingUp { matched, commit: raft.log().settled(), advanced_at });
+                }
+            }
+        }
+        found
+    }
+
+    /// The entry that the leader of a compacted partition should propose now, if any.
+    fn due_compaction(&self, partition: &Partition, raft: &RaftGroup, now_ms: i64) -> Option<Proposal> {
+        if raft.is_compacting() || self.waits_for_copy(raft) {
+            return None;
+        }
+        let (settings, log) = (partition.settings(), raft.log());
+        let cleanable = cleanable_bytes(&self.cluster().topic_by_id(partition.topic)?.name, log, now_ms);
+        let mut until = due(settings, raft, partition.last_stable_offset(raft), cleanable, now_ms);
+        let command = |until| CompactCommand { until, now_ms, delete_retention_ms: settings.delete_retention_ms };
+        if self.cluster().level() < HEALING_LEVEL {
+            return Some(Proposal::Compact(command(until?)));
+        }
+        let is_idle = matches!(until, None | Some(Until::Nothing));
+        if is_idle && log.has_passed_horizon(now_ms) && !self.config.mutant.is(Mutant::IdleLogNotCompacted) {
+            until = Some(Until::Border(log.first_index()));
+        }
+        Some(Proposal::CompactInPieces(command(until?), log.in_pieces()))
     }
 
     /// Looks at every log that this broker leads, if it is time.
@@ -149,24 +221,17 @@ impl Broker {
         }
         self.compactions.look_at = now.monotonic.plus_ms(interval_ms(&self.settings));
         self.local.replicas.set_cleaner_limits(limits(&self.settings));
-        let mut decided = Vec::new();
-        let look = |partition: &Partition| -> Option<(LogId, CompactCommand, Vec<BrokerId>)> {
-            let raft =
-                self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving() && !self.waits_for_move(raft))?;
-            let settings = partition.settings();
-            let topic = self.local.controller.state().topic_by_id(partition.topic)?;
-            let cleanable = cleanable_bytes(&topic.name, raft.log(), now.wall.0);
-            let until = due(settings, raft, partition.last_stable_offset(raft), cleanable, now.wall.0)?;
-            let command = CompactCommand { until, now_ms: now.wall.0, delete_retention_ms: settings.delete_retention_ms };
-            Some((partition.log_id, command, raft.voters()))
-        };
-        decided.extend(self.local.partitions.iter().filter_map(look));
-        for (log_id, command, voters) in decided {
+        self.compactions.catching_up = self.followers_catching_up(now.monotonic);
+        let decided: Vec<(LogId, Proposal, Vec<BrokerId>)> = self
+            .compacted_partitions()
+            .filter_map(|(partition, raft)| Some((raft.id(), self.due_compaction(partition, raft, now.wall.0)?, raft.voters())))
+            .collect();
+        for (log_id, proposal, voters) in decided {
             let others = voters.into_iter().filter(|voter| *voter != self.config.broker && self.cluster().level() == 0);
             let unknown: Vec<BrokerId> = others.filter(|voter| !self.compactions.able.contains(voter)).collect();
             if unknown.is_empty() {
                 // If this broker has lost the leadership, the next leader looks for itself.
-                let _ = self.local.replicas.propose(log_id, vec![Proposal::Compact(command)]);
+                let _ = self.local.replicas.propose(log_id, vec![proposal]);
             }
             unknown.into_iter().for_each(|voter| self.ask_to_compact(voter));
         }
@@ -192,6 +257,17 @@ impl Broker {
         } else if body.len() >= ANSWER.len() && body[0] == ANSWER[0] {
             self.compactions.able.insert(from);
         }
+    }
+
+    /// Tells the operator that a compaction waits for free space.
+    pub(super) fn warn_of_compaction(&mut self, log_id: LogId, needed_bytes: u64, free_bytes: u64) {
+        let Some((topic, number, _)) = self.cluster().place_of(log_id) else { return };
+        let sentence = format!(
+            "the compaction of {}-{number} waits for free space: it needs up to {needed_bytes} bytes above the volume's reserve, and has \
+             {free_bytes}",
+            topic.name
+        );
+        self.notices.warn(sentence);
     }
 
     /// A replica has compacted its log.

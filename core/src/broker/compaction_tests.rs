@@ -24,6 +24,14 @@ fn put(rig: &mut Rig, timestamp: i64, records: &[(&str, Option<&str>)]) {
     assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
 }
 
+fn put_in_transaction(rig: &mut Rig, sequence: i32, value: &str) {
+    let mut builder = BatchBuilder::new().producer(7, 0, sequence).attributes(1 << 4);
+    builder.push(START_MS, Some(b"a"), Some(value.as_bytes()));
+    let request = to("c", -1, &[(0, Some(builder.build().freeze()))]);
+    let answer = rig.ask(&ProduceRequest { transactional_id: Some("t".into()), ..request }, 9);
+    assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+}
+
 /// Offset, key and value of all records from an offset on, as a consumer reads them.
 fn read(rig: &mut Rig, mut next: i64) -> Vec<(i64, String, String)> {
     let mut found = Vec::new();
@@ -133,15 +141,17 @@ fn a_tombstone_at_the_end_goes_and_the_log_end_stays() {
     put(&mut rig, START_MS, &[("a", None)]);
     rig.advance(LOOK_MS + 2_000);
     assert_eq!(read(&mut rig, 0), [(1, "a".into(), "-".into())]);
-    // Something has to be new, or the leader has no reason to compact again.
-    put(&mut rig, START_MS + 17_000, &[("b", None)]);
-    rig.advance(2 * LOOK_MS);
-    assert_eq!(offsets(&mut rig), [2]);
-    assert_eq!(look_up(&mut rig, -1).0, 3);
+    rig.advance(4 * LOOK_MS);
+    assert_eq!((offsets(&mut rig), rig.broker.status().compactions.count), (vec![], 2));
     let mut rig = rig.restart();
-    assert_eq!((offsets(&mut rig), look_up(&mut rig, -1).0), (vec![2], 3));
+    rig.advance(2 * LOOK_MS);
+    assert_eq!((look_up(&mut rig, -1).0, rig.broker.status().compactions.count), (2, 0));
+    let answer = rig.ask(&from("c", &[(0, 0)]), 12);
+    let last = answer.responses[0].partitions[0].records.clone().expect("never null").into_bytes();
+    let last = BatchHeader::parse(&last).expect("an empty batch takes consumers to the end");
+    assert_eq!((last.record_count, last.offset_end()), (0, Offset(2)));
     put(&mut rig, START_MS + 60_000, &[("c", Some("3"))]);
-    assert_eq!(read(&mut rig, 3), [(3, "c".into(), "3".into())]);
+    assert_eq!(read(&mut rig, 0), [(2, "c".into(), "3".into())]);
 }
 
 #[test]
@@ -208,13 +218,6 @@ fn the_log_of_a_coordinator_stays_small() {
 fn an_open_transaction_delays_the_compaction_of_its_records() {
     let mut rig = Rig::with_settings(&[("transaction.partition.verification.enable", "false")]);
     rig.topic("c", 1, &COMPACT);
-    let put_in_transaction = |rig: &mut Rig, sequence: i32, value: &str| {
-        let mut builder = BatchBuilder::new().producer(7, 0, sequence).attributes(1 << 4);
-        builder.push(START_MS, Some(b"a"), Some(value.as_bytes()));
-        let request = to("c", -1, &[(0, Some(builder.build().freeze()))]);
-        let answer = rig.ask(&ProduceRequest { transactional_id: Some("t".into()), ..request }, 9);
-        assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
-    };
     put(&mut rig, START_MS, &[("a", Some("0")), ("a", Some("1"))]);
     put_in_transaction(&mut rig, 0, "2");
     rig.advance(4 * LOOK_MS);
@@ -226,12 +229,31 @@ fn an_open_transaction_delays_the_compaction_of_its_records() {
     assert_eq!(read(&mut rig, 0)[0], (1, "a".into(), "1".into()));
 }
 
+#[test]
+fn a_consumer_hears_of_no_aborted_transaction_whose_marker_is_gone() {
+    let mut rig = Rig::with_settings(&[("transaction.partition.verification.enable", "false")]);
+    rig.topic("c", 1, &[COMPACT[0], COMPACT[1], ("delete.retention.ms", "1000")]);
+    put(&mut rig, START_MS, &[("b", Some("0"))]);
+    for (sequence, is_commit) in [(0, false), (1, true)] {
+        put_in_transaction(&mut rig, sequence, "v");
+        rig.end_transaction("c", 0, EndMarker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 0, is_commit });
+    }
+    rig.advance(3 * LOOK_MS);
+    // The stored producer state still has the aborted transaction.
+    let mut rig = rig.restart();
+    assert_eq!(offsets(&mut rig), [0, 3, 4]);
+    let answer = rig.ask(&FetchRequest { isolation_level: 1, ..from("c", &[(0, 0)]) }, 12);
+    assert_eq!(answer.responses[0].partitions[0].aborted_transactions, Some(Vec::new()));
+}
+
 /// A compaction writes the log a second time. It must leave room for what the broker needs to delete records.
 #[test]
 fn a_compaction_ends_when_the_disk_is_full() {
-    let mut rig = Rig::with_settings(&[("log.cleaner.io.max.bytes.per.second", "100")]);
+    let mut rig = Rig::with_settings(&[("log.cleaner.io.max.bytes.per.second", "100000")]);
     rig.topic("c", 1, &COMPACT);
-    put(&mut rig, START_MS, &[("a", Some("0")), ("a", Some("1")), ("b", Some("2"))]);
+    for key in ["a", "a", "b"] {
+        put(&mut rig, START_MS, &[(key, Some(&"x".repeat(100_000)))]);
+    }
     while rig.archived_files() == 0 {
         rig.advance(100);
     }
@@ -247,5 +269,6 @@ fn a_compaction_ends_when_the_disk_is_full() {
 fn a_move_that_never_ends_does_not_hold_compaction_for_ever() {
     const GIB: u64 = 1 << 30;
     let sizes = [(GIB - 1, 0), (GIB, 0), (7 * GIB, 2 * GIB), (8 * GIB, 2 * GIB)];
-    assert_eq!(sizes.map(|(live, archived)| super::can_wait(live, archived)), [true, false, true, false]);
+    assert_eq!(sizes.map(|(live, archived)| super::can_wait(live, archived, u64::MAX)), [true, false, true, false]);
+    assert!(!super::can_wait(1_000, 0, 1_000), "the new records have taken half of the free space");
 }

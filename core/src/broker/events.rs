@@ -75,6 +75,9 @@ impl Broker {
                 }
             }
             LogEvent::Compacted { bytes_before, bytes_after } => self.note_compaction(bytes_before, bytes_after),
+            LogEvent::CompactionWithoutRoom { needed_bytes, free_bytes } => {
+                self.warn_of_compaction(log_id, needed_bytes, free_bytes)
+            }
             LogEvent::LogStart(start) => {
                 if let Some(producers) = self.local.partitions.producers_mut(log_id) {
                     producers.forget_aborted_before(start);

@@ -11,12 +11,13 @@
 //! Invariants: the files of an archive, and the rows of their sparse indexes, are sorted by offset and do not overlap:
 //! `row.offset < row.end <= next row.offset`.
 
-use super::archive_list::ArchiveList;
+use super::archive_list::{ArchiveList, Progress};
 use super::batch::Batch;
 use super::manifest::FileRange;
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset};
 use crate::random::keyed;
+use crate::record::BatchHeader;
 
 /// A new row begins with the first batch that is this far after the last row.
 const ROW_BYTES: u64 = 64 * 1024;
@@ -59,6 +60,8 @@ impl ArchivedFile {
     /// Adds a batch at the end.
     pub(crate) fn add(&mut self, batch: &Batch) {
         let (position, length) = (self.range.length, batch.length as u64);
+        // After a filler, only the rows have the hash of the bytes.
+        let before = self.rows.last().and_then(|row| row.chain).unwrap_or(self.range.chain);
         if self.rows.last().is_none_or(|row| position - row.position >= ROW_BYTES) {
             let (offset, end) = (batch.base_offset, batch.end_offset);
             self.rows.push(ArchivedRow { offset, end, position, max_timestamp: -1, crc: batch.crc, chain: None });
@@ -67,7 +70,7 @@ impl ArchivedFile {
         row.end = batch.end_offset;
         row.max_timestamp = row.max_timestamp.max(batch.max_timestamp);
         self.range.length += length;
-        self.range.chain = digest(self.range.chain, batch);
+        self.range.chain = digest(before, batch);
         row.chain = Some(self.range.chain);
     }
 
@@ -82,8 +85,11 @@ impl ArchivedFile {
         self.rows.last().map_or(self.range.base_offset, |row| row.end)
     }
 
-    /// Greatest timestamp, -1 for none.
+    /// Greatest timestamp, -1 for none. 0 if the file has only an empty batch, so that retention does not stop at it.
     pub(crate) fn max_timestamp(&self) -> i64 {
+        if self.range.length == BatchHeader::SIZE as u64 {
+            return 0;
+        }
         self.rows.iter().map(|row| row.max_timestamp).max().unwrap_or(-1)
     }
 
@@ -109,6 +115,7 @@ pub(crate) struct Archive {
     pub files: Vec<ArchivedFile>,
     /// Whether the files do not have their final names yet, because a copy is being installed.
     pub is_hidden: bool,
+    pub progress: Option<Progress>,
 }
 
 impl Archive {

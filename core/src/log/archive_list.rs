@@ -5,8 +5,8 @@
 //! bytes.
 //! - Tag 1: the files, as in the description of a snapshot (`manifest.rs`).
 //! - Tag 2: leader epochs, each with the term u64, its first index u64 and the offset i64 of the next record.
-//! - Tag 3 is reserved for the partition's replica set. This release does not write it, and refuses a list with any tag other
-//!   than 1 or 2.
+//! - Tag 3 is reserved for the partition's replica set. This release does not write it, and refuses it like an unknown tag.
+//! - Tag 4, from level 3 on: the [`Progress`], with the entry u64, a u8 that is 1 if it is complete, and the horizon i64.
 //!
 //! Invariant: the list of compacted files is empty if the log start offset lies in the uncompacted (*live*) part of the log.
 
@@ -18,6 +18,18 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 const FILES: u16 = 1;
 const EPOCHS: u16 = 2;
+const PROGRESS: u16 = 4;
+
+/// The state of the last compaction, if it works in pieces.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Progress {
+    /// Its Compact entry.
+    pub entry: Index,
+    /// Whether the archive has its last piece.
+    pub is_complete: bool,
+    /// The next delete horizon in its files, in milliseconds. `i64::MAX` for none.
+    pub horizon_ms: i64,
+}
 
 /// Archived files and leader epochs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,6 +37,7 @@ pub(crate) struct ArchiveList {
     pub files: Vec<FileRange>,
     /// Terms that began before the live part, each with its first index and the offset of the next record.
     pub epochs: Vec<(Term, Index, Offset)>,
+    pub progress: Option<Progress>,
 }
 
 impl ArchiveList {
@@ -70,6 +83,13 @@ impl ArchiveList {
             epochs.put_i64_le(offset.0);
         }
         put_part(&mut parts, EPOCHS, &epochs);
+        if let Some(Progress { entry, is_complete, horizon_ms }) = self.progress {
+            put_part(
+                &mut parts,
+                PROGRESS,
+                &[&entry.0.to_le_bytes()[..], &[u8::from(is_complete)], &horizon_ms.to_le_bytes()].concat(),
+            );
+        }
         out.put_u32_le(length(&parts));
         out.put_slice(&parts);
     }
@@ -91,6 +111,10 @@ impl ArchiveList {
                         let (term, index) = (Term(part.try_get_u64_le().ok()?), Index(part.try_get_u64_le().ok()?));
                         list.epochs.push((term, index, Offset(part.try_get_i64_le().ok()?)));
                     }
+                }
+                PROGRESS => {
+                    let (entry, is_complete) = (Index(part.try_get_u64_le().ok()?), part.try_get_u8().ok()? == 1);
+                    list.progress = Some(Progress { entry, is_complete, horizon_ms: part.try_get_i64_le().ok()? });
                 }
                 _ => return None,
             }
@@ -130,7 +154,8 @@ mod tests {
             is_archived: true,
         };
         let epochs = vec![(Term(2), Index(2), Offset(0)), (Term(5), Index(30), Offset(25))];
-        ArchiveList { files: vec![file(3), file(20)], epochs }
+        let progress = Some(Progress { entry: Index(40), is_complete: true, horizon_ms: 77 });
+        ArchiveList { files: vec![file(3), file(20)], epochs, progress }
     }
 
     const START: LogStart = LogStart { offset: Offset(0), index: Index(40), base_offset: Offset(35), term: Term(5), chain: 1 };

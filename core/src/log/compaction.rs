@@ -5,82 +5,80 @@
 //! computes. That computation takes longer than clients can wait, so the server runs it outside the broker's main loop.
 //!
 //! The result of a compaction depends only on the records and on the leader's request in the log (the Compact entry). So all
-//! replicas get the same result, whatever their segment boundaries, memory and speed. The phases are:
-//! 1. *Outcomes*, if there are records of transactions: finds out which were aborted.
-//! 2. *Keys*: notes the newest offset of each key in the segments. If the keys do not fit into memory, the compaction leaves half
-//!    of them for a later pass.
-//! 3. *Copy*: writes every batch again, without the records whose key has a newer offset. If keys are left over, phases 2 and 3
-//!    run again for them, on the result.
+//! replicas get the same files, whatever their segment boundaries, memory, free space and restarts. The phases are:
+//! 1. *Resume*, after an interruption: reads the result so far, for its transactions and delete horizons.
+//! 2. *Outcomes*, if there are records of transactions: finds out which were aborted.
+//! 3. *Keys*: notes the newest offset of each key in the segments.
+//! 4. *Marks*, if only a part of the keys fit into memory: notes which records they replace, and goes back to phase 3.
+//! 5. *Copy*: writes what stays of each batch (see `filter`), oldest first. After a few files, a *piece*, the caller puts the
+//!    result in their place and deletes them (see `piece`).
 //!
-//! Besides overwritten records, a compaction removes these in its last pass over the log:
-//! - tombstones whose delete horizon, set by an earlier compaction, has passed;
-//! - markers of committed transactions that have no records left, once the marker's delete horizon has passed;
-//! - records without a key, which date from before the topic got `cleanup.policy=compact`.
-//!
-//! Invariants: the newest record of each key stays, and every record that stays keeps its offset. The files of the log stay as
-//! they are; the caller replaces them when the result is durable.
-//!
-//! The compaction checks every file against its hash while it reads the file. Otherwise it would copy damaged records into the
-//! new files, and give them a correct CRC.
+//! Invariants: the newest record of each key stays, and every record that stays keeps its offset. A piece ends with a whole file,
+//! so all that it has read is checked (see `reader`).
 //!
 //! Source: Kafka `Cleaner`.
 
+mod filter;
 mod key_table;
 mod outcomes;
+mod piece;
+mod reader;
+mod replaced;
 mod writer;
 
-pub(crate) use self::writer::Piece;
+pub(crate) use self::piece::Piece;
+pub(crate) use self::reader::Source;
+pub(crate) use self::writer::ArchiveAppend;
 
-use self::key_table::{KeyHash, KeyTable, Part};
+use self::filter::Filter;
 use self::outcomes::Outcomes;
-use self::writer::{PIECE_BYTES, Writer};
-use super::archive::{ArchivedFile, digest};
-use super::batch::{Batch, BatchError};
-use super::compact_command::CompactCommand;
-use crate::disk::FileName;
+use self::reader::Reader;
+use self::replaced::Replaced;
+use self::writer::Writer;
+use super::archive::Archive;
+use super::archive_list::Progress;
+use super::compact_command::CompactEntry;
+use super::epochs::Epochs;
+use crate::disk::{DiskAction, FileName};
 use crate::ids::{Index, LogId, Offset};
 use crate::mutant::Mutant;
-use crate::record::{BatchHeader, EndMarker, Rewritten, each_record, rewrite};
-use crate::sorted::SortedSet;
-use bytes::{Bytes, BytesMut};
+use crate::record::{BatchHeader, EndMarker};
+use bytes::Bytes;
+use core::ops::Range;
 
-/// Size of one read. A client may have to wait for one step, if the broker has no free processor.
-const CHUNK_BYTES: u64 = 256 * 1024;
+/// A piece reads at most as many bytes as so many full files have, unless one file is larger.
+const PIECE_FILES: u64 = 2;
 
-/// A file to read.
-#[derive(Debug, Clone)]
-pub(crate) struct Source {
-    pub file: FileName,
-    pub length: u64,
-    /// Index of the first entry. `None` for an archived file.
-    pub index: Option<Index>,
-    /// The hash before the first batch and after the last one.
-    pub chains: (u64, u64),
-}
-
-/// What to compact, and how much memory it may take.
-#[derive(Debug)]
-pub(crate) struct CompactionPlan {
-    pub log_id: LogId,
-    /// Identifies this attempt.
+/// The settings of a compaction that don't depend on the log.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct CompactionNeeds {
+    /// Identifies the attempt.
     pub number: u64,
-    /// The Compact entry.
-    pub index: Index,
-    pub command: CompactCommand,
-    /// The first entry that stays in the live part.
-    pub until: Index,
-    /// The log start offset. Earlier records go.
-    pub start: Offset,
-    /// The present archive.
-    pub archive: Vec<Source>,
-    /// The segments before `until`.
-    pub segments: Vec<Source>,
-    /// The segments from there to the Compact entry. They may have the markers of transactions that began earlier.
-    pub later: Vec<Source>,
-    pub file_bytes_max: u64,
     pub table_bytes_max: usize,
     pub salt: u64,
     pub mutant: Mutant,
+}
+
+/// What to compact.
+#[derive(Debug)]
+pub(crate) struct CompactionPlan {
+    pub log_id: LogId,
+    /// The Compact entry.
+    pub index: Index,
+    pub entry: CompactEntry,
+    /// The first entry that stays in the live part, and its offset.
+    pub until: (Index, Offset),
+    /// The log start offset. Earlier records go.
+    pub start: Offset,
+    /// All files before the Compact entry, in the order of the log.
+    pub sources: Vec<Source>,
+    /// So many of them are the result of earlier pieces.
+    pub done: usize,
+    /// The segments before `until`. Later ones may have the markers of transactions that began earlier.
+    pub segments: Range<usize>,
+    pub epochs: Epochs,
+    pub file_bytes_max: u64,
+    pub needs: CompactionNeeds,
 }
 
 /// The next step.
@@ -90,54 +88,24 @@ pub(crate) enum CompactionStep {
     Read { file: FileName, position: u64, length: u32 },
     /// Call [`Compaction::work`].
     Work,
-    /// Append to a file. [`CompactionStep::Done`] counts when all appends are durable.
-    Append(Piece),
-    /// Delete files of an earlier pass.
-    Remove(Vec<FileName>),
-    /// The new archive is complete.
-    Done(Vec<ArchivedFile>),
+    /// Append to a file.
+    Append(ArchiveAppend),
+    /// A piece is complete. It counts when all appends are durable. Put it into the log, then call [`Compaction::begin_piece`].
+    Replace(Piece),
     /// The log stays as it is.
     Nothing,
-    /// A file is damaged, described in one sentence.
-    Damaged(String),
+    /// This file is damaged.
+    Damaged(FileName),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
+    Resume,
     Outcomes,
     Keys,
+    Marks,
     Copy,
-    Done,
-    Nothing,
-}
-
-/// The present place in the sources.
-#[derive(Debug, Default)]
-struct Reader {
-    /// Number of the source.
-    at: usize,
-    /// Bytes of it that were read.
-    position: u64,
-    /// Those of them that are no whole batch yet.
-    rest: Bytes,
-    /// Size of the next batch, if it is known to be larger than `rest`.
-    need: u64,
-    /// Hash of the batches so far, and index of the next one.
-    chain: u64,
-    index: Index,
-    /// Size of the last read, and how many of these bytes the compaction kept.
-    read: u64,
-    kept: u64,
-    /// Bytes that were just read.
-    data: Option<Bytes>,
-}
-
-impl Reader {
-    /// Size of the next read. It gives about one append, if the compaction keeps as much of it as of the last one.
-    fn next_bytes(&self) -> u64 {
-        let for_piece = (PIECE_BYTES as u64 * self.read).checked_div(self.kept).unwrap_or(CHUNK_BYTES);
-        for_piece.clamp(PIECE_BYTES as u64, CHUNK_BYTES).max(self.need.saturating_sub(self.rest.len() as u64))
-    }
+    Over,
 }
 
 /// A compaction of one log.
@@ -145,45 +113,38 @@ impl Reader {
 pub struct Compaction {
     plan: CompactionPlan,
     phase: Phase,
-    /// The files that the present pass rewrites.
-    sources: Vec<Source>,
+    /// The sources that the phase has not finished. The reader has the first one.
+    unread: Range<usize>,
     reader: Reader,
-    outcomes: Option<Outcomes>,
-    keys: KeyTable,
-    /// The keys of this pass, and those of later ones.
-    part: Part,
-    parts: Vec<Part>,
-    pass: u8,
+    replaced: Replaced,
+    filter: Filter,
     writer: Writer,
-    /// Producers whose last transaction has records in the result.
-    alive: SortedSet<i64>,
-    result: Vec<ArchivedFile>,
-    /// Files on the disk that no record names.
-    made: SortedSet<FileName>,
-    obsolete: Vec<FileName>,
-    damage: Option<String>,
+    /// The sources that are not copied yet, as far as the marks reach.
+    window: Range<usize>,
+    /// The sources of the present piece.
+    piece: Range<usize>,
+    /// Size of the result of all complete pieces.
+    bytes_after: u64,
+    is_damaged: bool,
 }
 
 impl Compaction {
+    /// The plan has a file to compact. Call [`Compaction::begin_piece`] next.
     pub(crate) fn new(plan: CompactionPlan) -> Compaction {
         let mut compaction = Compaction {
-            phase: Phase::Keys,
-            sources: plan.archive.iter().chain(&plan.segments).cloned().collect(),
-            reader: Reader::default(),
-            outcomes: None,
-            keys: KeyTable::default(),
-            part: Part::ALL,
-            parts: Vec::new(),
-            pass: 0,
-            writer: Writer::new(plan.log_id, plan.index, plan.file_bytes_max, 0),
-            alive: SortedSet::new(),
-            result: Vec::new(),
-            made: SortedSet::new(),
-            obsolete: Vec::new(),
-            damage: None,
+            phase: Phase::Resume,
+            unread: 0..0,
+            reader: Reader::new(plan.sources[0]),
+            replaced: Replaced::new(plan.needs.salt, plan.needs.table_bytes_max),
+            filter: Filter::new(plan.entry, plan.start, plan.until.1, plan.needs.mutant),
+            writer: Writer::new(plan.log_id, plan.index, plan.file_bytes_max, None),
+            window: plan.done..plan.segments.end,
+            piece: 0..0,
+            bytes_after: bytes_of(&plan.sources[..plan.done]),
+            is_damaged: false,
             plan,
         };
-        compaction.begin(Phase::Keys);
+        compaction.begin(Phase::Resume);
         compaction
     }
 
@@ -196,209 +157,179 @@ impl Compaction {
     /// Distinguishes this attempt from others.
     #[must_use]
     pub fn number(&self) -> u64 {
-        self.plan.number
+        self.plan.needs.number
     }
 
-    /// The files of the log that it reads.
-    pub(crate) fn reads(&self) -> Vec<FileName> {
-        let CompactionPlan { archive, segments, later, .. } = &self.plan;
-        archive.iter().chain(segments).chain(later).map(|source| source.file).collect()
+    /// The files of the log that it still reads or appends to.
+    pub(crate) fn uses(&self) -> Vec<FileName> {
+        let first = if self.phase == Phase::Resume { 0 } else { self.window.start };
+        let open = self.writer.continued.map(|range| range.file(self.plan.log_id));
+        self.plan.sources[first..].iter().map(|source| source.file).chain(open).collect()
     }
 
-    /// Size of the records before the compaction.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.plan.archive.iter().chain(&self.plan.segments).map(|source| source.length).sum()
+    /// Size of the records before the compaction, and of its result so far.
+    pub(crate) fn bytes(&self) -> (u64, u64) {
+        (bytes_of(&self.plan.sources[..self.plan.segments.end]), self.bytes_after)
     }
 
-    /// The first entry that stays in the live part.
-    pub(crate) fn until(&self) -> Index {
-        self.plan.until
+    /// Size of the files that the present piece and later ones replace.
+    pub(crate) fn bytes_left(&self) -> u64 {
+        bytes_of(&self.plan.sources[self.piece.start..self.plan.segments.end])
     }
 
-    /// Files that the compaction wrote and that are no part of the log.
-    pub(crate) fn made(&self) -> Vec<FileName> {
-        self.made.iter().copied().collect()
+    /// The most bytes that it has to replace at once, however small its pieces are.
+    pub(crate) fn bytes_at_once(&self) -> u64 {
+        let lengths = self.plan.sources[self.piece.start..self.plan.segments.end].iter().map(|source| source.length);
+        if self.has_pieces() { lengths.max().unwrap_or(0) } else { lengths.sum() }
     }
 
-    fn source(&self, at: usize) -> Option<&Source> {
-        let segments = &self.plan.segments;
-        match self.phase {
-            Phase::Outcomes => segments.get(at).or_else(|| self.plan.later.get(at - segments.len())),
-            Phase::Keys => segments.get(at),
-            Phase::Copy => self.sources.get(at),
-            Phase::Done | Phase::Nothing => None,
+    /// Size of the present piece's result so far, and how much of that is still to be appended.
+    pub(crate) fn piece_bytes(&self) -> (u64, u64) {
+        (self.writer.bytes, self.writer.queued_bytes())
+    }
+
+    /// Whether the next step is [`CompactionStep::Replace`].
+    pub(crate) fn is_piece_written(&self) -> bool {
+        self.window.start == self.piece.end && self.writer.queued_bytes() == 0
+    }
+
+    /// The disk operations that take back what the present piece has written.
+    pub(crate) fn undo(&self) -> Vec<DiskAction> {
+        self.writer.undo()
+    }
+
+    fn has_pieces(&self) -> bool {
+        self.plan.entry.pieces.is_some() && !self.plan.needs.mutant.is(Mutant::CompactionInOnePiece)
+    }
+
+    /// Chooses the files of the next piece, so that it takes at most half of `free_bytes` if it can. `archive` and `start` are
+    /// those of the log, with all earlier pieces.
+    pub(crate) fn begin_piece(&mut self, archive: &Archive, start: Offset, free_bytes: u64) {
+        let (plan, first) = (&self.plan, self.window.start);
+        let bytes_max =
+            if self.has_pieces() { plan.file_bytes_max.saturating_mul(PIECE_FILES).min(free_bytes / 2) } else { u64::MAX };
+        let mut bytes = 0;
+        let fitting = plan.sources[first..plan.segments.end].iter().take_while(|source| {
+            bytes += source.length;
+            bytes <= bytes_max
+        });
+        self.piece = first..first + fitting.count().max(1);
+        let open = archive.open_file().filter(|file| file.range.base_index == plan.index);
+        self.writer = Writer::new(plan.log_id, plan.index, plan.file_bytes_max, open);
+        if open.is_none() && self.bytes_after > 0 {
+            // Retention has overtaken the compaction.
+            self.filter.start = self.filter.start.max(start);
         }
-    }
-
-    /// Whether only the last appends are left.
-    pub(crate) fn is_over(&self) -> bool {
-        matches!(self.phase, Phase::Done | Phase::Nothing)
     }
 
     /// The next step.
     pub(crate) fn poll(&mut self) -> CompactionStep {
-        if let Some(what) = self.damage.take() {
-            return CompactionStep::Damaged(what);
+        let (file, position) = (self.reader.source.file, self.reader.position);
+        if self.is_damaged {
+            return CompactionStep::Damaged(file);
         }
-        if let Some(piece) = self.writer.next() {
-            return CompactionStep::Append(piece);
+        let is_piece_over = self.window.start == self.piece.end;
+        if let Some(append) = self.writer.next(is_piece_over) {
+            CompactionStep::Append(append)
+        } else if is_piece_over {
+            CompactionStep::Replace(self.end_piece())
+        } else if self.phase == Phase::Over {
+            CompactionStep::Nothing
+        } else {
+            self.reader.next_read().map_or(CompactionStep::Work, |length| CompactionStep::Read { file, position, length })
         }
-        if !self.obsolete.is_empty() {
-            let files = core::mem::take(&mut self.obsolete);
-            files.iter().for_each(|file| _ = self.made.remove(file));
-            return CompactionStep::Remove(files);
-        }
-        match self.phase {
-            Phase::Done => return CompactionStep::Done(core::mem::take(&mut self.result)),
-            Phase::Nothing => return CompactionStep::Nothing,
-            Phase::Outcomes | Phase::Keys | Phase::Copy => {}
-        }
-        let Some(source) = self.source(self.reader.at).filter(|_| self.reader.data.is_none()) else {
-            return CompactionStep::Work;
-        };
-        let left = source.length - self.reader.position;
-        let length = left.min(self.reader.next_bytes());
-        let length = u32::try_from(length).expect("batches are below 4 GiB");
-        CompactionStep::Read { file: source.file, position: self.reader.position, length }
+    }
+
+    fn end_piece(&mut self) -> Piece {
+        let plan = &self.plan;
+        let writer = core::mem::replace(&mut self.writer, Writer::new(plan.log_id, plan.index, plan.file_bytes_max, None));
+        self.bytes_after += writer.bytes;
+        let next = plan.sources[..plan.segments.end].get(self.piece.end);
+        let (live, rest) = next.map_or((Some(plan.until.0), plan.until.1), |next| (next.index, next.offsets.0));
+        let progress = Progress { entry: plan.index, is_complete: next.is_none(), horizon_ms: self.filter.horizon_ms };
+        let progress = plan.entry.pieces.is_some().then_some(progress);
+        Piece { made_by: plan.index, files: writer.files, continued: writer.continued, rest, live, progress }
     }
 
     /// Takes the bytes of the last read.
     pub(crate) fn read_done(&mut self, data: Bytes) {
-        self.reader.position += data.len() as u64;
-        (self.reader.read, self.reader.kept) = (data.len() as u64, 0);
-        self.reader.data = Some(data);
+        self.reader.read_done(data);
     }
 
     /// Processes the bytes of the last read.
     pub fn work(&mut self) {
-        if self.source(self.reader.at).is_none() {
-            return self.end_phase();
-        }
-        let Some(data) = self.reader.data.take() else { return };
-        let mut data = joined(core::mem::take(&mut self.reader.rest), data);
-        self.reader.need = 0;
-        let phase = self.phase;
-        while !data.is_empty() {
-            match Batch::parse_whole(&data) {
-                Ok(batch) => {
-                    let bytes = data.split_to(batch.length);
-                    self.count(&batch);
-                    if !self.take(&batch, &bytes) || self.phase != phase {
-                        return;
-                    }
-                }
-                Err(BatchError::Short(need)) => {
-                    self.reader.need = need as u64;
-                    break;
-                }
-                Err(BatchError::Invalid(what)) => return self.damaged(what),
+        self.is_damaged |= self.take_batches().is_err();
+    }
+
+    fn take_batches(&mut self) -> Result<(), &'static str> {
+        // A phase that begins in this loop gets a new reader, which has no batch yet.
+        while let Some((header, bytes)) = self.reader.next_batch(&self.plan.epochs)? {
+            match self.phase {
+                Phase::Resume if !self.plan.needs.mutant.is(Mutant::EarlierPiecesForgotten) => self.filter.note_kept(&header),
+                Phase::Outcomes => self.note_outcome(&header, &bytes),
+                Phase::Keys => self.note_keys(&header, &bytes),
+                Phase::Marks => self.replaced.mark(&header, &bytes),
+                Phase::Copy => self.copy(&header, bytes),
+                Phase::Resume | Phase::Over => {}
             }
         }
-        self.reader.rest = data;
-        self.end_source();
-    }
-
-    /// Adds a batch to the hash of its file.
-    fn count(&mut self, batch: &Batch) {
-        let is_live = self.source(self.reader.at).is_some_and(|source| source.index.is_some());
-        let reader = &mut self.reader;
-        reader.chain = match is_live {
-            true => batch.chain(reader.chain, reader.index),
-            false => digest(reader.chain, batch),
-        };
-        reader.index.0 += 1;
-    }
-
-    fn damaged(&mut self, what: &str) {
-        let file = self.source(self.reader.at).map(|source| source.file);
-        self.damage = Some(format!("{file:?} before position {}: {what}, although it was durable", self.reader.position));
-    }
-
-    /// Goes on with the next file if this one is read, and with the next phase after the last one.
-    fn end_source(&mut self) {
-        let Some(source) = self.source(self.reader.at) else { return };
-        if self.reader.position < source.length {
-            return;
+        if self.reader.is_at_end()? {
+            self.unread.start += 1;
+            if self.phase == Phase::Copy {
+                self.window.start = self.unread.start;
+            } else if self.phase == Phase::Marks && self.replaced.is_full() {
+                (self.window.end, self.unread.end) = (self.unread.start, self.unread.start);
+            }
+            self.open();
         }
-        if !self.reader.rest.is_empty() {
-            return self.damaged("the file ends within a batch");
-        }
-        if self.reader.chain != source.chains.1 {
-            return self.damaged("the file has other batches than were written");
-        }
-        self.open(self.reader.at + 1);
-        if self.source(self.reader.at).is_none() {
-            self.end_phase();
-        }
-    }
-
-    fn open(&mut self, at: usize) {
-        let (chain, index) = self.source(at).map_or((0, None), |source| (source.chains.0, source.index));
-        self.reader = Reader { at, chain, index: index.unwrap_or(Index(0)), ..Reader::default() };
+        Ok(())
     }
 
     fn begin(&mut self, phase: Phase) {
+        let CompactionPlan { sources, done, segments, .. } = &self.plan;
         self.phase = phase;
-        self.open(0);
-        match phase {
-            Phase::Keys => self.keys = KeyTable::new(self.plan.table_bytes_max),
-            Phase::Copy => {
-                self.alive.clear();
-                self.pass = if self.parts.is_empty() { 0 } else { 1 + self.pass % 2 };
-                let CompactionPlan { log_id, index, file_bytes_max, .. } = self.plan;
-                self.writer = Writer::new(log_id, index, file_bytes_max, self.pass);
-            }
-            Phase::Outcomes | Phase::Done | Phase::Nothing => self.keys = KeyTable::default(),
-        }
+        self.unread = match phase {
+            Phase::Resume => 0..*done,
+            Phase::Outcomes => segments.start..sources.len(),
+            // Only a later record replaces one.
+            Phase::Keys => segments.start.max(self.window.start)..segments.end,
+            Phase::Marks | Phase::Copy => self.window.clone(),
+            Phase::Over => return,
+        };
+        self.open();
     }
 
-    fn end_phase(&mut self) {
-        match self.phase {
+    /// Goes on with the next file, or with the next phase after the last one.
+    fn open(&mut self) {
+        if !self.unread.is_empty() {
+            self.reader = Reader::new(self.plan.sources[self.unread.start]);
+            return;
+        }
+        let CompactionNeeds { salt, table_bytes_max, mutant, .. } = self.plan.needs;
+        let next = match self.phase {
+            Phase::Resume => Phase::Keys,
             Phase::Outcomes => {
-                let are_known = self.outcomes.as_ref().is_some_and(Outcomes::are_known)
-                    || self.plan.mutant.is(Mutant::OpenTransactionCompacted);
-                self.begin(if are_known { Phase::Keys } else { Phase::Nothing });
+                let are_known = self.filter.outcomes.as_ref().is_some_and(Outcomes::are_known);
+                if are_known || mutant.is(Mutant::OpenTransactionCompacted) { Phase::Keys } else { Phase::Over }
             }
-            Phase::Keys => self.begin(Phase::Copy),
-            Phase::Copy => {
-                let files = self.writer.finish();
-                // Files of the pass before. Those of the log are not in `made`.
-                let made = &self.made;
-                self.obsolete = self.sources.iter().map(|source| source.file).filter(|file| made.contains(file)).collect();
-                match self.parts.pop() {
-                    Some(part) => {
-                        self.part = part;
-                        self.sources = files.iter().map(|(name, file)| source_of(*name, file)).collect();
-                        self.begin(Phase::Keys);
-                    }
-                    None => {
-                        self.result = files.into_iter().map(|(_, file)| file).collect();
-                        self.begin(Phase::Done);
-                    }
-                }
+            Phase::Keys if self.replaced.is_last_part() => Phase::Copy,
+            Phase::Keys => Phase::Marks,
+            Phase::Marks => {
+                self.replaced.next_part();
+                Phase::Keys
             }
-            Phase::Done | Phase::Nothing => {}
-        }
-    }
-
-    /// Takes the next batch. False if the phase began again.
-    fn take(&mut self, batch: &Batch, bytes: &Bytes) -> bool {
-        if batch.is_private {
-            return true;
-        }
-        let header = BatchHeader::parse(bytes).expect("it is a batch");
-        match self.phase {
-            Phase::Outcomes => self.note_outcome(&header, bytes),
-            Phase::Keys => return self.note_keys(&header, bytes),
-            Phase::Copy => self.copy(batch, &header, bytes),
-            Phase::Done | Phase::Nothing => {}
-        }
-        true
+            Phase::Copy | Phase::Over => {
+                self.replaced = Replaced::new(salt, table_bytes_max);
+                self.window.end = self.plan.segments.end;
+                if self.window.is_empty() { Phase::Over } else { Phase::Keys }
+            }
+        };
+        self.begin(next);
     }
 
     fn note_outcome(&mut self, header: &BatchHeader, bytes: &Bytes) {
-        let is_later = self.reader.at >= self.plan.segments.len();
-        let Some(outcomes) = &mut self.outcomes else { return };
+        let is_later = self.unread.start >= self.plan.segments.end;
+        let Some(outcomes) = &mut self.filter.outcomes else { return };
         if let Some(marker) = EndMarker::parse(bytes) {
             outcomes.marker(&marker, header.base_offset);
         } else if header.is_transactional() && !is_later {
@@ -406,94 +337,25 @@ impl Compaction {
         }
     }
 
-    fn note_keys(&mut self, header: &BatchHeader, bytes: &Bytes) -> bool {
-        if header.is_control() && !self.plan.mutant.is(Mutant::MarkerReplacedByKey) {
-            return true;
-        }
-        if header.is_transactional() && !header.is_control() {
-            let Some(outcomes) = &self.outcomes else {
-                self.outcomes = Some(Outcomes::default());
-                self.begin(Phase::Outcomes);
-                return false;
-            };
-            if outcomes.is_aborted(header.producer_id, header.base_offset) {
-                return true;
-            }
-        }
-        let (part, salt, keys) = (self.part, self.plan.salt, &mut self.keys);
-        let mut has_room = true;
-        each_record(bytes, header, |offset, record| {
-            if let Some(hash) = record.key.map(|key| KeyHash::of(salt, key)).filter(|hash| part.has(*hash)) {
-                has_room = keys.put(hash, offset);
-            }
-            has_room
-        });
-        if !has_room {
-            let [first, second] = self.part.split();
-            self.part = first;
-            self.parts.push(second);
+    fn note_keys(&mut self, header: &BatchHeader, bytes: &Bytes) {
+        if header.is_transactional() && !header.is_control() && self.filter.outcomes.is_none() {
+            self.filter.outcomes = Some(Outcomes::default());
+            self.begin(Phase::Outcomes);
+        } else if !self.filter.is_marker(header) && !self.filter.is_aborted(header) && !self.replaced.note_keys(header, bytes) {
             self.begin(Phase::Keys);
         }
-        has_room
     }
 
-    fn copy(&mut self, batch: &Batch, header: &BatchHeader, bytes: &Bytes) {
-        if batch.end_offset <= self.plan.start {
-            return;
+    fn copy(&mut self, header: &BatchHeader, bytes: Bytes) {
+        if let Some(data) = self.filter.apply(header, bytes, &mut self.replaced) {
+            self.reader.kept += data.len() as u64;
+            self.writer.write(data);
         }
-        let producer = header.producer_id;
-        let is_last = self.parts.is_empty();
-        let now_ms = self.plan.command.now_ms;
-        let is_over = header.delete_horizon().is_some_and(|horizon_ms| horizon_ms <= now_ms);
-        let horizon_ms = Some(now_ms.saturating_add(self.plan.command.delete_retention_ms)).filter(|_| is_last);
-        let rewritten = if header.is_control() && !self.plan.mutant.is(Mutant::MarkerReplacedByKey) {
-            let has_records = self.alive.remove(&producer);
-            match EndMarker::parse(bytes) {
-                Some(EndMarker { is_commit: true, .. }) if is_last && !has_records => {
-                    rewrite(bytes, header, horizon_ms, |_, _| !is_over)
-                }
-                Some(_) | None => Rewritten::Same,
-            }
-        } else {
-            let is_aborted = |outcomes: &Outcomes| outcomes.is_aborted(producer, header.base_offset);
-            if header.is_transactional() && !header.is_control() && self.outcomes.as_ref().is_some_and(is_aborted) {
-                return;
-            }
-            let (part, salt, keys, mutant) = (self.part, self.plan.salt, &self.keys, self.plan.mutant);
-            let is_gone = (is_over || mutant.is(Mutant::TombstoneGoesAtOnce)) && is_last;
-            rewrite(bytes, header, horizon_ms, |offset, record| {
-                let Some(key) = record.key else { return false };
-                let hash = KeyHash::of(salt, key);
-                let is_replaced = part.has(hash) && keys.is_replaced(hash, offset);
-                !is_replaced && (record.value.is_some() || !is_gone)
-            })
-        };
-        let data = match rewritten {
-            Rewritten::Nothing => return,
-            Rewritten::Same => bytes.clone(),
-            Rewritten::Changed(data) => data,
-        };
-        if header.is_transactional() && !header.is_control() {
-            self.alive.insert(producer);
-        }
-        let batch = Batch::parse(&data).expect("a rewritten batch is one");
-        self.reader.kept += data.len() as u64;
-        self.made.extend(self.writer.write(&batch, data));
     }
 }
 
-fn source_of(name: FileName, file: &ArchivedFile) -> Source {
-    Source { file: name, length: file.range.length, index: None, chains: (0, file.range.chain) }
-}
-
-fn joined(first: Bytes, second: Bytes) -> Bytes {
-    if first.is_empty() {
-        return second;
-    }
-    let mut joined = BytesMut::with_capacity(first.len() + second.len());
-    joined.extend_from_slice(&first);
-    joined.extend_from_slice(&second);
-    joined.freeze()
+fn bytes_of(sources: &[Source]) -> u64 {
+    sources.iter().map(|source| source.length).sum()
 }
 
 #[cfg(test)]

@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_manifest_with_an_archive_has_another_version() {
         let file = FileRange { base_offset: Offset(1), base_index: Index(5), length: 70, chain: 3, is_archived: true };
-        let archive = ArchiveList { files: vec![file], epochs: vec![(Term(2), Index(2), Offset(0))] };
+        let archive = ArchiveList { files: vec![file], epochs: vec![(Term(2), Index(2), Offset(0))], progress: None };
         let mut manifest = Manifest { archive, ..manifest() };
         assert_eq!(Manifest::decode(manifest.encode()), None, "the log start is not in the archive");
         manifest.start.offset = Offset(1);

@@ -28,7 +28,7 @@ fn folded(records: &[MetaRecord]) -> MetaState {
 fn a_checkpoint_during_an_install_is_complete() {
     let range = FileRange { base_offset: Offset(30), base_index: Index(40), length: 1000, chain: 5, is_archived: false };
     let archived = FileRange { base_offset: Offset(3), is_archived: true, ..range };
-    let archive = ArchiveList { files: vec![archived], epochs: vec![(Term(2), Index(2), Offset(0))] };
+    let archive = ArchiveList { files: vec![archived], epochs: vec![(Term(2), Index(2), Offset(0))], progress: None };
     let first = LogStart { offset: Offset(3), ..start(30, 40) };
     let install = Install {
         number: 4,

@@ -20,6 +20,7 @@
 mod archived;
 mod by_time;
 mod checked;
+mod compacting;
 mod copy;
 mod holes;
 mod reading;
@@ -28,7 +29,6 @@ mod sealed;
 mod spans;
 mod start;
 
-pub(crate) use archived::CompactionNeeds;
 pub use by_time::TimedStretch;
 pub(crate) use holes::Hole;
 pub(crate) use reading::CatchUpPlan;

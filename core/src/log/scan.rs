@@ -32,7 +32,7 @@ use self::archive::ArchiveScan;
 use self::repairs::{Found, Repairs};
 use self::stuck::Stuck;
 use super::batch::{Batch, BatchError, private_payload};
-use super::compact_command::CompactCommand;
+use super::compact_command::CompactEntry;
 use super::log_start::StartCommand;
 use super::manifest::Manifest;
 use super::meta_state::{Install, LogMeta};
@@ -88,7 +88,7 @@ pub(crate) struct Scanned {
     /// All log start entries, in index order.
     pub starts: VecDeque<(Index, StartCommand)>,
     /// All Compact entries, in index order.
-    pub compacts: VecDeque<(Index, CompactCommand)>,
+    pub compacts: VecDeque<(Index, CompactEntry)>,
     /// All commands that the caller has not taken yet, in index order.
     pub commands: VecDeque<(Index, Bytes)>,
     /// Producer state as of the commit index in the meta log.
@@ -138,7 +138,7 @@ pub(crate) struct LogScan {
     remove: Vec<FileName>,
     rename: Vec<(FileName, FileName)>,
     starts: VecDeque<(Index, StartCommand)>,
-    compacts: VecDeque<(Index, CompactCommand)>,
+    compacts: VecDeque<(Index, CompactEntry)>,
     commands: VecDeque<(Index, Bytes)>,
     /// The cluster's state, in the controller's log.
     snapshot: Option<Bytes>,
@@ -489,9 +489,9 @@ impl LogScan {
                     self.starts.extend(StartCommand::parse(&payload).map(|start| (index, start)))
                 }
                 Some((PrivateKind::Compact, payload)) => {
-                    let command = CompactCommand::parse(&payload).expect("its payload was parsed");
-                    self.log.begin_with_border(command.now_ms);
-                    self.compacts.push_back((index, command));
+                    let entry = CompactEntry::parse(&payload).expect("its payload was parsed");
+                    self.log.begin_with_border(entry.command.now_ms);
+                    self.compacts.push_back((index, entry));
                 }
                 Some((PrivateKind::Noop | PrivateKind::ConfChange, _)) => {}
             }

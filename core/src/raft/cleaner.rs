@@ -2,18 +2,22 @@
 //! pauses for as long as the operation took, to leave the disk to clients. It does not pause after computing, because it computes
 //! on a low-priority thread.
 //!
-//! A compaction needs as much free disk space as its result takes. When the disk fills up, the compaction stops and deletes its
-//! new files. The broker needs the remaining space to write metadata and Raft votes, and to record deletions. The next compaction
-//! begins after [`ROOM_PAUSE_MS`].
+//! A compaction needs as much free disk space as the result of one piece takes. It stops before the volume's reserve, and deletes
+//! that result. It begins again when the volume has clearly more space, so that it does not write the same bytes again and again.
 //!
 //! This file only schedules compactions, and knows neither logs nor files. Source: Kafka's `LogCleaner` and its `Throttler`.
 
 use crate::ids::LogId;
-use crate::mutant::Mutant;
+use crate::sorted::SortedMap;
 use crate::time::Instant;
 
-/// Milliseconds without a compaction after one that found too little free space. It would probably fill the disk again.
-const ROOM_PAUSE_MS: u64 = 10_000;
+/// The conditions on which a compaction that has stopped begins again.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pause {
+    pub until: Instant,
+    /// Free bytes above the reserve.
+    pub free_bytes_min: u64,
+}
 
 /// How much compactions may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,15 +49,26 @@ pub(crate) struct Cleaner {
     rest_us: u64,
     /// Whether the disk has less free space than its reserve.
     is_disk_full: bool,
-    /// No compaction begins before this.
-    pause_until: Instant,
+    pauses: SortedMap<LogId, Pause>,
 }
 
 impl Cleaner {
-    /// Gives a group its turn, unless another one has it or there is too little space.
-    pub(crate) fn begin(&mut self, log_id: LogId, now: Instant) -> bool {
-        let has_room = !self.is_disk_full && now >= self.pause_until;
-        has_room && *self.busy.get_or_insert(log_id) == log_id
+    /// Gives a group its turn, unless another one has it or the group pauses.
+    pub(crate) fn begin(&mut self, log_id: LogId, now: Instant, free_bytes: u64) -> bool {
+        if self.pauses.get(&log_id).is_some_and(|pause| now < pause.until || free_bytes < pause.free_bytes_min) {
+            return false;
+        }
+        self.resume(log_id);
+        *self.busy.get_or_insert(log_id) == log_id
+    }
+
+    pub(crate) fn pause(&mut self, log_id: LogId, pause: Pause) {
+        self.pauses.insert(log_id, pause);
+    }
+
+    /// Ends the pause of a group.
+    pub(crate) fn resume(&mut self, log_id: LogId) {
+        self.pauses.remove(&log_id);
     }
 
     pub(crate) fn end(&mut self, log_id: LogId) {
@@ -68,11 +83,7 @@ impl Cleaner {
         self.busy
     }
 
-    /// Whether a compaction has to end for lack of space.
-    pub(crate) fn is_out_of_room(&mut self, now: Instant, mutant: Mutant) -> bool {
-        if self.is_disk_full {
-            self.pause_until = now.plus_ms(if mutant.is(Mutant::CompactionRestsLong) { 600_000 } else { ROOM_PAUSE_MS });
-        }
+    pub(crate) fn is_disk_full(&self) -> bool {
         self.is_disk_full
     }
 
@@ -125,12 +136,12 @@ mod tests {
     fn one_group_compacts_at_a_time() {
         let mut cleaner = Cleaner::default();
         let now = Instant(0);
-        assert!(cleaner.begin(LogId(7), now) && cleaner.begin(LogId(7), now) && !cleaner.begin(LogId(8), now));
+        assert!(cleaner.begin(LogId(7), now, 1) && cleaner.begin(LogId(7), now, 1) && !cleaner.begin(LogId(8), now, 1));
         cleaner.wake(Instant(50));
         cleaner.end(LogId(8));
         assert_eq!((cleaner.next_deadline(), cleaner.take_due(Instant(49))), (Some(Instant(50)), None));
         assert_eq!((cleaner.take_due(Instant(50)), cleaner.next_deadline()), (Some(LogId(7)), None));
         cleaner.end(LogId(7));
-        assert!(cleaner.begin(LogId(8), now));
+        assert!(cleaner.begin(LogId(8), now, 1));
     }
 }

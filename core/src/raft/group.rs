@@ -68,7 +68,7 @@ use super::throttle::Throttle;
 use crate::disk::FileName;
 use crate::ids::{BrokerId, DiskId, Index, LogId, Offset, Term};
 use crate::log::{
-    CatchUpPlan, CompactCommand, Members, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
+    CatchUpPlan, CompactEntry, Members, MetaLog, MetaRecord, ProducerEntry, ProducerTable, Promises, ReplicaLog, StartCommand,
 };
 use crate::output::Outputs;
 use crate::sorted::SortedSet;
@@ -105,7 +105,7 @@ pub(crate) struct Start {
     pub commit: Index,
     pub members: Members,
     pub starts: VecDeque<(Index, StartCommand)>,
-    pub compacts: VecDeque<(Index, CompactCommand)>,
+    pub compacts: VecDeque<(Index, CompactEntry)>,
     pub commands: VecDeque<(Index, Bytes)>,
     /// Producer state as of the commit index.
     pub producers: Option<ProducerTable>,
@@ -166,7 +166,7 @@ pub struct RaftGroup {
     starts: VecDeque<(Index, StartCommand)>,
     /// New log starts.
     starting: VecDeque<Starting>,
-    compacting: Compacting,
+    compacting: OnDemand<Compacting>,
     /// Archived files that did not become part of the log, to be deleted with the next ones.
     unused: Vec<FileName>,
     /// A log start that the meta log does not have yet.
@@ -268,7 +268,7 @@ impl RaftGroup {
             tickets: VecDeque::new(),
             starts: start.starts,
             starting: VecDeque::new(),
-            compacting: Compacting::new(start.compacts, start.members.since(config.broker).unwrap_or(0)),
+            compacting: Compacting::new(start.compacts).into(),
             unused: Vec::new(),
             start_due: None,
             producers_file: start.producers_file,

@@ -193,9 +193,14 @@ impl Pipeline {
         }
     }
 
-    /// Whether a read that began earlier still holds up a deletion.
+    /// Whether a deletion is not complete.
     pub(crate) fn has_removals(&self) -> bool {
-        !self.open.removals.is_empty()
+        !self.open.removals.is_empty() || !self.open.removing.is_empty()
+    }
+
+    /// Whether a read is open that began before the operation `mark`.
+    pub(crate) fn has_reads_before(&self, mark: DiskId) -> bool {
+        self.open.reads.first().is_some_and(|read| *read < mark)
     }
 
     /// Issues all operations that can go now. Adds the numbers of completed truncations to `made`.

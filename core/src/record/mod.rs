@@ -45,6 +45,7 @@ pub use intake::{Intakes, TopicIntake};
 pub use marker::EndMarker;
 pub use private::{PrivateFault, PrivateKind, decode_private, encode_private, private_length};
 pub use recoding::CodecRule;
+pub(crate) use rewriting::emptied;
 pub use rewriting::{Rewritten, each_record, rewrite};
 pub use rules::{TimestampKind, TopicRules};
 pub use scan::{Continuity, ScanFault, verify_batch};

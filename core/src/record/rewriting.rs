@@ -95,12 +95,30 @@ pub fn rewrite(
         max_timestamp: if header.is_log_append_time() { header.max_timestamp } else { max_timestamp },
         ..*header
     };
-    let mut bytes = Vec::with_capacity(BatchHeader::SIZE + body.len());
-    bytes.extend_from_slice(&new.to_bytes());
-    bytes.extend_from_slice(&body);
+    Rewritten::Changed(with_crc(&new, &body))
+}
+
+/// A batch with the offsets and the leader epoch of this one, and nothing else.
+pub(crate) fn emptied(header: &BatchHeader) -> Bytes {
+    let empty = BatchHeader {
+        batch_length: i32::try_from(BatchHeader::SIZE - BatchHeader::PREFIX).expect("a header is short"),
+        attributes: 0,
+        base_timestamp: -1,
+        max_timestamp: -1,
+        producer_id: -1,
+        producer_epoch: -1,
+        base_sequence: -1,
+        record_count: 0,
+        ..*header
+    };
+    with_crc(&empty, &[])
+}
+
+fn with_crc(header: &BatchHeader, body: &[u8]) -> Bytes {
+    let mut bytes = [&header.to_bytes()[..], body].concat();
     let crc = crc_of(&bytes);
     bytes[17..21].copy_from_slice(&crc.to_be_bytes());
-    Rewritten::Changed(Bytes::from(bytes))
+    Bytes::from(bytes)
 }
 
 fn body_of<'a>(batch: &'a [u8], header: &BatchHeader) -> Option<std::borrow::Cow<'a, [u8]>> {

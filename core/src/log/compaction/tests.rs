@@ -3,10 +3,11 @@
 use super::*;
 use crate::disk::FileName;
 use crate::ids::Term;
-use crate::log::batch::encode_private;
-use crate::log::{Archive, CompactionNeeds, ReadPlan, ReplicaLog, Until};
-use crate::record::{BatchBuilder, Codec, PrivateKind, patch_offset_and_epoch};
+use crate::log::batch::{Batch, encode_private};
+use crate::log::{CompactCommand, InPieces, ReadPlan, ReplicaLog, Until};
+use crate::record::{BatchBuilder, Codec, PrivateKind, crc_of, each_record, patch_offset_and_epoch};
 use crate::sorted::SortedMap;
+use bytes::BytesMut;
 use proptest::prelude::*;
 
 const LOG: LogId = LogId(7);
@@ -20,11 +21,17 @@ struct Replica {
     files: SortedMap<FileName, Vec<u8>>,
     table_bytes: usize,
     mutant: Mutant,
+    pieces: Option<InPieces>,
+    /// Whether each piece is abandoned once, and the compaction planned again.
+    is_interrupted: bool,
+    /// The greatest size of all files so far.
+    peak_bytes: usize,
 }
 
 impl Replica {
     fn new(segment_bytes: u64, table_bytes: usize) -> Replica {
-        Replica { log: ReplicaLog::born(LOG, segment_bytes, 0), files: SortedMap::new(), table_bytes, mutant: Mutant::None }
+        let (log, pieces) = (ReplicaLog::born(LOG, segment_bytes, 0), Some(InPieces { start: Offset(0), file_bytes_max: 400 }));
+        Replica { log, files: SortedMap::new(), table_bytes, mutant: Mutant::None, pieces, is_interrupted: false, peak_bytes: 0 }
     }
 
     fn append(&mut self, data: Bytes) -> Index {
@@ -46,43 +53,80 @@ impl Replica {
         self.append(data.freeze());
     }
 
-    /// Appends a Compact entry and compacts. Returns how many reads that took, or `None` if the log stays as it is.
+    fn bytes(&self) -> usize {
+        self.files.values().map(Vec::len).sum()
+    }
+
+    fn archive(&self) -> Vec<(&FileName, &Vec<u8>)> {
+        self.files.iter().filter(|(file, _)| matches!(file, FileName::Archive { .. })).collect()
+    }
+
+    /// Appends a Compact entry and compacts. Returns how many bytes it read, or `None` if the log stays as it is.
     fn compact(&mut self, until: Until, now_ms: i64, delete_retention_ms: i64) -> Option<usize> {
-        let command = CompactCommand { until, now_ms, delete_retention_ms };
-        let index = self.append(encode_private(PrivateKind::Compact, self.log.log_end(), Term(4), &command.to_bytes()));
+        self.try_compact(CompactCommand { until, now_ms, delete_retention_ms }).expect("no file is damaged")
+    }
+
+    /// The error is a damaged file.
+    fn try_compact(&mut self, command: CompactCommand) -> Result<Option<usize>, FileName> {
+        let index =
+            self.append(encode_private(PrivateKind::Compact, self.log.log_end(), Term(4), &command.to_bytes(self.pieces)));
+        let entry = CompactEntry { command, pieces: self.pieces };
         let needs = CompactionNeeds { number: 1, table_bytes_max: self.table_bytes, salt: 5, mutant: self.mutant };
-        let mut compaction = self.log.plan_compaction(index, command, needs)?;
-        let mut reads = 0;
+        let plan = |log: &ReplicaLog| {
+            let mut compaction = log.plan_compaction(index, entry, needs)?;
+            compaction.begin_piece(log.archive(), log.log_start(), u64::MAX);
+            Some(compaction)
+        };
+        let Some(mut compaction) = plan(&self.log) else { return Ok(None) };
+        let (mut read, mut must_stop) = (0, self.is_interrupted);
         loop {
+            if compaction.is_piece_written() && core::mem::take(&mut must_stop) {
+                self.undo(&compaction);
+                compaction = plan(&self.log).expect("a piece is left");
+            }
             match compaction.poll() {
                 CompactionStep::Read { file, position, length } => {
-                    reads += 1;
                     let at = usize::try_from(position).expect("small");
                     // Half of it, so that batches are cut everywhere.
                     let end = at + usize::try_from(length).expect("small").div_ceil(2);
+                    read += end - at;
                     compaction.read_done(Bytes::copy_from_slice(&self.files[&file][at..end]));
                 }
                 CompactionStep::Work => compaction.work(),
-                CompactionStep::Append(piece) => {
-                    let file = self.files.entry(piece.file).or_default();
-                    assert_eq!(file.len() as u64, piece.position);
-                    piece.data.iter().for_each(|part| file.extend_from_slice(part));
+                CompactionStep::Append(append) => {
+                    let file = self.files.entry(append.file).or_default();
+                    assert_eq!(file.len() as u64, append.position);
+                    file.extend(append.data.concat());
+                    self.peak_bytes = self.peak_bytes.max(self.bytes());
                 }
-                CompactionStep::Remove(files) => files.iter().for_each(|file| _ = self.files.remove(file)),
-                CompactionStep::Done(files) => {
-                    let made: SortedSet<FileName> = files.iter().map(|file| file.range.file(LOG)).collect();
-                    assert_eq!(compaction.made().into_iter().collect::<SortedSet<_>>(), made, "drafts are gone");
-                    let start = self.log.start_at(compaction.until()).expect("a border");
-                    let mut old = self.log.set_archive(Archive { files, is_hidden: false });
-                    old.extend(self.log.set_start(start));
+                CompactionStep::Replace(piece) => {
+                    let (is_last, start) = (piece.is_last(), piece.live.and_then(|live| self.log.start_at(live)));
+                    let mut old = self.log.replace(piece);
+                    old.extend(self.log.set_start(start.unwrap_or(self.log.start())));
                     old.iter().for_each(|file| _ = self.files.remove(file));
-                    return Some(reads);
+                    assert_eq!(self.bytes() as u64, self.log.bytes(), "no file is left over");
+                    if is_last {
+                        assert!(plan(&self.log).is_none(), "a restart does not repeat it");
+                        return Ok(Some(read));
+                    }
+                    must_stop = self.is_interrupted;
+                    compaction.begin_piece(self.log.archive(), self.log.log_start(), u64::MAX);
                 }
                 CompactionStep::Nothing => {
-                    assert!(compaction.made().is_empty());
-                    return None;
+                    assert!(compaction.undo().is_empty());
+                    return Ok(None);
                 }
-                CompactionStep::Damaged(what) => panic!("{what}"),
+                CompactionStep::Damaged(file) => return Err(file),
+            }
+        }
+    }
+
+    fn undo(&mut self, compaction: &Compaction) {
+        for action in compaction.undo() {
+            if let DiskAction::Truncate { file, length } = action {
+                self.files.get_mut(&file).expect("it is open").truncate(usize::try_from(length).expect("small"));
+            } else if let DiskAction::Remove { files } = action {
+                files.iter().for_each(|file| _ = self.files.remove(file));
             }
         }
     }
@@ -146,6 +190,7 @@ proptest! {
     ) {
         // The second replica takes its keys in several parts.
         let mut replicas = [Replica::new(1 << 30, 1 << 20), Replica::new(500, 8 * key_table::SLOT_BYTES), Replica::new(2_000, 1 << 20)];
+        replicas[2].is_interrupted = true;
         for (round, batches) in rounds.iter().enumerate() {
             for (codec, records) in batches {
                 replicas.iter_mut().for_each(|replica| replica.put(&batch(*codec, records)));
@@ -162,6 +207,7 @@ proptest! {
             prop_assert!(kept.iter().all(|record| after.contains(record) || record.2.is_none() && round >= 2));
             prop_assert_eq!(&replicas[1].read(), &after);
             prop_assert_eq!(&replicas[2].read(), &after);
+            prop_assert!(replicas.iter().all(|replica| replica.archive() == replicas[0].archive()));
         }
     }
 }
@@ -181,7 +227,7 @@ fn a_tombstone_stays_for_its_retention_and_then_goes() {
 
 #[test]
 fn records_after_the_border_stay() {
-    let mut replica = Replica::new(1 << 30, 1 << 20);
+    let mut replica = Replica { pieces: None, ..Replica::new(1 << 30, 1 << 20) };
     let three = batch(3, &[(1, Some(1)), (1, Some(2)), (1, Some(3))]);
     replica.put(&three);
     assert_eq!(replica.compact(Until::Nothing, 0, 0), None);
@@ -262,16 +308,93 @@ fn an_aborted_record_goes_and_replaces_nothing() {
 }
 
 #[test]
-fn a_commit_marker_goes_after_its_records_and_an_abort_marker_stays() {
+fn a_marker_goes_after_its_records_but_version_1_keeps_abort_markers() {
+    for (is_in_pieces, markers) in [(true, [2, 2, 1, 0]), (false, [2, 2, 2, 1])] {
+        let mut replica = Replica::new(1 << 30, 1 << 20);
+        replica.pieces = replica.pieces.filter(|_| is_in_pieces);
+        replica.in_transaction(7, 1, 1);
+        replica.end(7, true);
+        replica.in_transaction(8, 2, 1);
+        replica.end(8, false);
+        for (now_ms, markers) in [0, 1, 1_000, 2_001].into_iter().zip(markers) {
+            replica.put(&batch(0, &[(if now_ms == 0 { 5 } else { 1 }, Some(3))]));
+            replica.compact(Until::Itself, now_ms, 1_000).expect("it compacts");
+            assert_eq!(replica.markers(), markers, "at {now_ms}");
+        }
+    }
+}
+
+#[test]
+fn pieces_need_little_room_and_read_the_log_twice_also_if_most_of_it_is_compacted() {
+    let mut replica = Replica::new(400, 1 << 20);
+    for keys in [0..200, 0..10] {
+        keys.for_each(|key| replica.put(&batch(0, &[(key, Some(1))])));
+        let before = replica.bytes();
+        let read = replica.compact(Until::Itself, 0, 0).expect("it compacts");
+        assert!(read <= 2 * before && replica.peak_bytes <= before + 3 * 400, "{before}: {read}, {}", replica.peak_bytes);
+        assert_eq!(replica.read().len(), 200);
+    }
+}
+
+#[test]
+fn the_files_do_not_depend_on_segments_memory_or_interruptions() {
+    // The second replica has marks for 64 records at a time.
+    let mut replicas = [Replica::new(1 << 30, 1 << 20), Replica::new(700, 8), Replica::new(250, 1 << 20)];
+    replicas[2].is_interrupted = true;
+    for round in 0..3 {
+        for replica in &mut replicas {
+            replica.in_transaction(7, 100 + round, 1);
+            replica.in_transaction(8, 1, 1);
+            (0..40).for_each(|n| replica.put(&batch(0, &[(n % 7, Some(n)), (10 + round + n / 4, (n != 3).then_some(n))])));
+            replica.end(7, true);
+            replica.end(8, false);
+            replica.compact(Until::Itself, 1_000 * i64::from(round), 1_500).expect("it compacts");
+        }
+        assert!(replicas[0].archive().len() > 2);
+        for other in &replicas[1..] {
+            assert_eq!((other.archive(), other.log.archive()), (replicas[0].archive(), replicas[0].log.archive()));
+        }
+    }
+}
+
+/// A replica with three batches of equal size in one file, and that file.
+fn with_three_batches(is_archived: bool) -> (Replica, FileName) {
     let mut replica = Replica::new(1 << 30, 1 << 20);
-    replica.in_transaction(7, 1, 1);
-    replica.end(7, true);
-    replica.in_transaction(8, 2, 1);
-    replica.end(8, false);
-    for (now_ms, markers) in [(0, 2), (1, 2), (1_000, 2), (2_001, 1)] {
-        replica.put(&batch(0, &[(if now_ms == 0 { 5 } else { 1 }, Some(3))]));
-        replica.compact(Until::Itself, now_ms, 1_000).expect("it compacts");
-        assert_eq!(replica.markers(), markers, "at {now_ms}");
+    [1, 2, 2, 3][usize::from(!is_archived)..].iter().for_each(|key| replica.put(&batch(0, &[(*key, Some(1))])));
+    if is_archived {
+        replica.compact(Until::Itself, 0, 0).expect("it compacts");
+    }
+    let file = replica.log.files()[0];
+    (replica, file)
+}
+
+const ALL: CompactCommand = CompactCommand { until: Until::Itself, now_ms: 0, delete_retention_ms: 0 };
+
+#[test]
+fn a_flipped_bit_in_any_byte_stops_the_compaction_and_names_the_file() {
+    for is_archived in [false, true] {
+        let (whole, file) = with_three_batches(is_archived);
+        for at in 0..whole.files[&file].len() {
+            let (mut replica, _) = with_three_batches(is_archived);
+            replica.files.get_mut(&file).expect("it exists")[at] ^= 1;
+            assert_eq!(replica.try_compact(ALL), Err(file), "byte {at}");
+        }
+    }
+}
+
+#[test]
+fn a_filler_goes_and_does_not_hide_a_wrong_epoch() {
+    for (is_archived, epoch_error) in [(false, 0), (true, 0), (false, 1), (true, 1)] {
+        let (mut replica, file) = with_three_batches(is_archived);
+        let data = replica.files.get_mut(&file).expect("it exists");
+        let length = data.len() / 3;
+        data[53..57].copy_from_slice(&(-2_i32).to_be_bytes());
+        data[57..length].fill(0);
+        let crc = crc_of(&data[..length]);
+        data[17..21].copy_from_slice(&crc.to_be_bytes());
+        data[length + 15] ^= epoch_error;
+        let kept = replica.try_compact(ALL).map(|_| replica.log.archived_bytes());
+        assert_eq!(kept, if epoch_error == 0 { Ok(2 * length as u64) } else { Err(file) });
     }
 }
 
@@ -292,21 +415,13 @@ fn damage_is_noticed_before_it_gets_into_the_archive() {
         damaged.append(Bytes::copy_from_slice(&clean[..clean.len() / 2]));
         damaged.append(Bytes::copy_from_slice(&clean[clean.len() / 2..]));
         damaged.files.insert(segment, bad);
-        let result = std::panic::catch_unwind(core::panic::AssertUnwindSafe(|| damaged.compact(Until::Itself, 0, 0)));
-        assert!(result.is_err());
+        assert_eq!(damaged.try_compact(ALL), Err(segment));
     }
 }
 
 #[test]
-fn a_compaction_reads_less_at_once_while_it_keeps_most_records() {
-    let next = |kept, need| Reader { read: CHUNK_BYTES, kept, need, ..Reader::default() }.next_bytes();
-    assert_eq!([next(0, 0), next(100, 0), next(CHUNK_BYTES, 0)], [CHUNK_BYTES, CHUNK_BYTES, PIECE_BYTES as u64]);
-    assert_eq!(next(CHUNK_BYTES, 1 << 20), 1 << 20, "a large batch comes with one read");
-}
-
-#[test]
 fn a_read_of_compacted_records_notices_a_damaged_offset() {
-    let mut replica = Replica::new(u64::MAX, 1 << 16);
+    let mut replica = Replica { pieces: None, ..Replica::new(u64::MAX, 1 << 16) };
     (0..6).for_each(|key| replica.put(&batch(0, &[(key, Some(1))])));
     replica.put(&batch(0, &[(0, Some(2))]));
     replica.compact(Until::Itself, 0, 0).expect("the first record goes");

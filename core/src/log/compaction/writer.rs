@@ -1,76 +1,85 @@
 //! Collects the batches that a compaction keeps into new files (*archived files*), and plans the disk writes.
+//!
+//! A file ends when it is full, and not with a piece of the compaction. So the files do not depend on the pieces.
 
-use crate::disk::FileName;
+use crate::disk::{DiskAction, FileName};
 use crate::ids::{Index, LogId};
 use crate::log::archive::ArchivedFile;
 use crate::log::batch::Batch;
+use crate::log::manifest::FileRange;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
 /// An append is about this large. The broker writes to the page cache on its main thread, so it is short.
-pub(super) const PIECE_BYTES: usize = 64 * 1024;
+pub(super) const APPEND_BYTES: u64 = 64 * 1024;
 
 /// An append to a new file.
 #[derive(Debug)]
-pub(crate) struct Piece {
+pub(crate) struct ArchiveAppend {
     pub file: FileName,
     pub position: u64,
     pub data: Vec<Bytes>,
-    bytes: usize,
+    pub bytes: u64,
 }
 
+/// Writes the result of one piece.
 #[derive(Debug)]
 pub(super) struct Writer {
     log_id: LogId,
     made_by: Index,
     file_bytes_max: u64,
-    /// 0 in the last pass, whose files become the archive.
-    pass: u8,
-    files: Vec<ArchivedFile>,
-    pieces: VecDeque<Piece>,
-    /// Whether no batch follows.
-    is_over: bool,
+    /// The part of the first file that earlier pieces wrote.
+    pub continued: Option<FileRange>,
+    pub files: Vec<ArchivedFile>,
+    appends: VecDeque<ArchiveAppend>,
+    /// Size of this piece's batches.
+    pub bytes: u64,
 }
 
 impl Writer {
-    pub(super) fn new(log_id: LogId, made_by: Index, file_bytes_max: u64, pass: u8) -> Writer {
-        Writer { log_id, made_by, file_bytes_max, pass, files: Vec::new(), pieces: VecDeque::new(), is_over: false }
+    /// `open` is the last file of the piece before.
+    pub(super) fn new(log_id: LogId, made_by: Index, file_bytes_max: u64, open: Option<&ArchivedFile>) -> Writer {
+        let (continued, files) = (open.map(|file| file.range), open.into_iter().cloned().collect());
+        Writer { log_id, made_by, file_bytes_max, continued, files, appends: VecDeque::new(), bytes: 0 }
     }
 
-    fn name(&self, file: &ArchivedFile) -> FileName {
-        FileName::Archive { log_id: self.log_id, base_offset: file.range.base_offset, made_by: self.made_by, pass: self.pass }
-    }
-
-    /// Adds a batch. Returns the name of the file if it is new.
-    pub(super) fn write(&mut self, batch: &Batch, data: Bytes) -> Option<FileName> {
-        let length = batch.length as u64;
-        let is_new = self.files.last().is_none_or(|file| file.range.length + length > self.file_bytes_max);
-        if is_new {
+    /// Adds a batch.
+    pub(super) fn write(&mut self, data: Bytes) {
+        let batch = Batch::parse(&data).expect("a rewritten batch is one");
+        let bytes = batch.length as u64;
+        if self.files.last().is_none_or(|file| file.range.length + bytes > self.file_bytes_max) {
             self.files.push(ArchivedFile::new(batch.base_offset, self.made_by));
         }
-        let file = self.files.last_mut().expect("pushed above if there was none");
-        let position = file.range.length;
-        file.add(batch);
-        let name = self.name(self.files.last().expect("there is one"));
-        match self.pieces.back_mut() {
-            Some(piece) if piece.file == name && piece.bytes < PIECE_BYTES => {
-                piece.bytes += data.len();
-                piece.data.push(data);
+        let last = self.files.last_mut().expect("pushed above if there was none");
+        let (file, position) = (last.range.file(self.log_id), last.range.length);
+        last.add(&batch);
+        self.bytes += bytes;
+        match self.appends.back_mut() {
+            Some(append) if append.file == file && append.bytes < APPEND_BYTES => {
+                append.bytes += bytes;
+                append.data.push(data);
             }
-            _ => self.pieces.push_back(Piece { file: name, position, bytes: data.len(), data: vec![data] }),
+            _ => self.appends.push_back(ArchiveAppend { file, position, bytes, data: vec![data] }),
         }
-        is_new.then_some(name)
     }
 
-    /// No batch follows in this pass. Returns the files and their names.
-    pub(super) fn finish(&mut self) -> Vec<(FileName, ArchivedFile)> {
-        self.is_over = true;
-        core::mem::take(&mut self.files).into_iter().map(|file| (self.name(&file), file)).collect()
+    /// The next append, if it is large enough or if no batch follows.
+    pub(super) fn next(&mut self, is_over: bool) -> Option<ArchiveAppend> {
+        let is_due = is_over || self.appends.len() > 1;
+        self.appends.pop_front_if(|append| is_due || append.bytes >= APPEND_BYTES)
     }
 
-    /// The next append, if it is large enough or the last one.
-    pub(super) fn next(&mut self) -> Option<Piece> {
-        let is_due = self.is_over || self.pieces.len() > 1;
-        self.pieces.pop_front_if(|piece| is_due || piece.bytes >= PIECE_BYTES)
+    /// Size of the appends that [`Writer::next`] has not returned yet.
+    pub(super) fn queued_bytes(&self) -> u64 {
+        self.appends.iter().map(|append| append.bytes).sum()
+    }
+
+    /// The disk operations that take back all appends.
+    pub(super) fn undo(&self) -> Vec<DiskAction> {
+        let grown = self.continued.filter(|range| self.files[0].range != *range);
+        let truncate = grown.map(|range| DiskAction::Truncate { file: range.file(self.log_id), length: range.length });
+        let new = self.files.iter().skip(usize::from(self.continued.is_some()));
+        let files: Vec<FileName> = new.map(|file| file.range.file(self.log_id)).collect();
+        truncate.into_iter().chain((!files.is_empty()).then_some(DiskAction::Remove { files })).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Plans reads from the archive (the compacted, older part of a log), and plans the compaction that writes the next archive.
+//! Plans reads from the archive (the compacted, older part of a log), and says how much of the log a compaction would take.
 //!
 //! Invariant: all compacted records (the archive) come before the first uncompacted record.
 
@@ -7,28 +7,13 @@ use super::reading::{ReadPlan, Stretch};
 use crate::disk::FileName;
 use crate::ids::{Index, Offset};
 use crate::limits::ARCHIVED_EPOCHS_MAX;
-use crate::log::archive::{Archive, ArchivedFile};
+use crate::log::LogStart;
+use crate::log::archive::Archive;
 use crate::log::archive_index::encode_archive_index;
 use crate::log::archive_list::ArchiveList;
-use crate::log::compaction::{Compaction, CompactionPlan, Source};
 use crate::log::epochs::Epochs;
 use crate::log::segment::Segment;
-use crate::log::{CompactCommand, LogStart, Until};
-use crate::mutant::Mutant;
 use bytes::Bytes;
-
-/// An archive has at most about twice as many files.
-const ARCHIVED_FILES: u64 = 10_000;
-
-/// The settings of a compaction that don't depend on the log.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct CompactionNeeds {
-    /// Identifies the attempt.
-    pub number: u64,
-    pub table_bytes_max: usize,
-    pub salt: u64,
-    pub mutant: Mutant,
-}
 
 impl ReplicaLog {
     /// Plans a read from the archive. `None` if the next record is in the live part.
@@ -61,7 +46,7 @@ impl ReplicaLog {
         let files = archive.files.iter().skip(gone).map(|file| file.range).collect();
         let mut epochs: Vec<_> = self.epochs.began(Index(Index::BIRTH.0 + 1), start.index).collect();
         epochs.drain(..epochs.len().saturating_sub(ARCHIVED_EPOCHS_MAX));
-        ArchiveList { files, epochs }
+        ArchiveList { files, epochs, progress: archive.progress }
     }
 
     /// The archive.
@@ -75,10 +60,9 @@ impl ReplicaLog {
         self.archive.bytes()
     }
 
-    /// Replaces the archive. Returns the old files, which can be deleted. The live part has to begin after the new one at once.
-    pub(crate) fn set_archive(&mut self, archive: Archive) -> Vec<FileName> {
-        let old = core::mem::replace(&mut self.archive, archive);
-        Archive::names(&old.files, self.log_id)
+    /// Takes the archive, at startup.
+    pub(crate) fn set_archive(&mut self, archive: Archive) {
+        self.archive = archive;
     }
 
     /// Takes the epochs before the live part, at startup.
@@ -138,54 +122,12 @@ impl ReplicaLog {
         times.min().unwrap_or(-1)
     }
 
-    /// The compaction that the Compact entry at `index` asks for. `None` if it asks for nothing, or for something that is done.
-    pub(crate) fn plan_compaction(&self, index: Index, command: CompactCommand, needs: CompactionNeeds) -> Option<Compaction> {
-        let until = match command.until {
-            Until::Nothing => return None,
-            Until::Itself => index,
-            Until::Border(border) => border,
-        };
-        self.borders().find(|(border, ..)| *border == until)?;
-        let sources = |from: Index, to: Index| -> Vec<Source> {
-            let pairs = self.segments.iter().zip(self.segments.iter().skip(1));
-            pairs
-                .filter(|(segment, _)| (from..to).contains(&segment.base_index))
-                .map(|(segment, next)| Source {
-                    file: segment.file(self.log_id),
-                    length: segment.length,
-                    index: Some(segment.base_index),
-                    chains: (segment.base_chain, next.base_chain),
-                })
-                .collect()
-        };
-        let archived = |file: &ArchivedFile| Source {
-            file: file.range.file(self.log_id),
-            length: file.range.length,
-            index: None,
-            chains: (0, file.range.chain),
-        };
-        Some(Compaction::new(CompactionPlan {
-            log_id: self.log_id,
-            number: needs.number,
-            index,
-            command,
-            until,
-            start: self.start.offset,
-            archive: self.archive.files.iter().map(archived).collect(),
-            segments: sources(self.start.index, until),
-            later: sources(until, index),
-            // The meta log lists all files.
-            file_bytes_max: self.segment_bytes_max.max(self.bytes() / ARCHIVED_FILES),
-            table_bytes_max: needs.table_bytes_max,
-            salt: needs.salt,
-            mutant: needs.mutant,
-        }))
-    }
-
     /// The index file of the first archived file that has none. The log counts it as written.
     pub(crate) fn write_archive_index(&mut self, with_chains: bool) -> Option<(FileName, Bytes)> {
         let log_id = self.log_id;
-        let file = self.archive.files.iter_mut().find(|file| !file.is_indexed).filter(|_| !self.archive.is_hidden)?;
+        let open = self.archive.open_file().map(|file| file.range);
+        let mut complete = self.archive.files.iter_mut().filter(|file| Some(file.range) != open);
+        let file = complete.find(|file| !file.is_indexed).filter(|_| !self.archive.is_hidden)?;
         file.is_indexed = true;
         Some((file.index_file(log_id), encode_archive_index(file, with_chains)))
     }

@@ -10,7 +10,7 @@ use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset};
 use crate::log::archive::{Archive, ArchivedFile};
 use crate::log::archive_index::decode_archive_index;
-use crate::log::archive_list::ArchiveList;
+use crate::log::archive_list::{ArchiveList, Progress};
 use crate::log::batch::{Batch, BatchError};
 use crate::log::log_start::LogStart;
 use crate::log::manifest::FileRange;
@@ -45,6 +45,7 @@ pub(super) struct ArchiveScan {
     need: u64,
     is_reading: bool,
     done: Vec<ArchivedFile>,
+    progress: Option<Progress>,
     /// Index files that don't fit. The broker writes them again.
     unusable: Vec<FileName>,
     damage: Option<String>,
@@ -64,7 +65,7 @@ impl ArchiveScan {
     ) -> ArchiveScan {
         let bases: Vec<Offset> = list.files.iter().map(|range| range.base_offset).collect();
         let listed = &list.files[ArchiveList::gone(&bases, start.offset, start.base_offset)..];
-        let mut scan = ArchiveScan { log_id, ..ArchiveScan::default() };
+        let mut scan = ArchiveScan { log_id, progress: list.progress, ..ArchiveScan::default() };
         for range in listed {
             let copy = range.copy(log_id);
             let is_copy = repairs.rename.iter().any(|(from, _)| *from == copy);
@@ -89,7 +90,7 @@ impl ArchiveScan {
     pub(super) fn of_copy(log_id: LogId, list: &ArchiveList) -> ArchiveScan {
         let wanted =
             list.files.iter().map(|range| Wanted { range: *range, name: range.file(log_id), length: range.length, index: None });
-        ArchiveScan { log_id, wanted: wanted.collect(), ..ArchiveScan::default() }
+        ArchiveScan { log_id, wanted: wanted.collect(), progress: list.progress, ..ArchiveScan::default() }
     }
 
     /// The next read. `None` when all files are read.
@@ -205,6 +206,6 @@ impl ArchiveScan {
     }
 
     pub(super) fn finish(&mut self) -> Archive {
-        Archive { files: core::mem::take(&mut self.done), is_hidden: false }
+        Archive { files: core::mem::take(&mut self.done), is_hidden: false, progress: self.progress }
     }
 }

@@ -67,7 +67,10 @@ impl RaftGroup {
                     let command = StartCommand { offset };
                     encode_private(PrivateKind::LogStart, base_offset, term, &command.to_bytes())
                 }
-                Proposal::Compact(command) => encode_private(PrivateKind::Compact, base_offset, term, &command.to_bytes()),
+                Proposal::Compact(command) => encode_private(PrivateKind::Compact, base_offset, term, &command.to_bytes(None)),
+                Proposal::CompactInPieces(command, pieces) => {
+                    encode_private(PrivateKind::Compact, base_offset, term, &command.to_bytes(Some(pieces)))
+                }
                 Proposal::Command(payload) => encode_private(PrivateKind::Command, base_offset, term, &payload),
             };
             entries.push(entry);

@@ -2,7 +2,7 @@
 //! view for the simulator's checks.
 
 use crate::ids::{BrokerId, Index, LogId, Offset, Term};
-use crate::log::{CompactCommand, ProducerEntry, ProducerTable};
+use crate::log::{CompactCommand, InPieces, ProducerEntry, ProducerTable};
 use crate::record::{BatchHeader, CheckedBatch};
 use bytes::Bytes;
 
@@ -23,6 +23,8 @@ pub enum Proposal {
     LogStart(Offset),
     /// All replicas compact the log. Takes an index but no offset.
     Compact(CompactCommand),
+    /// The same from level 3 on.
+    CompactInPieces(CompactCommand, InPieces),
 }
 
 /// The place of an appended proposal.
@@ -81,6 +83,13 @@ pub enum LogEvent {
         bytes_before: u64,
         /// Bytes after.
         bytes_after: u64,
+    },
+    /// This replica can't go on with a compaction until its volume has more free space.
+    CompactionWithoutRoom {
+        /// Bytes above the reserve that are enough.
+        needed_bytes: u64,
+        /// Bytes above the reserve that it has.
+        free_bytes: u64,
     },
     /// The log was truncated: entries from here on are gone.
     Truncated(Index),

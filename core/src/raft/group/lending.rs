@@ -165,9 +165,10 @@ impl RaftGroup {
         if self.lending.wanted.is_empty() {
             return;
         }
-        // Retention has deleted segments since the manifest was made.
+        // Retention or a compaction has deleted files since the manifest was made.
         let start = self.log().start();
-        self.lending.offer.take_if(|manifest| manifest.start != start);
+        let archive = self.log().archive_list(&start, self.log().archive());
+        self.lending.offer.take_if(|manifest| manifest.start != start || manifest.archive != archive);
         let written = self.log().written_index();
         let Some(manifest) = self.lending.offer.take_if(|manifest| manifest.last <= written) else {
             if self.lending.offer.is_none() {
@@ -204,7 +205,7 @@ impl RaftGroup {
     }
 
     /// The last entry of the snapshot that a peer is installing, as far as raft knows.
-    fn pending_snapshot(&self, peer: u64) -> Option<Index> {
+    pub(super) fn pending_snapshot(&self, peer: u64) -> Option<Index> {
         let progress = self.node.progress(peer)?;
         (progress.state == ProgressState::Snapshot).then_some(Index(progress.pending_snapshot))
     }

@@ -113,6 +113,7 @@ impl RaftGroup {
         self.log_mut().rest();
         self.pipeline.rest();
         self.side_files.rest();
+        self.compacting.rest();
         self.copies.rest();
         self.lending.rest();
         self.tickets.shrink_to_fit();

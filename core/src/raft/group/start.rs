@@ -26,7 +26,7 @@
 use super::{LogEvent, RaftGroup, Round};
 use crate::disk::FileName;
 use crate::ids::{DiskId, Index, LogId, Offset};
-use crate::log::{Archive, LogStart, MetaRecord, StartCommand};
+use crate::log::{Archive, LogStart, MetaRecord, Piece, StartCommand};
 use crate::mutant::Mutant;
 use bytes::Bytes;
 
@@ -37,8 +37,8 @@ pub(super) struct StartDue {
     /// Entries up to here are committed and durable. Segments after them stay.
     commit: Index,
     producers: Due,
-    /// The new archive, after a compaction.
-    archive: Option<Archive>,
+    /// The piece of a compaction that comes with it.
+    piece: Option<Piece>,
 }
 
 /// A new log start whose record is not durable yet.
@@ -47,8 +47,8 @@ pub(super) struct Starting {
     /// Round of the meta log.
     recorded: u64,
     pub start: LogStart,
-    /// The new archive, after a compaction.
-    archive: Option<Archive>,
+    /// The piece of a compaction that comes with it.
+    piece: Option<Piece>,
 }
 
 #[derive(Debug)]
@@ -89,9 +89,21 @@ impl RaftGroup {
 
     /// Forgets log starts that are being recorded. Returns the files of archives that do not become part of the log.
     pub(super) fn forget_starts(&mut self) -> Vec<FileName> {
-        let due = self.start_due.take().and_then(|due| due.archive);
-        let archives = due.into_iter().chain(self.starting.drain(..).filter_map(|starting| starting.archive));
-        archives.flat_map(|archive| Archive::names(&archive.files, self.id)).collect()
+        let due = self.start_due.take().and_then(|due| due.piece);
+        let pieces = due.into_iter().chain(self.starting.drain(..).filter_map(|starting| starting.piece));
+        pieces.flat_map(|piece| piece.new_files(self.id)).collect()
+    }
+
+    /// The files that the archive has once all recorded starts are shown.
+    pub(super) fn recorded_archive(&self) -> Archive {
+        let mut archive = self.log().archive().outline();
+        for Starting { start, piece, .. } in &self.starting {
+            if let Some(piece) = piece {
+                archive.replace(piece.outline());
+            }
+            archive.shorten(start.offset, start.base_offset);
+        }
+        archive
     }
 
     pub(super) fn start_appended(&mut self, index: Index, payload: &[u8], round: &Round<'_>) {
@@ -167,10 +179,10 @@ impl RaftGroup {
             && file.is_none_or(|index| index <= durable)
         {
             let commit = due.commit.max(file.unwrap_or(due.commit));
-            let (start, archive) = (due.start, due.archive.take());
+            let (start, piece) = (due.start, due.piece.take());
             self.start_due = None;
             self.producers_file = file;
-            self.record_start(start, archive, commit, round);
+            self.record_start(start, piece, commit, round);
         }
     }
 
@@ -192,18 +204,16 @@ impl RaftGroup {
                 start => start,
             },
         };
-        let mut archive = None;
-        if let Some(compacted) = self.compacting.take_result() {
-            if let Some(after) = self.start_after(&compacted, &start) {
-                start = after;
-                archive = Some(compacted.archive);
-            } else {
-                self.unused.extend(Archive::names(&compacted.archive.files, self.id));
-            }
+        let piece = self.take_piece();
+        // Retention may have moved the live part further.
+        if let Some(live) =
+            piece.as_ref().and_then(|piece| self.log().start_at(piece.live?)).filter(|live| live.index > start.index)
+        {
+            start = LogStart { offset: start.offset, ..live };
         }
         let end = self.log().recovery_point_due().filter(|point| *point <= last).unwrap_or_else(|| self.log().sealed_end());
         let is_index_due = end <= last && end > self.producers_file.unwrap_or(before.index) || self.lacks_producers();
-        if start == before && !is_index_due {
+        if start == before && piece.is_none() && !is_index_due {
             return;
         }
         let is_wanted = start.index > before.index || is_index_due;
@@ -212,7 +222,7 @@ impl RaftGroup {
             self.ask_producers();
         }
         // Segments after the entry that decided the start may go too, if they have no records.
-        self.start_due = Some(Box::new(StartDue { start, commit: last, producers, archive }));
+        self.start_due = Some(Box::new(StartDue { start, commit: last, producers, piece }));
     }
 
     /// Plans the start of the controller's log: its last complete segment, once a snapshot includes all of it. Behind that
@@ -229,7 +239,7 @@ impl RaftGroup {
         }
         let start = self.log().plan_start(self.log().log_start(), first);
         self.ask_producers();
-        self.start_due = Some(Box::new(StartDue { start, commit: last, producers: Due::Wanted, archive: None }));
+        self.start_due = Some(Box::new(StartDue { start, commit: last, producers: Due::Wanted, piece: None }));
     }
 
     /// The last entry of the snapshot that the meta log has on disk.
@@ -245,27 +255,25 @@ impl RaftGroup {
         }
     }
 
-    fn record_start(&mut self, start: LogStart, archive: Option<Archive>, commit: Index, round: &mut Round<'_>) {
-        let newest = self.starting.iter().rev().find_map(|starting| starting.archive.as_ref());
-        let list = self.log().archive_list(&start, archive.as_ref().or(newest).unwrap_or(self.log().archive()));
+    fn record_start(&mut self, start: LogStart, piece: Option<Piece>, commit: Index, round: &mut Round<'_>) {
+        let mut archive = self.recorded_archive();
+        if let Some(piece) = &piece {
+            archive.replace(piece.outline());
+        }
+        let list = self.log().archive_list(&start, &archive);
         let record = MetaRecord::Started { log_id: self.id, start, commit, producers: self.producers_file, archive: list };
         let recorded = round.meta.record(&record);
         round.waiting.push_back((recorded, self.id));
-        self.starting.push_back(Starting { recorded, start, archive });
+        self.starting.push_back(Starting { recorded, start, piece });
     }
 
     /// Shows starts that are recorded durably, and deletes files.
     pub(super) fn show_starts(&mut self, round: &mut Round<'_>) {
         let durable = round.meta.round_durable();
-        while let Some(Starting { start, archive, .. }) = self.starting.pop_front_if(|starting| starting.recorded <= durable) {
+        while let Some(Starting { start, piece, .. }) = self.starting.pop_front_if(|starting| starting.recorded <= durable) {
             let is_moved = start != self.log().start();
-            if archive.is_some() {
-                // Reads that began before the last compaction are complete, so none returns aborted records from there.
-                self.events.push(LogEvent::WithoutAborted(self.log().live_offset()));
-            }
-            let old = archive.map(|archive| self.log_mut().set_archive(archive));
-            let mut files = self.log_mut().set_start(start);
-            files.extend(old.into_iter().flatten());
+            let mut files = piece.map(|piece| self.show_piece(piece, round)).unwrap_or_default();
+            files.extend(self.log_mut().set_start(start));
             let mut files = self.keep_used(files);
             // A later start may be about to record one of these files.
             if self.starting.is_empty() && self.start_due.is_none() {

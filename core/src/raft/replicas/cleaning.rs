@@ -1,6 +1,7 @@
 //! Passes the results of background compaction work to the replicas, and sets the resource limits for compaction.
 
 use super::Replicas;
+use crate::ids::LogId;
 use crate::log::Compaction;
 use crate::raft::CleanerLimits;
 
@@ -19,6 +20,11 @@ impl Replicas {
         if let Some(log_id) = self.cleaner.set_disk_full(is_full) {
             self.touch(log_id);
         }
+    }
+
+    /// Bytes above the reserve on the volume of a log.
+    pub(crate) fn room_to_compact(&self, log_id: LogId) -> u64 {
+        self.disk.room.free_bytes(log_id)
     }
 
     /// Sets how much compactions may use.

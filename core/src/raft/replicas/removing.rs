@@ -72,6 +72,7 @@ impl Replicas {
         self.sleepers.remove(&self.config, &dropped, &mut self.outbox);
         self.copies.remove(&log_id);
         self.cleaner.end(log_id);
+        self.cleaner.resume(log_id);
         self.recalls.end(log_id);
         true
     }

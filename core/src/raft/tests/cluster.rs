@@ -345,6 +345,7 @@ impl Cluster {
             | LogEvent::LogStart(_)
             | LogEvent::WithoutAborted(_)
             | LogEvent::Compacted { .. }
+            | LogEvent::CompactionWithoutRoom { .. }
             | LogEvent::Committed { .. }
             | LogEvent::Truncated(_)
             | LogEvent::Replicated(_)
