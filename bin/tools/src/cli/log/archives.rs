@@ -22,10 +22,12 @@ pub(super) struct Archived {
 
 /// Reads the archives of all replicas of a log. Each replica has the number of its folder. The error names damage.
 pub(super) fn verify(replicas: &[(usize, &LogFiles)], folders: &[PathBuf]) -> Result<Archived, String> {
-    let compactions: BTreeSet<Index> = replicas.iter().map(|(_, files)| files.archive.made_by).collect();
+    // An unfinished archive is like no other.
+    let kind = |(folder, files): &(usize, &LogFiles)| (files.archive.made_by, files.archive.is_unfinished.then_some(*folder));
+    let compactions: BTreeSet<(Index, Option<usize>)> = replicas.iter().map(kind).collect();
     let mut archived = Archived { is_partial: compactions.len() > 1, ..Archived::default() };
-    for made_by in compactions {
-        let same = replicas.iter().filter(|(_, files)| files.archive.made_by == made_by);
+    for (made_by, unfinished) in compactions {
+        let same = replicas.iter().filter(|replica| kind(replica) == (made_by, unfinished));
         let mut cursors: Vec<(usize, Cursor<'_>)> = same.map(|(folder, files)| (*folder, Cursor::new(files))).collect();
         // A replica may have deleted old files already.
         let first = cursors.iter().map(|(_, cursor)| cursor.next_offset).max().unwrap_or_default();

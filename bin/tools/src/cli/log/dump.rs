@@ -11,7 +11,7 @@
 //! compaction may remove them. If the file is damaged, the dump ends with an error message.
 
 use super::dump_json::{batch_object, fault_object, record_object};
-use super::segments::{Batch, Ending, Segment, SegmentReader, files_of, logs_of};
+use super::segments::{Batch, Ending, Segment, files_of, logs_of};
 use crate::cli::output::Format;
 use ottla_core::ids::{Index, Offset};
 use ottla_core::limits;
@@ -37,7 +37,12 @@ pub(super) struct Wanted {
 pub(super) fn dump(path: &Path, wanted: Wanted, out: &mut impl Write) -> Result<(), String> {
     let mut batches = 0;
     if path.is_file() {
-        let segment = Segment::named(path).unwrap_or(Segment { path: path.to_owned(), base_offset: Offset(0), base_index: None });
+        let segment = Segment::named(path).unwrap_or(Segment {
+            path: path.to_owned(),
+            base_offset: Offset(0),
+            base_index: None,
+            end: None,
+        });
         batches = dump_segment(&segment, wanted, out)?;
     } else {
         let (archive, segments) = files_of(path)?;
@@ -61,7 +66,7 @@ pub(super) fn dump(path: &Path, wanted: Wanted, out: &mut impl Write) -> Result<
 
 /// Dumps one segment; how many batches it has.
 fn dump_segment(segment: &Segment, wanted: Wanted, out: &mut impl Write) -> Result<u64, String> {
-    let mut reader = SegmentReader::open(&segment.path)?;
+    let mut reader = segment.open()?;
     let mut index = segment.base_index;
     let mut start = Vec::new();
     let mut batches = 0;

@@ -7,7 +7,7 @@
 //! Compaction writes the records that it keeps to archive files. The partition's leader starts each compaction by appending a
 //! `Compact` entry to the Raft log. That entry's index is part of each file's name: `<base offset>.<index>.archive.log`. During
 //! a compaction, a log's folder has both the old and the new archive files. `ottla log` reads the new ones only after the
-//! broker has deleted the segments that they replace.
+//! broker has deleted the files that they replace.
 //!
 //! The segment reader does not check that each segment starts at the offset where the previous one ended. Its callers, such as
 //! `ottla log verify`, do that.
@@ -15,7 +15,7 @@
 use crate::disk::Links;
 use ottla_core::ids::{Index, LogId, Offset};
 use ottla_core::limits;
-use ottla_core::log::{CompactCommand, Until};
+use ottla_core::log::{CompactEntry, Until};
 use ottla_core::record::{BatchHeader, HeaderFault, ScanFault, decode_private, verify_batch};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -31,6 +31,8 @@ pub(super) struct Segment {
     pub base_offset: Offset,
     /// Raft index of its first batch; `None` for a file of Kafka.
     pub base_index: Option<Index>,
+    /// For the file that a compaction still appends to: older files have the batches from this offset on.
+    pub end: Option<Offset>,
 }
 
 /// The records that compaction has kept: they come before those of the segments, and have gaps between their offsets.
@@ -40,6 +42,8 @@ pub(super) struct Archive {
     pub made_by: Index,
     /// Its files, ascending, without indices.
     pub files: Vec<Segment>,
+    /// Whether that compaction has replaced only some of the older files.
+    pub is_unfinished: bool,
 }
 
 /// The files of one log of one data folder.
@@ -61,6 +65,7 @@ pub(super) struct SegmentReader {
     file: BufReader<File>,
     length: u64,
     position: u64,
+    end: Option<Offset>,
 }
 
 /// A batch as it lies in the file, or why there is none.
@@ -108,33 +113,42 @@ pub(super) fn files_of(folder: &Path) -> Result<(Archive, Vec<Segment>), String>
     let mut archives: BTreeMap<Index, Vec<Segment>> = BTreeMap::new();
     for path in &paths {
         if let Some((base_offset, made_by)) = place(path, ".archive.log") {
-            archives.entry(made_by).or_default().push(Segment { path: path.clone(), base_offset, base_index: None });
+            archives.entry(made_by).or_default().push(Segment { path: path.clone(), base_offset, base_index: None, end: None });
         }
     }
-    for (made_by, files) in archives.into_iter().rev() {
-        if is_in_use(made_by, &segments)? {
-            return Ok((Archive { made_by, files }, segments));
+    let mut archive = Archive::default();
+    for (made_by, mut files) in archives {
+        let (is_in_pieces, has_replaced_segments) = state_of(made_by, &segments)?;
+        if has_replaced_segments && (!is_in_pieces || archive.files.is_empty()) {
+            archive = Archive { made_by, files, is_unfinished: false };
+        } else if is_in_pieces {
+            let end = archive.files.first().unwrap_or(&segments[0]).base_offset;
+            files.retain(|file| file.base_offset < end);
+            files.last_mut().into_iter().for_each(|open| open.end = Some(end));
+            archive = Archive { made_by, files: [files, archive.files].concat(), is_unfinished: true };
         }
     }
-    Ok((Archive::default(), segments))
+    Ok((archive, segments))
 }
 
-/// Whether the segments begin where the compaction of this entry ended. The entry is the first one of a segment.
-fn is_in_use(made_by: Index, segments: &[Segment]) -> Result<bool, String> {
+/// Whether the compaction of this entry works in pieces, and whether the segments begin where it ends. The entry is the first one
+/// of a segment.
+fn state_of(made_by: Index, segments: &[Segment]) -> Result<(bool, bool), String> {
     let Some(segment) = segments.iter().find(|segment| segment.base_index == Some(made_by)) else {
         // Retention has deleted it, with all records before it.
-        return Ok(true);
+        return Ok((false, true));
     };
     let first = segment.open()?.next(&mut Vec::new()).ok().and_then(Result::ok).flatten();
-    let command = first.and_then(|batch| {
+    let entry = first.and_then(|batch| {
         let (_, payload) = decode_private(&batch.bytes).ok()?;
-        CompactCommand::parse(&batch.bytes[payload])
+        CompactEntry::parse(&batch.bytes[payload])
     });
-    Ok(command.is_some_and(|command| match command.until {
+    let has_replaced = entry.is_some_and(|entry| match entry.command.until {
         Until::Nothing => false,
         Until::Itself => segments[0].base_index >= Some(made_by),
         Until::Border(index) => segments[0].base_index >= Some(index),
-    }))
+    });
+    Ok((entry.is_some_and(|entry| entry.pieces.is_some()), has_replaced))
 }
 
 /// The offset and the index in the name of a file that ends so.
@@ -156,15 +170,15 @@ impl Segment {
     /// The segment of this name; `None` if it is not one's name.
     pub(super) fn named(path: &Path) -> Option<Segment> {
         if let Some((base_offset, base_index)) = place(path, ".log") {
-            return Some(Segment { path: path.to_owned(), base_offset, base_index: Some(base_index) });
+            return Some(Segment { path: path.to_owned(), base_offset, base_index: Some(base_index), end: None });
         }
         let offset = path.file_name()?.to_str()?.strip_suffix(".log").filter(|offset| offset.len() == 20)?;
-        Some(Segment { path: path.to_owned(), base_offset: Offset(offset.parse().ok()?), base_index: None })
+        Some(Segment { path: path.to_owned(), base_offset: Offset(offset.parse().ok()?), base_index: None, end: None })
     }
 
     /// Opens it for reading.
     pub(super) fn open(&self) -> Result<SegmentReader, String> {
-        SegmentReader::open(&self.path)
+        Ok(SegmentReader { end: self.end, ..SegmentReader::open(&self.path)? })
     }
 }
 
@@ -184,7 +198,7 @@ impl SegmentReader {
         let open = || -> io::Result<SegmentReader> {
             let file = File::open(path)?;
             let length = file.metadata()?.len();
-            Ok(SegmentReader { file: BufReader::with_capacity(1 << 18, file), length, position: 0 })
+            Ok(SegmentReader { file: BufReader::with_capacity(1 << 18, file), length, position: 0, end: None })
         };
         open().map_err(|error| format!("{}: can't be opened: {error}", path.display()))
     }
@@ -212,6 +226,14 @@ impl SegmentReader {
     /// The next batch; `Ok(None)` at the end. After a fault the reader is done for. `start` is left with the bytes of the batch that
     /// were looked at.
     pub(super) fn next(&mut self, start: &mut Vec<u8>) -> Result<Step, io::Error> {
+        Ok(match (self.read(start)?, self.end) {
+            (Ok(Some(batch)), Some(end)) if batch.header.base_offset >= end => Ok(None),
+            (Err(ScanFault::Cut { .. } | ScanFault::Header(HeaderFault::Cut)), Some(_)) => Ok(None),
+            (step, _) => step,
+        })
+    }
+
+    fn read(&mut self, start: &mut Vec<u8>) -> Result<Step, io::Error> {
         start.clear();
         let left = self.left();
         if left == 0 {

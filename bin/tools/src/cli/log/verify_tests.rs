@@ -192,6 +192,19 @@ fn files_of_a_compaction_that_has_not_ended_are_ignored() {
 }
 
 #[test]
+fn between_two_pieces_the_new_files_count_up_to_the_first_old_one() {
+    let folder = Scratch::new();
+    let payload = [&[2][..], &1_u64.to_be_bytes(), &[0; 32]].concat();
+    let live = (SECOND, encode_private(PrivateKind::Compact, &payload, Offset(4), LeaderEpoch(1)).to_vec());
+    let new = ("00000000000000000000.0000000000000005.archive.log", [batch(0, 0, "a"), batch(2, 0, "b")].concat());
+    let old = ("00000000000000000002.0000000000000003.archive.log", batch(2, 0, "b"));
+    let (between, done) = (data(&folder, "a", &[new.clone(), old, live.clone()]), data(&folder, "b", &[new, live]));
+    assert_eq!(dumped(&between, true).matches("  created").count(), 4);
+    let (text, outcome) = run(&[between, done]);
+    assert!(outcome.is_ok() && text.contains("2 compacted batches") && text.contains("still compacting"), "{text}");
+}
+
+#[test]
 fn a_folder_is_not_compared_with_itself() {
     let folder = Scratch::new();
     let path = data(&folder, "a", &[(FIRST, first())]);
