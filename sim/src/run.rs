@@ -218,6 +218,7 @@ impl Run {
         }
         cluster.repairs = repairs;
         cluster.watch.fronts.guard(&plan.topics);
+        cluster.watch.compactions.is_calm = plan.faults.is_empty();
         Ok(Run {
             shared,
             cluster,

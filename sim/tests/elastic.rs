@@ -6,6 +6,7 @@
 //! controller stays available.
 
 mod catching_up;
+mod compacting;
 mod folders;
 mod full_disks;
 mod growth;

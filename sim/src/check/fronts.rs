@@ -27,6 +27,11 @@ impl Fronts {
             topics.iter().filter(|topic| !topic.is_shortened).map(|topic| (topic.name.clone(), !topic.is_compacted())).collect();
     }
 
+    /// Whether only compaction removes records of this log.
+    pub(super) fn is_only_compacted(&self, log_id: LogId) -> bool {
+        self.logs.get(&log_id) == Some(&false)
+    }
+
     /// A broker creates a log for the partition `label`.
     pub(super) fn log_created(&mut self, log_id: LogId, label: &str) {
         if let Some(has_retention) = label.rsplit_once('-').and_then(|(topic, _)| self.topics.get(topic)) {
@@ -53,7 +58,7 @@ impl Watch {
 
     /// A broker shows a new log start.
     pub(super) fn may_move_start(&self, node: usize, log_id: LogId, start: Offset) -> Result<(), Breach> {
-        if self.fronts.logs.get(&log_id) != Some(&false) {
+        if !self.fronts.is_only_compacted(log_id) {
             return Ok(());
         }
         breach(

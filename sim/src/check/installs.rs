@@ -13,6 +13,7 @@ use ottla_core::ids::LogId;
 impl Watch {
     /// A broker durably recorded that the copies with these base indexes are its log now.
     pub(super) fn installed(&mut self, node: usize, log_id: LogId, bases: &[u64]) -> Result<(), Breach> {
+        self.count_copy(node, log_id)?;
         self.counters.snapshots += 1;
         self.counters.state_sent += u64::from(log_id == LogId::CONTROLLER);
         for (first, last) in self.nodes[node].mirror.installed(log_id, bases) {

@@ -13,6 +13,7 @@
 //! - A broker's state equals that of other brokers and that on its disk (I14): `claims`, `cluster::rebuild`.
 //! - Compaction (I15) and retention remove the right records: `compacted`, `run::archives`, `fronts`.
 //! - Brokers repair damage, and change nothing else: `damage`, `cluster::repairs`.
+//! - Compaction takes little room, lets replicas catch up, and leaves no due tombstones: `compactions`.
 //! - Memory and message sizes stay within their limits (I16): `invariants` in `core`, and `cluster::effects`.
 //! - Installing a snapshot gives the same state as replaying the log (I17): `claims`, `installs`.
 //! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
@@ -26,6 +27,7 @@ pub(crate) mod breach;
 mod claims;
 pub(crate) mod commits;
 mod compacted;
+pub(crate) mod compactions;
 mod counted;
 pub(crate) mod damage;
 pub(crate) mod delivery;

@@ -17,6 +17,7 @@ impl Watch {
             self.check_front(node, log_id, start)?;
             self.spares_open_transactions(node, log_id, start)?;
         }
+        self.compactions.recorded(node, log_id);
         let gone = self.nodes[node].mirror.started(log_id, start);
         self.counters.retention += gone;
         self.counters.state_kept += if log_id == LogId::CONTROLLER { gone } else { 0 };

@@ -119,6 +119,7 @@ pub(crate) struct Watch {
     pub(super) members: super::members::MembersSeen,
     /// The name of each log's folder.
     pub(super) labels: SortedMap<LogId, String>,
+    pub(crate) compactions: super::compactions::Compactions,
     pub(crate) fronts: super::fronts::Fronts,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
@@ -141,6 +142,7 @@ impl Watch {
             votes: SortedMap::new(),
             members: Default::default(),
             labels: SortedMap::new(),
+            compactions: Default::default(),
             fronts: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),
@@ -186,6 +188,7 @@ impl Watch {
         logs: impl Iterator<Item = LogId>,
         files: impl Iterator<Item = (FileName, &'a [u8], u64)>,
     ) -> Result<(), Breach> {
+        self.compactions.interrupted(node);
         let watched = &mut self.nodes[node];
         watched.mirror.clear();
         watched.forget_life();

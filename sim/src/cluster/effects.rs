@@ -60,6 +60,9 @@ impl Cluster {
                     self.watch.compacting(*log_id);
                     self.counters.archived += 1;
                 }
+                let verdict =
+                    self.watch.compactions.issued(node, &self.nodes[node].disk, &op.action, self.shape.raft.segment_bytes_cap);
+                self.judge(verdict);
                 if let DiskAction::RemoveLog { log_id } = &op.action {
                     self.watch.removing(node, *log_id);
                 }

@@ -163,6 +163,11 @@ impl Cluster {
         }
     }
 
+    /// The time of the wall clock that is furthest behind, in milliseconds.
+    pub(crate) fn earliest_wall_ms(&self) -> i64 {
+        self.nodes.iter().map(|node| node.clock.now(self.now).wall.0).min().unwrap_or(0)
+    }
+
     /// Whether a broker starts with a release that knows only level 0.
     pub(crate) fn is_outdated(&self, node: usize) -> bool {
         self.shape.is_outdated && !self.nodes[node].is_upgraded

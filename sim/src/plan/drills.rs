@@ -5,6 +5,7 @@
 //! *drill* is a simulation with few kinds of faults and operations, and many of each. Its numbers and times are random, and so is
 //! every setting that it does not state. A drill knows nothing of the deliberate bugs that test the simulator.
 
+mod compacted;
 mod damage;
 mod logs;
 mod members;
@@ -18,7 +19,12 @@ use std::fmt::{Arguments, Write};
 /// drills share a place if each reaches it in most runs.
 const DRILLS: [fn(&mut Drill); 23] = [
     logs::compactions,
-    logs::compactions,
+    |drill| match drill.heal_ms % 5 {
+        0 => compacted::busy_move(drill),
+        1 => compacted::deletions(drill),
+        2 => compacted::idle_log(drill),
+        _ => compacted::pieces(drill),
+    },
     logs::misreads,
     damage::starts,
     |drill| if drill.heal_ms % 2 == 0 { damage::newest_entries(drill) } else { damage::archives(drill) },

@@ -71,7 +71,7 @@ impl Run {
             self.quiet.iter_mut().for_each(|quiet| quiet.until = now + RECOVERY_US);
             return self.cluster.wake_at(now + LOOK_US, super::QUIET_TOKEN);
         }
-        let difference = self.difference().or_else(|| self.unknown_leader());
+        let difference = self.difference().or_else(|| self.unknown_leader()).or_else(|| self.unfinished_archive());
         // A disk may forget only entries that the others can read.
         let is_early = difference.is_none() && self.forgetting.is_some() && !self.cluster.scrub_until_clean();
         let difference = if is_early { self.cluster.damage_left() } else { difference };

@@ -1,7 +1,6 @@
 //! Gives the final verdict on a simulation: all replicas must be equal, every client must have finished, and every acknowledged
 //! record must be there.
 
-use super::archives::archive_difference;
 use super::{RECOVERY_US, Run, Waiting};
 use crate::check::breach::Breach;
 use crate::check::witness::Witness;
@@ -22,7 +21,7 @@ impl Run {
         let disks: Vec<&SimDisk> = (0..self.cluster.shape.brokers).map(|node| self.cluster.disk(node)).collect();
         self.unfinished_change()
             .or_else(|| log_difference(&disks))
-            .or_else(|| archive_difference(&disks))
+            .or_else(|| self.archive_difference(&disks))
             .or_else(|| self.left_behind())
     }
 

@@ -45,6 +45,8 @@ pub(super) fn long_transactions(drill: &mut Drill) {
         let at = drill.heal_ms - 100;
         drill.fault(at, format_args!("crash-all how=kill for=50ms"));
     }
+    // Compaction has other rules below level 3.
+    drill.set(Setting::Outdated, 0, 1);
 }
 
 /// Transactions on the three partitions of `t0`, every `gap` on average, each with one of `ends`.
