@@ -42,6 +42,10 @@ def fill(cluster, level):
         ottla("user create alice")
         ottla("acl allow alice --producer --topic orders")
         ottla("quota set --user alice --producer-byte-rate 1000")
+    if level >= 3:
+        # Leaves an archive with only an empty batch.
+        ottla("topic create gone --partitions 1 --config cleanup.policy=compact --config segment.ms=100 --config delete.retention.ms=0")
+        ottla("produce gone --key-separator : --null-marker NULL", "tea:1\ntea:NULL\n")
     time.sleep(2)
 
 
