@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 const INSIDE: &str = "OTTLA_TEST_HAS_OWN_MOUNTS";
-const MIB: u64 = 1 << 20;
+pub const MIB: u64 = 1 << 20;
 const RESERVE: u64 = 4 * MIB;
 
-fn with_own_mounts(test: impl FnOnce()) {
+pub fn with_own_mounts(test: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return test();
     }
@@ -38,7 +38,7 @@ fn text(done: &Output) -> String {
     String::from_utf8_lossy(&[&done.stdout[..], &done.stderr].concat()).into_owned()
 }
 
-fn mount(path: PathBuf, mib: u64) -> PathBuf {
+pub fn mount(path: PathBuf, mib: u64) -> PathBuf {
     fs::create_dir_all(&path).unwrap();
     assert!(
         Command::new("mount")
@@ -51,7 +51,7 @@ fn mount(path: PathBuf, mib: u64) -> PathBuf {
     path
 }
 
-fn free_bytes(path: &Path) -> u64 {
+pub fn free_bytes(path: &Path) -> u64 {
     ottla_shell::disk::volume_of(path).unwrap().usable_bytes
 }
 

@@ -10,6 +10,7 @@ mod client_library;
 mod command_tree;
 mod commands;
 mod committed_records;
+mod compaction;
 mod config_check;
 mod console_api;
 mod console_cluster;
