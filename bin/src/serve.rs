@@ -255,10 +255,11 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     config.security.first_users.extend(crate::first_users::read(&node.data)?);
     let journal =
         Journal::start(&node.data[0], node.broker.0).map_err(|error| format!("The events thread can't start: {error}."))?;
-    let (layout, broker) = recover(&host, &config, &mut folders, (log, &journal)).inspect_err(|reason| {
+    let (layout, mut broker) = recover(&host, &config, &mut folders, (log, &journal)).inspect_err(|reason| {
         journal.tell(Event::Halted { detail: reason.clone() });
         journal.finish();
     })?;
+    broker.0.set_scrub_rules(node.scrub);
     let handles = handles_max();
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())

@@ -21,6 +21,7 @@
 
 mod backlog;
 mod folders;
+mod names;
 mod read_bytes;
 mod room;
 

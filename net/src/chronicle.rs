@@ -8,6 +8,7 @@
 
 mod changes;
 mod disk_probe;
+mod healing;
 mod partitions;
 mod rows;
 

@@ -161,6 +161,27 @@ events! {
     FolderRoom "folder_room" Info Timeline {} "all data folders have space again";
     FolderFailed "folder_failed" Error Timeline { partitions: u64 } "a data folder has failed: {partitions} replicas are offline";
     Damage "damage_found" Error Timeline { detail: String } "the broker stops, because its log is damaged: {detail}";
+    DamageSeen "damage_seen" Warning Both { topic: String, partition: i32, path: String, position: u64 }
+        "partition {topic}-{partition} is damaged at byte {position} of {path}; the broker tries to repair it";
+    DamageRewritten "damage_rewritten" Warning Both { topic: String, partition: i32, path: String }
+        "partition {topic}-{partition} has the damaged file {path}; the broker writes it again from its memory";
+    DamageCopying "damage_copying" Warning Both { topic: String, partition: i32, path: String }
+        "the broker copies partition {topic}-{partition} from its leader, because no replica can send just the damaged part of {path}";
+    DamageReceived "damage_received" Warning Both { topic: String, partition: i32, path: String, peer: i32 }
+        "the broker refuses a copy of partition {topic}-{partition} from broker {peer}, because {path} arrived damaged; it tries \
+         again after a pause";
+    DamageRepaired "damage_repaired" Info Both { topic: String, partition: i32, bytes: u64 }
+        "partition {topic}-{partition} is no longer damaged on this broker";
+    DamageLost "damage_lost" Error Both { topic: String, partition: i32, path: String, records: String }
+        "partition {topic}-{partition} has lost {records}: no replica can repair {path}; restore that file, or run \
+         `ottla damage give-up`";
+    DamageGivenUp "damage_given_up" Warning Both { topic: String, partition: i32, path: String, records: String }
+        "an operator gave up {records} of partition {topic}-{partition} in {path}";
+    DamageKept "damage_kept" Error Both { topic: String, partition: i32, path: String, reason: String }
+        "the broker can't give up the damage of partition {topic}-{partition} in {path}: {reason}";
+    ScrubBegun "scrub_begun" Info Timeline { bytes: u64 } "the scrubber begins to check {bytes} bytes for damage";
+    ScrubEnded "scrub_ended" Info Both { bytes: u64, count: u64 }
+        "the scrubber has checked {bytes} bytes, and found {count} damaged places";
     FolderEmpty "folder_empty" Warning Both { waits_for: Option<i32>, replicas: u64 }
         "the data folder is empty, but this broker was in the cluster before, so it has lost its data; the broker is asking \
          the other replicas which Raft votes and acknowledgements it may have sent before the loss";

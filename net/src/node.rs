@@ -126,6 +126,8 @@ impl<H: Host, M: Machine> Node<H, M> {
         }
         crate::audit::write(&self.audit, self.broker.take_audit(now));
         self.chronicle.round(&mut self.broker, now);
+        let news = self.broker.take_healing_news();
+        self.chronicle.healing(&self.broker, news, || self.disk.folders());
         let ended = self.hand_out();
         self.chronicle.take().for_each(&mut self.timeline);
         self.show_all();

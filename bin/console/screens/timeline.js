@@ -14,7 +14,7 @@ const SORTS = [
   ['leaders', 'Leaders', (e) => /^leader/.test(e.kind)],
   ['brokers', 'Brokers and controller', (e) => /^(broker|peer|controller|fault)/.test(e.kind)],
   ['replicas', 'Replicas', (e) => /^(isr|replica)/.test(e.of || e.kind)],
-  ['disks', 'Disks', (e) => /^(disk|folder|damage)/.test(e.kind)],
+  ['disks', 'Disks', (e) => /^(disk|folder|damage|scrub)/.test(e.kind)],
   ['changes', 'Changes by clients', (e) => e.who || e.of],
 ];
 const PLOTS = [

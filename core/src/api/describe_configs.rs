@@ -24,7 +24,7 @@ use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 
 /// Resource types on the wire.
 pub(super) const TOPIC: i8 = 2;
-pub(super) const BROKER: i8 = 4;
+pub(crate) const BROKER: i8 = 4;
 pub(super) const BROKER_LOGGER: i8 = 8;
 pub(super) const CLIENT_METRICS: i8 = 16;
 pub(super) const GROUP: i8 = 32;

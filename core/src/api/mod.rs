@@ -48,6 +48,7 @@ pub(crate) mod create_acls;
 pub(crate) mod create_delegation_token;
 pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
+pub mod damage;
 pub(crate) mod delete_acls;
 pub(crate) mod delete_groups;
 pub(crate) mod delete_records;
@@ -174,6 +175,10 @@ impl ClientRequest {
     /// Adds the data folders if the answer depends on them; looks only then.
     pub fn tell_folders(&mut self, look: impl FnOnce() -> Vec<Folder>) {
         if let Ask::AtOnce(AtOnce::DescribeLogDirs(_)) | Ask::AlterReplicaLogDirs(_) = &self.ask {
+            self.folders = look().into();
+        } else if let Ask::AtOnce(AtOnce::DescribeConfigs(request)) = &self.ask
+            && damage::DamageOrder::of(request).is_some()
+        {
             self.folders = look().into();
         }
     }

@@ -83,6 +83,8 @@ pub struct BrokerMetrics {
     pub leader_changes: u64,
     /// Compactions of replicas here.
     pub compactions: CompactionTotals,
+    /// Damaged files, their repair and the scrubber.
+    pub damage: super::DamageMetrics,
     /// Requests that wait until the broker is registered.
     pub requests_held: usize,
     /// Requests that wait for something.
@@ -157,6 +159,7 @@ impl Broker {
             elections_won: self.elections_won,
             leader_changes: self.leader_changes,
             compactions: self.compactions.totals,
+            damage: self.damage_metrics(),
             requests_held: self.before_registration.len(),
             requests_parked: self.parking.len(),
             sessions: self.sessions.len(),

@@ -8,12 +8,13 @@ use super::parking::Parked;
 use super::told::Told;
 use super::verification::Writes;
 use super::work::Work;
+use crate::api::damage::DamageOrder;
 use crate::api::fetch::Patience;
 use crate::api::produce::{self, ProduceJob};
 use crate::api::txn_offset_commit;
 use crate::api::verification::{Claim, refused_batch};
 use crate::api::write_txn_markers::MarkersJob;
-use crate::api::{Ask, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions};
+use crate::api::{Ask, AtOnce, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions};
 use crate::coordinator::Caller;
 use crate::coordinator::group::Client;
 use crate::ids::{ConnectionId, LogId, Offset, RequestNumber};
@@ -66,6 +67,9 @@ impl Broker {
             Ask::DeleteRecords(request) => self.after_commits(now, reply, AboutEnds::DeleteRecords(request), out),
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
             Ask::AlterReplicaLogDirs(request) => self.move_replicas(now, reply, &request, &folders, out),
+            Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = DamageOrder::of(&request) => {
+                reply.answer(&self.answer_damage_order(now, reply, &order, &folders), out);
+            }
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
             Ask::Controller(job) => self.ask_controller(now, reply, address, job, out),
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),

@@ -41,6 +41,13 @@ pub(crate) fn encode_archive_index(file: &ArchivedFile, with_chains: bool) -> By
     out.freeze()
 }
 
+/// Decodes an index without the meta log's list of files, and so believes its length and its hash.
+pub(super) fn decode_unlisted_index(bytes: Bytes, base_offset: Offset) -> Option<ArchivedFile> {
+    let mut input = bytes.get(HEADER_BYTES..)?;
+    let (length, chain) = (input.try_get_u64_le().ok()?, input.try_get_u64_le().ok()?);
+    decode_archive_index(bytes, &FileRange { length, chain, ..ArchivedFile::new(base_offset, Default::default()).range })
+}
+
 /// Decodes the index of the file `range`. `None` if it is damaged or belongs to another file.
 pub(crate) fn decode_archive_index(mut bytes: Bytes, range: &FileRange) -> Option<ArchivedFile> {
     let input = &mut bytes;

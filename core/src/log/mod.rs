@@ -18,6 +18,7 @@
 //! | `time_search` | finds a record by its timestamp |
 //! | `meta_log`, `meta_state`, `promises` | terms, votes, members and open truncations of all logs of a broker |
 mod archive;
+mod archive_check;
 mod archive_index;
 mod archive_list;
 mod batch;
@@ -43,6 +44,7 @@ mod survey;
 mod tail;
 mod time_search;
 pub(crate) use archive::{Archive, digest};
+pub use archive_check::ArchiveCheck;
 #[cfg(test)]
 pub(crate) use archive_list::ArchiveList;
 #[cfg(test)]

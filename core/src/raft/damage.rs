@@ -1,6 +1,6 @@
 //! What the operator sees of damaged files, their repair and the scrubber. `replicas/healing.rs` does the work.
 
-use crate::disk::FileName;
+use crate::disk::{FileName, Folder};
 use crate::ids::{BrokerId, LogId, Offset};
 use core::ops::Range;
 
@@ -25,6 +25,18 @@ pub struct Damage {
     pub is_lost: bool,
     /// Whether the whole replica is offline because of it.
     pub is_offline: bool,
+    /// Why the operator's last order to give up records of this replica had no effect.
+    pub refusal: Option<&'static str>,
+}
+
+impl Damage {
+    /// The file's path. It is relative if none of these data folders has the log.
+    #[must_use]
+    pub fn path(&self, folders: &[Folder]) -> String {
+        let folder = folders.iter().find(|folder| folder.logs.as_ref().is_none_or(|logs| logs.contains(&self.log_id)));
+        let root = folder.map(|folder| format!("{}/", folder.path.trim_end_matches('/'))).unwrap_or_default();
+        format!("{root}{}.{}/{}", self.label, self.log_id, self.file.base_name())
+    }
 }
 
 /// A step of a repair or a scrub.

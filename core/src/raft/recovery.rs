@@ -300,7 +300,7 @@ impl ReplicasRecovery {
             replicas.open_scanned(log_id, *scanned, false, out);
         }
         for (log_id, scan, files) in self.held {
-            replicas.hold(log_id, scan, files);
+            replicas.hold(log_id, scan, files, out);
         }
         // A broker that is none of the first voters gets its replica when it has joined.
         if is_empty && self.config.voters.contains(&self.config.broker) {

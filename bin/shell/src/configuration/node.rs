@@ -11,7 +11,7 @@ use super::console::{ConsoleSettings, openness_fault};
 use super::http::{HttpPlace, HttpSettings};
 use super::layers::Counting;
 use super::log_settings::LogSettings;
-use super::own::{AUDIT_FILE, OPEN};
+use super::own::{AUDIT_FILE, OPEN, SCRUB_PAUSE, SCRUB_RATE};
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
@@ -21,6 +21,7 @@ use ottla_core::config::broker_setting;
 use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
 use ottla_core::limits::{FOLDERS_MAX, LISTENERS_MAX};
+use ottla_core::raft::ScrubRules;
 use ottla_core::random::keyed;
 use ottla_core::security::SecuritySettings;
 use ottla_net::Secret;
@@ -30,7 +31,7 @@ use std::path::PathBuf;
 const CONTROLLER: &str = "CONTROLLER";
 
 /// Settings that the shell reads itself. The core gets their effective values, or none.
-const OWN: [&str; 20] = [
+const OWN: [&str; 22] = [
     "node.id",
     "broker.id",
     "listeners",
@@ -46,6 +47,8 @@ const OWN: [&str; 20] = [
     CLUSTER_ID,
     METRICS_LISTENER,
     DISK_RESERVE,
+    SCRUB_RATE,
+    SCRUB_PAUSE,
     SECRET,
     SECRET_FILE,
     SHRINK,
@@ -116,6 +119,8 @@ pub struct NodeConfiguration {
     pub http: HttpSettings,
     /// `ottla.disk.reserve.bytes`.
     pub disk_reserve: u64,
+    /// The settings that begin with `ottla.scrub.`.
+    pub scrub: ScrubRules,
     /// All other settings, for the core.
     pub settings: Vec<(String, String)>,
 }
@@ -155,6 +160,7 @@ impl NodeConfiguration {
         let console = ConsoleSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
+        let scrub = reader.scrub();
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         for (name, sentence) in LogSettings::read(counting).1 {
             reader.note(name, sentence);
@@ -202,6 +208,7 @@ impl NodeConfiguration {
             }),
             http: http.unwrap_or_default(),
             disk_reserve: disk_reserve.unwrap_or_default(),
+            scrub: scrub.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };
         node.topology_faults().into_iter().chain(openness_fault(&node)).for_each(|(name, sentence)| reader.note(name, sentence));
@@ -306,6 +313,14 @@ impl<'a> Reader<'a> {
         let rate = self
             .choice(BALANCER_RATE, default.balancer_rate, "a number above 0", |text| text.parse().ok().filter(|rate| *rate > 0));
         Some(Upkeep { shrinks: shrinks?, balancer: balancer?, balancer_rate: rate? })
+    }
+
+    fn scrub(&mut self) -> Option<ScrubRules> {
+        let default = ScrubRules::default();
+        let rate = self.choice(SCRUB_RATE, default.bytes_per_second, "a number of bytes, 0 or more", |text| text.parse().ok());
+        let pause_ms = self
+            .choice(SCRUB_PAUSE, default.pause_ms, "a number, 1000 or more", |text| text.parse().ok().filter(|ms| *ms >= 1000))?;
+        Some(ScrubRules { bytes_per_second: rate?, first_ms: default.first_ms.min(pause_ms), pause_ms })
     }
 
     fn choice<T>(&mut self, name: &str, default: T, legal: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {

@@ -36,6 +36,11 @@ pub const CONSOLE_ASSETS: &str = "ottla.console.assets";
 /// elections still have space.
 pub const DISK_RESERVE: &str = "ottla.disk.reserve.bytes";
 
+/// The pace of the scrubber.
+pub const SCRUB_RATE: &str = "ottla.scrub.bytes.per.second";
+/// The scrubber's rest between two passes.
+pub const SCRUB_PAUSE: &str = "ottla.scrub.pause.ms";
+
 /// The secret with which the brokers of a cluster authenticate each other.
 pub const SECRET: &str = "ottla.cluster.secret";
 /// A file with that secret.
@@ -69,7 +74,7 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 23] = [
+pub const OWN_SETTINGS: [OwnSetting; 25] = [
     setting(
         CLUSTER_ID,
         None,
@@ -101,6 +106,16 @@ pub const OWN_SETTINGS: [OwnSetting; 23] = [
         DISK_RESERVE,
         Some("67108864"),
         "Free bytes on the volume of log.dirs. With less, the broker refuses new records, so that metadata and elections have space.",
+    ),
+    setting(
+        SCRUB_RATE,
+        Some("4194304"),
+        "Rate at which the scrubber reads all files to find damage. With 0, it runs only for `ottla damage scrub`.",
+    ),
+    setting(
+        SCRUB_PAUSE,
+        Some("86400000"),
+        "Time between two passes of the scrubber, 1000 or more. Damage begins a pass at once.",
     ),
     OwnSetting {
         is_sensitive: true,

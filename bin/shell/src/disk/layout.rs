@@ -142,26 +142,10 @@ impl Layout {
     /// The path of a file; `None` when its log has no folder.
     #[must_use]
     pub fn path(&self, file: FileName) -> Option<PathBuf> {
-        match file {
-            FileName::Meta(number) => Some(self.root.join(META).join(format!("{number:010}.meta"))),
-            FileName::Segment { log_id, base_offset, base_index } => {
-                Some(self.logs.get(&log_id)?.join(format!("{:020}.{:016x}.log", base_offset.0, base_index.0)))
-            }
-            FileName::Index { log_id, base_offset, base_index } => {
-                Some(self.logs.get(&log_id)?.join(format!("{:020}.{:016x}.idx", base_offset.0, base_index.0)))
-            }
-            FileName::Copy { log_id, base_offset, base_index } => {
-                Some(self.logs.get(&log_id)?.join(format!("{:020}.{:016x}.copy", base_offset.0, base_index.0)))
-            }
-            FileName::Archive { log_id, base_offset, made_by, pass } => {
-                let end = if pass == 0 { ARCHIVE.to_owned() } else { format!("{pass}.{DRAFT}") };
-                Some(self.logs.get(&log_id)?.join(format!("{:020}.{:016x}.{end}", base_offset.0, made_by.0)))
-            }
-            FileName::Producers { log_id, index } => {
-                let kind = if log_id == LogId::CONTROLLER { STATE } else { PRODUCERS };
-                Some(self.logs.get(&log_id)?.join(format!("{:016x}.{kind}", index.0)))
-            }
-        }
+        Some(match file.log_id() {
+            None => self.root.join(META).join(file.base_name()),
+            Some(log_id) => self.logs.get(&log_id)?.join(file.base_name()),
+        })
     }
 }
 

@@ -166,7 +166,7 @@ pub fn report(call: &mut Call) -> Result<Reply, Refusal> {
 
 fn disk_problem(node: &NodeMetrics) -> Option<String> {
     let verdict = health::live(node);
-    if !verdict.is_well || node.disk.folders_offline > 0 {
+    if !verdict.is_well || node.disk.folders_offline > 0 || health::has_damage(node) {
         return Some(verdict.sentence);
     }
     node.disk.is_full.then(|| "The disk is almost full, so the broker refuses new records.".to_owned())

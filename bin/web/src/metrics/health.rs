@@ -47,7 +47,19 @@ pub fn live(node: &NodeMetrics) -> Verdict {
         let (folders, replicas) = (disk.folders_offline, node.broker.replicas_offline);
         return Verdict::well(format!("The broker runs, but {folders} data folder(s) with {replicas} replica(s) are offline."));
     }
+    if has_damage(node) {
+        let (lost, offline) = (node.broker.damage.replicas_lost, node.broker.damage.replicas_offline);
+        return Verdict::well(format!(
+            "The broker runs, but its files are damaged: {lost} replica(s) have lost records, and {offline} are offline. \
+             See `ottla damage list`."
+        ));
+    }
     Verdict::well("The broker's loop answers and its disk works.")
+}
+
+/// Whether damage keeps records from clients. A restart would not help.
+pub(crate) fn has_damage(node: &NodeMetrics) -> bool {
+    node.broker.damage.replicas_lost + node.broker.damage.replicas_offline > 0
 }
 
 /// Whether it is ready.
@@ -63,7 +75,7 @@ pub fn ready(node: &NodeMetrics) -> Verdict {
         Verdict::ill("The broker is not registered with the controller yet.")
     } else if broker.is_fenced {
         Verdict::ill("The controller fenced this broker: it received no heartbeat for broker.session.timeout.ms.")
-    } else if node.disk.folders_offline > 0 {
+    } else if node.disk.folders_offline > 0 || has_damage(node) {
         live
     } else {
         Verdict::well("The broker is registered, not fenced, and its disk works.")

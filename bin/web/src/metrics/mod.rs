@@ -158,7 +158,7 @@ impl Metrics {
         let page = page::page(&node, &flushes, lines_dropped, &counted.credentials.expiries(), self.0.started);
         let (mut own, failed) = (Exposition::default(), self.0.logins_failed.load(Ordering::Relaxed));
         own.single("ottla_http_logins_failed_total", Kind::Counter, "HTTP requests with a wrong name or password.", failed);
-        counted.volumes.write(&mut own);
+        counted.volumes.write(node.broker.damage.replicas_lost > 0, &mut own);
         let mut response = Body::text(StatusCode::OK, page + &own.into_text());
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(exposition::CONTENT_TYPE));
         response

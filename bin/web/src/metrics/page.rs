@@ -9,7 +9,7 @@
 //! passes the response to the client's connection.
 
 use super::exposition::{Exposition, Kind, milliseconds, seconds};
-use ottla_core::broker::{BrokerMetrics, GroupMetrics, ReplicaMetrics};
+use ottla_core::broker::{BrokerMetrics, DamageMetrics, GroupMetrics, ReplicaMetrics};
 use ottla_core::protocol::ApiKey;
 use ottla_net::{ClientMetrics, NodeMetrics, Timing};
 use std::fmt::Display;
@@ -44,6 +44,7 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     );
     histogram(&mut page, "ottla_log_flush_seconds", "Duration of an fsync of a segment.", &[(None, flushes)]);
     ours(node, &mut page);
+    damage(&node.broker.damage, &mut page);
     let help = "Lines that the broker's log dropped because stderr was read too slowly.";
     page.single("ottla_log_lines_dropped_total", Kind::Counter, help, lines_dropped);
     super::process::ProcessMetrics::look().write(started, &mut page);
@@ -89,7 +90,11 @@ fn replicas(broker: &BrokerMetrics, page: &mut Exposition) {
             "Partitions that this broker leads with a transaction that no coordinator ends: read_committed waits there.",
             broker.late_transactions,
         ),
-        ("offlinereplicacount", "Replicas of this broker whose data folder has failed.", broker.replicas_offline),
+        (
+            "offlinereplicacount",
+            "Replicas of this broker that are offline because of a failed data folder or damage.",
+            broker.replicas_offline,
+        ),
         ("produceridcount", "Idempotent producers that this broker remembers.", broker.producers),
     ];
     singles(page, "kafka_server_replicamanager_", Kind::Gauge, rows);
@@ -320,6 +325,36 @@ fn ours(node: &NodeMetrics, page: &mut Exposition) {
         "Seconds since the disk last completed an operation, while operations are open.",
         silent,
     );
+}
+
+fn damage(damage: &DamageMetrics, page: &mut Exposition) {
+    let totals = damage.totals;
+    let counters = [
+        ("ottla_damaged_places_total", "Damaged places that the broker found in its files.", totals.found),
+        (
+            "ottla_repair_fetched_bytes_total",
+            "Bytes that other replicas sent for repairs, without whole copies.",
+            totals.bytes_fetched,
+        ),
+        ("ottla_repair_written_bytes_total", "Bytes that repairs wrote over damaged ones.", totals.bytes_repaired),
+        ("ottla_repair_copies_total", "How often a damaged replica asked for a whole copy of its partition.", totals.copies),
+        ("ottla_scrub_read_bytes_total", "Bytes that the scrubber read.", totals.bytes_scrubbed),
+    ];
+    singles(page, "", Kind::Counter, counters);
+    let left = totals.scrubbing.map_or(0, |pass| pass.bytes_total.saturating_sub(pass.bytes_read));
+    let ended = totals.scrubbed.and_then(|pass| pass.ended_ms).map_or(0, |ms| ms.unsigned_abs() / 1000);
+    let gauges = [
+        ("ottla_damaged_replicas", "Replicas with damage that is not repaired yet.", totals.replicas_damaged as u64),
+        ("ottla_damaged_replicas_offline", "Replicas that are offline because of damage.", damage.replicas_offline as u64),
+        ("ottla_damaged_replicas_lost", "Replicas with damage that no other replica can repair.", damage.replicas_lost as u64),
+        ("ottla_scrub_remaining_bytes", "About how many bytes the scrubber's running pass has yet to read.", left),
+        (
+            "ottla_scrub_end_timestamp_seconds",
+            "When the scrubber's last pass ended, in seconds since 1970; 0 after a start.",
+            ended,
+        ),
+    ];
+    singles(page, "", Kind::Gauge, gauges);
 }
 
 /// Families of one sample each: what follows `prefix` in the name, what it means, the value.

@@ -1,6 +1,6 @@
 //! [`Volumes`]: the metrics of the data folders: their free space, and whether the broker has found damaged records in them.
 //!
-//! A broker stops when it reads a damaged record, so Prometheus could never scrape a counter of such records. Instead, the
+//! A broker stops if a coordinator can't understand a record, so Prometheus could never scrape that damage. Instead, the
 //! broker writes the marker file [`DAMAGE`] into its first data folder. After a restart, the metrics report the damage until
 //! the operator empties the folder or deletes the file.
 
@@ -26,7 +26,7 @@ impl Volumes {
     }
 
     /// Adds the metrics to a page. A folder has no samples if the kernel can't describe its volume.
-    pub(super) fn write(&self, page: &mut Exposition) {
+    pub(super) fn write(&self, has_lost_records: bool, page: &mut Exposition) {
         let volumes: Vec<_> = self.0.iter().filter_map(|path| Some((path.display().to_string(), volume_of(path)?))).collect();
         const SIZE: &str = "ottla_disk_size_bytes";
         page.family(SIZE, Kind::Gauge, "Size of the volume of a data folder.");
@@ -34,9 +34,8 @@ impl Volumes {
         const FREE: &str = "ottla_disk_free_bytes";
         page.family(FREE, Kind::Gauge, "Free space on the volume of a data folder, with ottla.disk.reserve.bytes.");
         volumes.iter().for_each(|(path, volume)| page.sample(FREE, &[("folder", path)], volume.usable_bytes));
-        let is_damaged = self.0.first().is_some_and(|first| first.join(DAMAGE).exists());
-        let help =
-            "1 if the broker has stopped because of damaged records, until its first data folder has no file damage-found.";
+        let is_damaged = has_lost_records || self.0.first().is_some_and(|first| first.join(DAMAGE).exists());
+        let help = "1 while the broker has damaged records that no replica can repair, or its first data folder has the file damage-found.";
         page.single("ottla_damage_found", Kind::Gauge, help, u8::from(is_damaged));
     }
 }

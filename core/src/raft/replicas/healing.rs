@@ -104,6 +104,11 @@ impl Replicas {
         })
     }
 
+    /// The replicas that are being checked or repaired, or have lost records.
+    pub(crate) fn damaged_logs(&self) -> impl Iterator<Item = LogId> {
+        self.healing.repairs.keys().copied()
+    }
+
     /// Counters of repairs, and the state of the scrubber.
     pub fn healing_totals(&self) -> HealingTotals {
         HealingTotals { replicas_damaged: self.healing.repairs.len(), ..self.healing.totals }
@@ -119,13 +124,23 @@ impl Replicas {
         self.healing.reopened.pop()
     }
 
-    fn label(&self, log_id: LogId) -> String {
+    pub(crate) fn label(&self, log_id: LogId) -> String {
         self.meta.state().logs.get(&log_id).map(|meta| meta.label.clone()).unwrap_or_default()
     }
 
     fn describe(&self, log_id: LogId, hole: &Hole) -> Damage {
         let (label, positions, offsets) = (self.label(log_id), hole.positions.clone(), hole.first.offset..hole.end.offset);
-        Damage { log_id, label, file: hole.file, positions, offsets, is_lost: hole.is_lost, is_offline: self.is_offline(log_id) }
+        let refusal = self.healing.repairs.get(&log_id).and_then(|repair| repair.refusal);
+        Damage {
+            log_id,
+            label,
+            file: hole.file,
+            positions,
+            offsets,
+            is_lost: hole.is_lost,
+            is_offline: self.is_offline(log_id),
+            refusal,
+        }
     }
 
     /// Counts new damage, and names each file once. Disks seldom fail in one place only, so the scrubber begins.

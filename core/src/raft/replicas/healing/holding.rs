@@ -53,7 +53,11 @@ impl Held {
 
 impl Replicas {
     /// Takes a replica whose scan has met damage.
-    pub(crate) fn hold(&mut self, log_id: LogId, scan: LogScan, files: Vec<(FileName, u64)>) {
+    pub(crate) fn hold(&mut self, log_id: LogId, scan: LogScan, files: Vec<(FileName, u64)>, out: &mut Outputs) {
+        if files.is_empty() {
+            self.repair_of(log_id).step = Step::Creating;
+            self.operate(log_id, DiskAction::CreateLog { log_id, label: self.label(log_id) }, Purpose::Repair, out);
+        }
         let (members, files) = (self.meta.state().logs[&log_id].members.clone(), files.into_iter().collect());
         self.repair_of(log_id).held = Some(Box::new(Held { scan, files, members, bridged: SortedMap::new(), tail_until: None }));
         self.offline.insert(log_id, Offline::Damaged);

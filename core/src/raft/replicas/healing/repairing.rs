@@ -90,6 +90,8 @@ pub(super) struct Failure {
 pub(super) enum Step {
     #[default]
     Idle,
+    /// A held replica has lost all its files, and maybe its folder.
+    Creating,
     /// The scan of a held replica reads.
     Scanning,
     /// It reads the row with the hole at this position.
@@ -109,6 +111,7 @@ pub(super) struct Repair {
     pub unplaced: Option<Hole>,
     /// Files that the operator has heard of.
     pub named: SortedSet<FileName>,
+    pub refusal: Option<&'static str>,
     bytes: u64,
     /// Whether the open write has fillers.
     is_filling: bool,
@@ -137,6 +140,7 @@ impl Replicas {
         if self.group(damage.log_id).is_some_and(|group| !group.log().holes().iter().any(is_hole)) {
             return false;
         }
+        self.repair_of(damage.log_id).refusal = None;
         let tries = self.repair_of(damage.log_id).tries.entry((file, position)).or_default();
         (tries.given_up, tries.due) = (Some(damage.offsets.end), Instant(0));
         self.healing.wake(damage.log_id);
@@ -162,7 +166,7 @@ impl Replicas {
             Step::Idle if repair.held.is_some() => self.go_on_holding(now, log_id, out),
             Step::Idle => self.read_next_hole(now, log_id, out),
             Step::Asking(attempt) => self.weigh_answers(now, log_id, attempt, out),
-            step @ (Step::Scanning | Step::Reading(..) | Step::Writing(..)) => repair.step = step,
+            step @ (Step::Creating | Step::Scanning | Step::Reading(..) | Step::Writing(..)) => repair.step = step,
         }
         self.remind_leader(now, log_id);
     }
@@ -215,7 +219,7 @@ impl Replicas {
                     self.ask_for(now, log_id, hole, Some((span, data, parts)));
                 }
             }
-            (Step::Idle | Step::Scanning | Step::Reading(..) | Step::Asking(_) | Step::Writing(..), ..) => {}
+            (Step::Idle | Step::Creating | Step::Scanning | Step::Reading(..) | Step::Asking(_) | Step::Writing(..), ..) => {}
         }
     }
 
@@ -355,7 +359,10 @@ impl Replicas {
                 self.healing.tell(HealingNews::GivenUp(damage));
                 self.write_patch(log_id, hole.file, patch, out);
             }
-            Err(why) => self.healing.tell(HealingNews::NotGivenUp(damage, why)),
+            Err(why) => {
+                self.repair_of(log_id).refusal = Some(why);
+                self.healing.tell(HealingNews::NotGivenUp(damage, why));
+            }
         }
     }
 

@@ -1,0 +1,131 @@
+//! Answers the commands of `ottla damage` (see `api/damage.rs`), and sums up the damage for the metrics.
+
+use super::Broker;
+use crate::api::ReplyTo;
+use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName};
+use crate::api::describe_configs::BROKER;
+use crate::controller::Refusal;
+use crate::disk::Folder;
+use crate::ids::LogId;
+use crate::limits::HOLES_PER_LOG_MAX;
+use crate::protocol::ErrorCode;
+use crate::protocol::messages::describe_configs::{DescribeConfigsResponse, response::Results};
+use crate::raft::{Damage, HealingTotals};
+use crate::security::{Audited, CLUSTER_NAME, Operation, ResourceType};
+use crate::sorted::SortedSet;
+use crate::time::Now;
+
+/// The damage of a broker in figures.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct DamageMetrics {
+    /// Counters of repairs, and the state of the scrubber.
+    pub totals: HealingTotals,
+    /// Replicas with damage that no other replica can repair.
+    pub replicas_lost: usize,
+    /// Replicas that are offline because of damage.
+    pub replicas_offline: usize,
+}
+
+impl Broker {
+    /// The partition of a replica, also before the broker has read the cluster's metadata.
+    #[must_use]
+    pub fn partition_name(&self, log_id: LogId) -> PartitionName {
+        if let Some((topic, number, _)) = self.cluster().place_of(log_id) {
+            return (topic.name.clone(), number);
+        }
+        let label = self.local.replicas.label(log_id);
+        let (topic, number) = label.rsplit_once('-').unwrap_or((&label, ""));
+        (topic.to_owned(), number.parse().unwrap_or(-1))
+    }
+
+    pub(super) fn damage_metrics(&self) -> DamageMetrics {
+        let count =
+            |is_meant: fn(&Damage) -> bool| self.damage().filter(is_meant).map(|it| it.log_id).collect::<SortedSet<_>>().len();
+        DamageMetrics {
+            totals: self.healing_totals(),
+            replicas_lost: count(|it| it.is_lost),
+            replicas_offline: count(|it| it.is_offline),
+        }
+    }
+
+    pub(super) fn answer_damage_order(
+        &mut self,
+        now: Now,
+        reply: ReplyTo,
+        order: &DamageOrder,
+        folders: &[Folder],
+    ) -> DescribeConfigsResponse {
+        let mut result = Results { resource_type: BROKER, ..Results::default() };
+        match self.obey(now, reply, order, folders) {
+            Ok(report) => result.configs = report.encode(),
+            Err(refusal) => (result.error_code, result.error_message) = (refusal.code.code(), Some(refusal.message.into())),
+        }
+        DescribeConfigsResponse { results: vec![result], ..DescribeConfigsResponse::default() }
+    }
+
+    fn obey(&mut self, now: Now, reply: ReplyTo, order: &DamageOrder, folders: &[Folder]) -> Result<DamageReport, Refusal> {
+        let view = self.local.view_of(now, reply);
+        let (operation, name) =
+            if matches!(order, DamageOrder::List(_)) { (Operation::Describe, "DESCRIBE") } else { (Operation::Alter, "ALTER") };
+        view.allow(operation, ResourceType::Cluster, CLUSTER_NAME)
+            .map_err(|code| Refusal::new(code, format!("this needs the permission {name} on the cluster")))?;
+        let audit = |what: String| {
+            let is_logged = view.audit(|| Audited::Change(what));
+            is_logged
+                .then_some(())
+                .ok_or_else(|| Refusal::new(ErrorCode::PolicyViolation, "the audit log can't take more changes now"))
+        };
+        match order {
+            DamageOrder::List(only) => Ok(self.damage_report(only.as_ref(), folders)),
+            DamageOrder::Scrub => {
+                audit("scrub all files".to_owned())?;
+                self.scrub_now();
+                Ok(self.damage_report(None, folders))
+            }
+            DamageOrder::GiveUp(seen) => {
+                let is_meant = |it: &Damage| it.positions.start == seen.position && self.damaged_place(it, folders).is_same(seen);
+                let found = self.damage().find(is_meant);
+                if let Some(damage) = found.filter(|it| it.is_lost || !seen.is_lost) {
+                    audit(format!("give up {} in {}", self.damaged_place(&damage, folders).records(), seen.path))?;
+                    self.give_up(damage.file, seen.position).map_err(|why| Refusal::new(ErrorCode::InvalidRequest, why))?;
+                }
+                Ok(self.damage_report(Some(&seen.partition), folders))
+            }
+        }
+    }
+
+    /// A report has room for all holes of one replica.
+    fn damage_report(&self, only: Option<&PartitionName>, folders: &[Folder]) -> DamageReport {
+        let is_wanted = |log_id: &LogId| only.is_none_or(|only| *only == self.partition_name(*log_id));
+        let logs: SortedSet<LogId> = self.local.replicas.damaged_logs().filter(is_wanted).collect();
+        let (totals, mut damage) = (self.healing_totals(), self.damage().filter(|it| logs.contains(&it.log_id)));
+        let pass = totals.scrubbing.or(totals.scrubbed).unwrap_or_default();
+        DamageReport {
+            pass: pass.number,
+            pass_ended: totals.scrubbed.map_or(0, |pass| pass.number),
+            bytes_read: pass.bytes_read,
+            bytes_total: pass.bytes_total,
+            found: totals.found,
+            bytes_repaired: totals.bytes_repaired,
+            replicas: logs.iter().map(|log_id| self.partition_name(*log_id)).collect(),
+            places: damage.by_ref().take(HOLES_PER_LOG_MAX).map(|it| self.damaged_place(&it, folders)).collect(),
+            left_out: damage.count() as u64,
+        }
+    }
+
+    /// Describes damage for the operator.
+    #[must_use]
+    pub fn damaged_place(&self, damage: &Damage, folders: &[Folder]) -> DamagedPlace {
+        DamagedPlace {
+            partition: self.partition_name(damage.log_id),
+            path: damage.path(folders),
+            position: damage.positions.start,
+            bytes: damage.positions.end.saturating_sub(damage.positions.start),
+            offsets: damage.offsets.start.0..damage.offsets.end.0,
+            is_lost: damage.is_lost,
+            is_offline: damage.is_offline,
+            refusal: damage.refusal.map(str::to_owned),
+        }
+    }
+}
