@@ -49,6 +49,9 @@ const ASKED: &[(&str, &str)] = &[
     ("quota list", "--bootstrap BROKER"),
     ("quota remove", "--user walker --bootstrap BROKER"),
     ("cluster status", "--bootstrap BROKER"),
+    ("damage scrub", "--bootstrap BROKER"),
+    ("damage list", "--bootstrap BROKER"),
+    ("damage give-up", "walk --partition 0 --bootstrap BROKER"),
     ("doctor connect", "BROKER"),
     // With a rate, because `log dump` prints all records.
     ("bench produce", "--rate 20 --seconds 1 --warm-up 0 --bootstrap BROKER"),

@@ -4,7 +4,7 @@ mod moves;
 mod wait;
 
 use super::output::{Cell, Report, Section};
-use super::{Failed, Print, Reach};
+use super::{Failed, Print, Reach, damage};
 use crate::client::Client;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_quorum::response::Partitions as Quorum;
@@ -21,9 +21,9 @@ Examples:
 pub enum ClusterCommand {
     /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
-    /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader. It also
-    /// exits with code 1 if your user lacks the DESCRIBE permission on the cluster. An out-of-sync replica alone does not cause
-    /// exit code 1.
+    /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader or has
+    /// lost records. It also exits with code 1 if your user lacks the DESCRIBE permission on the cluster. An out-of-sync
+    /// replica alone does not cause exit code 1.
     #[command(after_help = EXAMPLES)]
     Status {
         #[command(flatten)]
@@ -117,6 +117,7 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     let metadata = client.persist(|client| client.metadata(None))?;
     let online: BTreeSet<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
     let mut named = online.clone();
+    let damage = damage::glance(client, &metadata);
     let (mut partitions, mut short, mut leaderless) = (0usize, 0usize, 0usize);
     let mut troubled = Section::new("troubled partitions", &["topic", "partition", "trouble", "leader", "replicas", "in sync"]);
     for topic in &metadata.topics {
@@ -134,7 +135,10 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
                 continue;
             };
             for broker in partition.offline_replicas.iter().filter(|id| online.contains(id)) {
-                trouble += &format!(", data folder offline on broker {broker}");
+                let name = (topic.name.as_deref().unwrap_or("").to_owned(), partition.partition_index);
+                let is_damaged = damage.get(broker).is_some_and(|report| report.replicas.contains(&name));
+                trouble +=
+                    &format!(", {} offline on broker {broker}", if is_damaged { "damaged replica" } else { "data folder" });
             }
             troubled.row(vec![
                 topic.name.as_deref().unwrap_or("").into(),
@@ -180,7 +184,12 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     if !troubled.is_empty() {
         report.add(troubled);
     }
-    Ok((report, quorum.is_some() && leaderless == 0))
+    let places = damage::places(&damage);
+    if !places.is_empty() {
+        report.add(places);
+        damage::advise(&damage);
+    }
+    Ok((report, quorum.is_some() && leaderless == 0 && !damage::has_loss(&damage)))
 }
 
 fn controllers(quorum: &Quorum) -> Section {

@@ -10,6 +10,7 @@ mod cluster;
 mod config;
 mod config_file;
 pub(crate) mod consume;
+mod damage;
 mod doctor;
 mod explain;
 pub(crate) mod group;
@@ -69,6 +70,9 @@ pub enum Command {
     /// Show the cluster's health, move replicas, add or remove nodes, and finalize upgrades.
     #[command(subcommand, after_help = cluster::EXAMPLES)]
     Cluster(cluster::ClusterCommand),
+    /// List damaged records, check all files for damage, and give up records that no replica has.
+    #[command(subcommand, after_help = damage::EXAMPLES)]
+    Damage(damage::DamageCommand),
     /// Set up a cluster with TLS and ACLs: create its certificates, its configuration files and a super user.
     #[command(subcommand, after_help = security::EXAMPLES)]
     Security(security::SecurityCommand),
@@ -107,6 +111,7 @@ impl Command {
             Command::Schema(command) => command.run(),
             Command::Config(command) => command.run(),
             Command::Cluster(command) => command.run(),
+            Command::Damage(command) => command.run(),
             Command::Security(command) => command.run(),
             Command::User(command) => command.run(),
             Command::Acl(command) => command.run(),

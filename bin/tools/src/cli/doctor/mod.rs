@@ -9,7 +9,7 @@ mod trouble;
 
 use super::output::{Cell, Report, Section};
 use super::reach::CommandConfig;
-use super::{Failed, Print};
+use super::{Failed, Print, damage};
 use crate::client::{Link, Security};
 use crate::configuration::Address;
 use knock::{Answer, knock};
@@ -32,7 +32,7 @@ pub enum DoctorCommand {
     /// Run this command on the client's machine or in its container, because host names may resolve differently elsewhere. The
     /// command checks each broker's advertised address: the host name must resolve, the port must be open, and the expected
     /// broker must answer. With the client's properties (--command-config), it also checks the certificates and the login.
-    /// The exit code is 1 if a check fails.
+    /// It names partitions whose records are lost or offline because of damage. The exit code is 1 if a check fails.
     #[command(after_help = EXAMPLES)]
     Connect {
         #[command(flatten)]
@@ -126,6 +126,13 @@ impl Findings {
         }
         for (id, at) in &cluster.brokers {
             findings.brokers.push(advertised::look(*id, at, (address, &first), &cluster, security, patience));
+        }
+        for Seen { id, at, .. } in findings.brokers.iter().filter(|broker| broker.troubles.is_empty()) {
+            // Kafka has no such report, and most users may not read it.
+            let mut places = damage::report_at(*id, &at.to_string(), security, patience).unwrap_or_default().places;
+            places.retain(|place| place.is_lost || place.is_offline);
+            places.dedup_by(|one, other| one.partition == other.partition);
+            findings.troubles.extend(places.iter().map(|place| Trouble::damage(*id, place)));
         }
         findings.cluster = Some(cluster);
         findings

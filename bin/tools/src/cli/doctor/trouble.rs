@@ -3,6 +3,7 @@
 use super::knock::Heard;
 use crate::client::{Failure, Mistake, tls_missing};
 use crate::configuration::Address;
+use ottla_core::api::damage::DamagedPlace;
 use std::io::{Error, ErrorKind};
 use std::net::IpAddr;
 
@@ -21,6 +22,18 @@ pub struct Trouble {
 impl Trouble {
     fn new(wrong: impl Into<String>, remedy: impl Into<String>) -> Trouble {
         Trouble { wrong: wrong.into(), remedy: remedy.into() }
+    }
+
+    /// Damage keeps records of a replica from clients.
+    pub fn damage(broker: i32, place: &DamagedPlace) -> Trouble {
+        let ((topic, partition), state) = (&place.partition, if place.is_offline { "damaged and offline" } else { "damaged" });
+        let wrong = format!("The replica of {topic}-{partition} on broker {broker} is {state}.");
+        if place.is_lost {
+            let remedy = "See `ottla damage list`. Restore the file from a backup, or run `ottla damage give-up`.";
+            Trouble::new(format!("{wrong} It has lost {}.", place.records()), remedy)
+        } else {
+            Trouble::new(wrong, "Start all brokers with a replica of this partition. The broker then repairs it.")
+        }
     }
 
     /// The name has no address.

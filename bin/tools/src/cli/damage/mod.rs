@@ -1,0 +1,193 @@
+//! `ottla damage`: lists the damage that brokers know of, has them check all files, and gives up lost records.
+
+mod give_up;
+mod scrub;
+
+use super::output::{Cell, Report, Section};
+use super::{Failed, Print, Reach};
+use crate::client::{Client, Failure, Link, Security, Target};
+use ottla_core::api::damage::{DamageOrder, DamageReport, DamagedPlace};
+use ottla_core::protocol::messages::describe_configs::DescribeConfigsResponse;
+use ottla_core::protocol::messages::metadata::MetadataResponse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
+use std::time::Duration;
+
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// `ottla cluster status` waits so long for the damage of a broker.
+const GLANCE: Duration = Duration::from_secs(2);
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  ottla damage list
+  ottla damage scrub";
+
+/// The report of each broker.
+type Reports = BTreeMap<i32, DamageReport>;
+
+/// A verb of `ottla damage`.
+#[derive(Debug, clap::Subcommand)]
+pub enum DamageCommand {
+    /// List the damaged places that the brokers have found, and have not repaired yet.
+    ///
+    /// The command exits with code 1 if there is damage, or if a broker is offline.
+    #[command(after_help = "Examples:\n  ottla damage list\n  ottla damage list --broker 2 --output json")]
+    List(Brokers),
+    /// Check all files for damage now, as fast as the disks allow, and wait for the repairs.
+    ///
+    /// The command exits with code 1 if damage remains, or if a broker is offline. It stops waiting after --patience-ms without
+    /// progress. If you interrupt it, the brokers go on.
+    #[command(after_help = "Examples:\n  ottla damage scrub\n  ottla damage scrub --broker 2")]
+    Scrub(Brokers),
+    /// Give up the damaged records of a partition that no replica has. You can't undo this.
+    ///
+    /// The command shows their offsets, and asks before it changes anything. Consumers then skip these offsets, as after a
+    /// compaction. All other records keep their offsets.
+    #[command(after_help = "Examples:\n  ottla damage give-up orders --partition 0")]
+    GiveUp(give_up::GiveUp),
+}
+
+/// One broker or all.
+#[derive(Debug, clap::Args)]
+pub struct Brokers {
+    /// Ask only the broker with this node.id.
+    #[arg(long, value_name = "ID")]
+    broker: Option<i32>,
+    #[command(flatten)]
+    reach: Reach,
+    #[command(flatten)]
+    print: Print,
+}
+
+impl DamageCommand {
+    /// Runs it.
+    pub fn run(self) -> Result<ExitCode, Failed> {
+        match self {
+            DamageCommand::List(brokers) => brokers.show(|client, ids, _| ask_all(client, ids, &DamageOrder::List(None))),
+            DamageCommand::Scrub(brokers) => brokers.show(scrub::scrub),
+            DamageCommand::GiveUp(give_up) => give_up.run().map(|()| ExitCode::SUCCESS),
+        }
+    }
+}
+
+impl Brokers {
+    fn show(self, look: impl FnOnce(&mut Client, &[i32], &mut Report) -> Result<Reports, Failed>) -> Result<ExitCode, Failed> {
+        let (mut client, mut report) = (self.reach.client(), Report::default());
+        let metadata = client.persist(|client| client.metadata(None))?;
+        let replicas = metadata.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|one| &one.replica_nodes);
+        let all = || metadata.brokers.iter().map(|broker| broker.node_id).chain(replicas.copied()).collect();
+        let wanted: BTreeSet<i32> = self.broker.map_or_else(all, |id| [id].into());
+        let (online, offline): (Vec<i32>, Vec<i32>) = wanted.into_iter().partition(|id| client.address(*id).is_ok());
+        let reports = look(&mut client, &online, &mut report)?;
+        if !reports.is_empty() {
+            report.add(places(&reports));
+            self.print.report(&report)?;
+            advise(&reports);
+        }
+        if let Some(id) = offline.first() {
+            return Err(Failed(format!("broker {id} is not online, so its damage is unknown")));
+        }
+        Ok(if reports.values().all(|report| report.replicas.is_empty()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}
+
+fn ask(client: &mut Client, broker: i32, order: &DamageOrder) -> Result<DamageReport, Failure> {
+    client.persist(|client| read(broker, &client.ask(Target::Broker(broker), &order.request())?))
+}
+
+fn ask_all(client: &mut Client, brokers: &[i32], order: &DamageOrder) -> Result<Reports, Failed> {
+    brokers.iter().map(|broker| Ok((*broker, ask(client, *broker, order)?))).collect()
+}
+
+fn read(broker: i32, response: &DescribeConfigsResponse) -> Result<DamageReport, Failure> {
+    let unknown =
+        || Failure::Nonsense(format!("broker {broker} has no reports of damage: it runs Kafka, or an older release of Ottla"));
+    let result = response.results.first().ok_or_else(unknown)?;
+    Failure::check(result.error_code, result.error_message.as_ref(), || format!("broker {broker}"))?;
+    DamageReport::decode(&result.configs).ok_or_else(unknown)
+}
+
+/// Asks one broker once, on a connection of its own.
+pub(super) fn report_at(broker: i32, address: &str, security: &Security, patience: Duration) -> Result<DamageReport, Failure> {
+    read(broker, &Link::connect(address, security, patience)?.ask(&DamageOrder::List(None).request(), patience)?)
+}
+
+/// The reports of those brokers that give one at once.
+pub(super) fn glance(client: &mut Client, metadata: &MetadataResponse) -> Reports {
+    // It is the bootstrap server, whose advertised address may be for another network.
+    if let [only] = &metadata.brokers[..] {
+        let report = client.ask(Target::Any, &DamageOrder::List(None).request()).and_then(|answer| read(only.node_id, &answer));
+        return report.map(|report| (only.node_id, report)).into_iter().collect();
+    }
+    let (security, patience) = (client.security(), client.patience().min(GLANCE));
+    std::thread::scope(|scope| {
+        let start = |id: i32| {
+            let address = client.address(id).ok()?;
+            let look = move || match report_at(id, &address, security, patience) {
+                Err(Failure::Unreachable { .. }) => {
+                    eprintln!("Broker {id} does not answer, so the command can't tell whether it has damaged records.");
+                    None
+                }
+                report => Some((id, report.ok()?)),
+            };
+            std::thread::Builder::new().spawn_scoped(scope, look).ok()
+        };
+        let threads: Vec<_> = metadata.brokers.iter().filter_map(|broker| start(broker.node_id)).collect();
+        threads.into_iter().filter_map(|thread| thread.join().ok()?).collect()
+    })
+}
+
+/// A row for each damaged place, and for each replica that is still looking for its place.
+pub(super) fn places(reports: &Reports) -> Section {
+    const COLUMNS: &[&str] =
+        &["broker", "topic", "partition", "state", "offline", "first offset", "last offset", "position", "bytes", "file"];
+    let mut section = Section::new("damaged places", COLUMNS);
+    for (broker, report) in reports {
+        for DamagedPlace { partition: (topic, partition), path, position, bytes, offsets, is_lost, is_offline, .. } in
+            &report.places
+        {
+            section.row(vec![
+                (*broker).into(),
+                topic.as_str().into(),
+                (*partition).into(),
+                if *is_lost { "lost" } else { "repairing" }.into(),
+                (*is_offline).into(),
+                offsets.start.into(),
+                offsets.clone().next_back().into(),
+                number(*position),
+                number(*bytes),
+                path.as_str().into(),
+            ]);
+        }
+        for (topic, partition) in unplaced(report) {
+            let mut row = vec![(*broker).into(), topic.as_str().into(), (*partition).into(), "checking".into()];
+            row.resize(COLUMNS.len(), Cell::None);
+            section.row(row);
+        }
+    }
+    section
+}
+
+/// The damaged replicas of which the broker knows no place yet.
+fn unplaced(report: &DamageReport) -> impl Iterator<Item = &(String, i32)> {
+    report.replicas.iter().filter(|name| report.left_out == 0 && !report.places.iter().any(|place| place.partition == **name))
+}
+
+/// Whether a broker has damage that no replica can repair.
+pub(super) fn has_loss(reports: &Reports) -> bool {
+    reports.values().flat_map(|report| &report.places).any(|place| place.is_lost)
+}
+
+/// Says on standard error what the table leaves out, and what to do.
+pub(super) fn advise(reports: &Reports) {
+    for (broker, report) in reports.iter().filter(|(_, report)| report.left_out > 0) {
+        eprintln!("Broker {broker} has {} more damaged places.", report.left_out);
+    }
+    if has_loss(reports) {
+        eprintln!("No replica has the lost records. Restore their files from a backup, or run `ottla damage give-up`.");
+    }
+}
+
+fn number(value: u64) -> Cell {
+    i64::try_from(value).ok().into()
+}

@@ -1,0 +1,79 @@
+//! `ottla damage scrub`: has brokers check all their files, shows the progress, and waits for the repairs.
+//!
+//! A pass leaves out replicas that are offline. So a broker that had damage makes another pass after its repairs.
+
+use super::{LOOK_EVERY, Reports, ask_all, number, unplaced};
+use crate::cli::Failed;
+use crate::cli::output::{Report, Section};
+use crate::client::Client;
+use ottla_core::api::damage::{DamageOrder, DamageReport};
+use std::time::{Duration, Instant};
+
+/// A disk that has new damage in each of so many passes gets no further one.
+const PASSES: usize = 5;
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// Adds the work of each broker to `report`. Returns the damage that remains.
+pub(super) fn scrub(client: &mut Client, brokers: &[i32], report: &mut Report) -> Result<Reports, Failed> {
+    let before = ask_all(client, brokers, &DamageOrder::List(None))?;
+    let mut open = brokers.to_vec();
+    for _ in 0..PASSES {
+        let begun = ask_all(client, &open, &DamageOrder::Scrub)?;
+        let ended = wait(client, &open, &begun)?;
+        open.retain(|id| !is_repairing(&ended[id]) && (is_repairing(&begun[id]) || ended[id].found > begun[id].found));
+    }
+    if let Some(id) = open.first() {
+        return Err(Failed(format!("broker {id} has found new damage in each of {PASSES} passes; test its disk and its memory")));
+    }
+    let after = ask_all(client, brokers, &DamageOrder::List(None))?;
+    let mut section = Section::new("brokers", &["broker", "bytes checked", "places found", "bytes repaired"]);
+    for ((id, now), before) in after.iter().zip(before.values()) {
+        let (found, repaired) =
+            (now.found.saturating_sub(before.found), now.bytes_repaired.saturating_sub(before.bytes_repaired));
+        section.row(vec![(*id).into(), number(now.bytes_total), number(found), number(repaired)]);
+    }
+    report.add(section);
+    Ok(after)
+}
+
+fn is_repairing(report: &DamageReport) -> bool {
+    report.places.iter().any(|place| !place.is_lost) || unplaced(report).next().is_some()
+}
+
+/// Waits until the passes have ended, and the repairs have ended or stand still.
+fn wait(client: &mut Client, brokers: &[i32], begun: &Reports) -> Result<Reports, Failed> {
+    let (mut last, mut moved_at, mut shown_at) = (Vec::new(), Instant::now(), Instant::now());
+    loop {
+        let now = ask_all(client, brokers, &DamageOrder::List(None))?;
+        if let Some(id) = brokers.iter().copied().find(|id| now[id].pass < begun[id].pass) {
+            return Err(Failed(format!("broker {id} has restarted during its scrub; run the command again")));
+        }
+        // A later pass has either replaced ours or followed it.
+        let is_reading = |id: &i32| now[id].pass_ended < begun[id].pass;
+        let progress =
+            |(id, it): (&i32, &DamageReport)| (is_reading(id).then_some(it.bytes_read), it.bytes_repaired, it.replicas.len());
+        let progress: Vec<_> = now.iter().map(progress).collect();
+        if progress != last {
+            (last, moved_at) = (progress, Instant::now());
+        }
+        let is_stuck = moved_at.elapsed() > client.patience();
+        match brokers.iter().copied().find(is_reading) {
+            Some(id) if is_stuck => return Err(Failed(format!("the scrub of broker {id} makes no progress; see its log"))),
+            None if is_stuck || !now.values().any(is_repairing) => return Ok(now),
+            Some(_) | None => {}
+        }
+        if shown_at.elapsed() >= PROGRESS_EVERY {
+            shown_at = Instant::now();
+            for (id, it) in now.iter().filter(|(id, it)| is_reading(id) || is_repairing(it)) {
+                let read = if is_reading(id) { it.bytes_read.min(it.bytes_total) } else { it.bytes_total };
+                eprintln!(
+                    "Broker {id}: {} of {} MiB checked, {} replicas damaged.",
+                    read >> 20,
+                    it.bytes_total >> 20,
+                    it.replicas.len()
+                );
+            }
+        }
+        std::thread::sleep(LOOK_EVERY);
+    }
+}
