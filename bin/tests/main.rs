@@ -22,6 +22,7 @@ mod console_rights;
 mod console_schemas;
 mod console_server;
 mod controller_log;
+mod damage;
 mod dev_plan;
 mod docs;
 mod doctor;

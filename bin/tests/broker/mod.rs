@@ -70,7 +70,14 @@ impl Broker {
     }
 
     /// A broker with this file and these variables, whose clients come to this port.
-    pub fn start_with(name: &str, port: u16, (file, text): (&str, &str), environment: &[(&str, &str)]) -> Broker {
+    pub fn start_with(name: &str, port: u16, file: (&str, &str), environment: &[(&str, &str)]) -> Broker {
+        let mut broker = Broker::launch(name, port, file, environment);
+        broker.wait();
+        broker
+    }
+
+    /// The same without the wait: the first of several controllers answers only when the others run.
+    pub fn launch(name: &str, port: u16, (file, text): (&str, &str), environment: &[(&str, &str)]) -> Broker {
         let folder = folder(name);
         let config = folder.join(file);
         std::fs::write(&config, text).expect("the temporary folder is writable");
@@ -84,9 +91,7 @@ impl Broker {
             .stdout(log.try_clone().expect("a file can be shared"))
             .stderr(log);
         let process = start.spawn().expect("the program was built for this test");
-        let mut broker = Broker { process, start, folder, address: format!("127.0.0.1:{port}") };
-        broker.wait();
-        broker
+        Broker { process, start, folder, address: format!("127.0.0.1:{port}") }
     }
 
     /// Kills the process and starts another one on the same data.
@@ -154,6 +159,11 @@ impl Broker {
             std::thread::sleep(Duration::from_millis(10));
         }
         self.process.try_wait().expect("it is our child")?.code()
+    }
+
+    /// Whether the process has not ended.
+    pub fn is_running(&mut self) -> bool {
+        self.process.try_wait().expect("it is our child").is_none()
     }
 
     /// The most memory that the process had so far, bytes.
