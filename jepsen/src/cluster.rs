@@ -18,12 +18,13 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 pub const RESERVE_BYTES: u64 = 16 << 20;
 
 /// The settings of every broker, unless the plan has others. The timeouts are short, so that they run out during a fault.
-const SETTINGS: [(&str, &str); 19] = [
+const SETTINGS: [(&str, &str); 20] = [
     ("cluster.id", "b3R0bGEtamVwc2VuLXJ1bg"),
     ("controller.listener.names", "CONTROLLER"),
     ("ottla.cluster.secret", "only inside the namespaces of jepsen"),
     ("ottla.console.listener", "off"),
     ("ottla.registry.listener", "off"),
+    ("ottla.scrub.pause.ms", "5000"),
     ("auto.create.topics.enable", "false"),
     ("log.segment.bytes", "1048576"),
     ("replica.lag.time.max.ms", "5000"),
@@ -131,6 +132,11 @@ impl<'a> Cluster<'a> {
         let awake = bootstrap_of(self.brokers.iter().filter(|broker| broker.is_awake()));
         let done = self.tool(words, &awake, Duration::from_secs(1)).args(["--output", "json"]).output().doing("run ottla")?;
         serde_json::from_slice(&done.stdout).doing("read the output of ottla")
+    }
+
+    /// Has the brokers find and repair the damage that their scrubbers have not reached yet.
+    pub fn scrub(&self) -> Result<()> {
+        output(&mut self.tool(&["damage", "scrub"], &self.bootstrap(), PATIENCE)).map(drop)
     }
 
     /// Deletes all topics but the internal ones.

@@ -2,7 +2,7 @@
 //! real brokers. Ottla's simulator can run the same plans.
 //!
 //! The generator picks the kinds of faults from one shuffled list for all test rounds, so every kind occurs once before any
-//! occurs twice. It generates only faults that Ottla guarantees to survive. So a round destroys at most one disk, and never moves
+//! occurs twice. It generates only faults that Ottla guarantees to survive. So a round destroys or damages at most one disk, and never moves
 //! a clock so far that records expire or are rejected.
 
 use crate::dice::Dice;
@@ -44,6 +44,8 @@ pub enum Family {
     Power,
     /// Lost disks.
     Wipe,
+    /// Flipped bits and cleared sectors in the segments of one broker.
+    Damage,
     /// No faults.
     None,
 }
@@ -122,6 +124,9 @@ const DECK: &[Card] = &[
         slow.chain([(SECOND, FaultKind::CrashAll { kind: CrashKind::PowerCut, down_us: h.us / 4 })]).collect()
     }),
     (Family::Wipe, 3, |h| now(FaultKind::Wipe { node: h.a, down_us: h.us / 2 })),
+    (Family::Damage, 3, |h| {
+        (1..=5).map(|step| (step * 6 * SECOND, FaultKind::RotLive { node: h.a, pick: h.dice.below(256) })).collect()
+    }),
 ];
 
 impl Hand {
@@ -176,12 +181,16 @@ impl Draw {
 
     /// The next card that fits the plan. Shuffles the used cards back in when none is left.
     fn take_card(&mut self, plan: &Plan, dice: &mut Dice) -> Option<usize> {
-        let has_loss = plan.faults.iter().any(|fault| fault.kind.is_loss());
-        let fits = |card: &usize| DECK[*card].1 <= plan.brokers() && !(has_loss && DECK[*card].0 == Family::Wipe);
+        let has_loss = plan.faults.iter().any(|fault| fault.kind.is_loss() || fault.kind.is_damage());
+        let fits = |card: &usize| {
+            DECK[*card].1 <= plan.brokers() && !(has_loss && matches!(DECK[*card].0, Family::Wipe | Family::Damage))
+        };
         if !self.deck.iter().any(fits) {
             let is_used = |card: &usize| self.families.contains(&DECK[*card].0) && !self.deck.contains(card);
             let mut used: Vec<usize> = (0..DECK.len()).filter(is_used).collect();
             dice.shuffle(&mut used);
+            // Damage goes on beside the other faults, and leaves the lost disk to the next round.
+            used.sort_by_key(|card| DECK[*card].0 != Family::Damage);
             self.deck.append(&mut used);
         }
         self.deck.iter().position(fits).map(|place| self.deck.remove(place))

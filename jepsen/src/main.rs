@@ -11,6 +11,7 @@ mod binary;
 mod broker;
 mod clock;
 mod cluster;
+mod damage;
 mod dice;
 mod disk;
 mod draw;

@@ -107,6 +107,10 @@ impl<'a> Nemesis<'a> {
                 self.wait(us);
                 Ok(Outcome::of(self.volume(id)?.end(health)? > before))
             }
+            Strike::Rot(id, seed) => {
+                let _mounted = self.broker(id).volume.as_ref().map(Volume::keep_mounted);
+                Ok(Outcome::of(crate::damage::rot(&self.broker(id).data, seed) > 0))
+            }
             Strike::FailDisk(id) => self.fail_disk(id, us),
             Strike::FillDisk(id, left_bytes) => {
                 // The broker meets its reserve first, and then maybe the end of the volume.

@@ -70,6 +70,9 @@ impl Round {
             figures.add_verdict(&verdict);
             self.verdict = Some(verdict);
         }
+        if is_whole && plan.faults.iter().any(|fault| fault.kind.is_damage()) {
+            self.expect(cluster.scrub());
+        }
         if is_whole {
             // The last writes must reach all replicas before these are compared.
             self.expect(cluster.wait_whole());

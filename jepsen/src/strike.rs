@@ -28,6 +28,8 @@ pub enum Strike {
     Links(Vec<(End, End)>, Effect),
     Disk(End, Health),
     FailDisk(End),
+    /// With the seed that chooses the places.
+    Rot(End, u64),
     /// So many bytes stay free.
     FillDisk(End, u64),
 }
@@ -82,14 +84,20 @@ impl Strike {
                 (Strike::FillDisk(id(*node), if *is_nearly { RESERVE_BYTES / 2 } else { 0 }), *us)
             }
             FaultKind::FailSync { node } => (Strike::FailDisk(id(*node)), FAILURE_US),
+            FaultKind::RotLive { node, pick } => {
+                let harms_others = |other: &FaultKind| other.is_loss() || other.is_damage() && other.node() != Some(*node);
+                if !has_second_copies(plan) || plan.faults.iter().any(|fault| harms_others(&fault.kind)) {
+                    return Err("damage needs 3 replicas, `config min.insync.replicas 2`, and no other damaged or lost disk");
+                }
+                (Strike::Rot(id(*node), *pick), 0)
+            }
             FaultKind::FlipBatch { .. } | FaultKind::Replay { .. } => return Err("real TCP drops damaged and repeated packets"),
             FaultKind::LieSync { .. }
             | FaultKind::Rot { .. }
-            | FaultKind::RotLive { .. }
             | FaultKind::Unreadable { .. }
             | FaultKind::Misdirect { .. }
             | FaultKind::Decay { .. }
-            | FaultKind::Misread { .. } => return Err("only the simulator damages durable records"),
+            | FaultKind::Misread { .. } => return Err("real brokers get damage only from rot-live"),
             FaultKind::SmallDisk { .. } => return Err("these brokers get small disks in a test of their own, before the rounds"),
             FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
             FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => return Err("these brokers have one data folder"),
@@ -114,7 +122,7 @@ impl Strike {
             Strike::Crash(_, Ending::PowerCut) | Strike::CrashAll(Ending::PowerCut) => lab.disks.as_ref().err(),
             Strike::Disk(..) | Strike::FailDisk(_) | Strike::FillDisk(..) => lab.disks.as_ref().err(),
             Strike::Jump(..) => lab.faketime.as_ref().err(),
-            Strike::Crash(..) | Strike::CrashAll(_) | Strike::Pause(_) | Strike::Links(..) => None,
+            Strike::Crash(..) | Strike::CrashAll(_) | Strike::Pause(_) | Strike::Links(..) | Strike::Rot(..) => None,
         }
     }
 }

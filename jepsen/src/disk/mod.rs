@@ -150,6 +150,11 @@ impl Volume {
         free()
     }
 
+    /// No power cut unmounts the volume while the result lives.
+    pub fn keep_mounted(&self) -> std::sync::MutexGuard<'_, ()> {
+        locked(&self.mounted)
+    }
+
     /// The room that a program has.
     pub fn free_bytes(&self) -> Result<u64> {
         statvfs(&self.folder).map(|found| found.f_bavail * found.f_frsize).doing("measure a volume")
