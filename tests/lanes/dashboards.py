@@ -203,7 +203,7 @@ def check_lag(prometheus, load, begin, end):
 
 
 def check_damage(prometheus, cluster):
-    """Damages the only replica of a partition below a running broker. The broker stops, and reports the damage after its next start."""
+    """Damages the only replica of a partition below a running broker. The alert lasts until the operator gives the record up."""
     broker, to = cluster.brokers[2], ("--bootstrap-server", cluster.bootstrap)
     must(binary(), "kafka-topics", *to, "--create", "--topic", "fragile", "--replica-assignment", "3")
     must(binary(), "produce", "fragile", *to, stdin="the only copy\n")
@@ -212,28 +212,21 @@ def check_damage(prometheus, cluster):
     broker.start()
     broker.wait_ready()
     segment, = glob.glob(os.path.join(broker.data, "fragile*", "*.log"))
-    def replace(old, new):
-        with open(segment, "r+b") as file:
-            file.seek(file.read().index(old))
-            file.write(new)
-    replace(b"only copy", b"ONLY COPY")
-    consume = [binary(), "consume", "fragile", "--from-beginning", *to]
-    with subprocess.Popen(consume, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=with_parent()) as consumer:
-        try:
-            broker.process.wait(30)
-        except subprocess.TimeoutExpired:
-            raise LaneFailed("the broker did not stop at a damaged record") from None
-        finally:
-            consumer.kill()
+    with open(segment, "r+b") as file:
+        file.seek(file.read().index(b"only copy"))
+        file.write(b"ONLY COPY")
+    must(binary(), "cluster", "wait", "--brokers", "3", *to)
+    if run(binary(), "damage", "scrub", *to).returncode != 1:
+        raise LaneFailed("a scrub does not report a lost record")
+    for name in ("DamageFound", "DiskDamagesFiles"):
+        prometheus.expect('ALERTS{alertname="Ottla%s", alertstate="firing", instance="ottla-3"}' % name)
+    must(binary(), "damage", "give-up", "fragile", "--partition", "0", "--yes", *to)
+    broker.kill()
     for name in ("BrokerAway", "BrokerFenced", "PartitionWithoutLeader", "UnderReplicated"):
         prometheus.expect('ALERTS{alertname="Ottla%s"}' % name)
-    # The start checks the last segment, and would refuse it. Damage in an older segment stays unnoticed until the next read.
-    replace(b"ONLY COPY", b"only copy")
     broker.start()
-    prometheus.expect('ALERTS{alertname="OttlaDamageFound", alertstate="firing", instance="ottla-3"}')
-    os.remove(os.path.join(broker.data, "damage-found"))
     prometheus.expect('absent(ALERTS{alertname=~"Ottla(DamageFound|BrokerAway|PartitionWithoutLeader)"})')
-    say("a broker with a damaged record raises its five alerts")
+    say("a lost record and a dead broker raise their six alerts")
 
 
 def cluster_with_metrics(ports):

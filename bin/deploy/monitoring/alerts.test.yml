@@ -235,6 +235,44 @@ tests:
       - {series: 'ottla_damage_found{job="ottla", instance="a"}', values: '1 stale _ 0'}
     alert_rule_test: [{alertname: OttlaDamageFound, eval_time: 3m, exp_alerts: []}]
 
+  - name: "OttlaDiskDamagesFiles fires: the start has found damage"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_damaged_places_total{job="ottla", instance="a"}', values: '2x400'}
+    alert_rule_test:
+      - alertname: OttlaDiskDamagesFiles
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: warning}
+            exp_annotations:
+              summary: Broker a has found damage in its files.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-disk-damages-files
+  - name: "OttlaDiskDamagesFiles is quiet: the damage is old"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_damaged_places_total{job="ottla", instance="a"}', values: '2x400'}
+    alert_rule_test: [{alertname: OttlaDiskDamagesFiles, eval_time: 390m, exp_alerts: []}]
+
+  - name: "OttlaRepairStuck fires: a replica waits for another one"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_damaged_replicas{job="ottla", instance="a"}', values: '1x30'}
+      - {series: 'ottla_damaged_replicas_lost{job="ottla", instance="a"}', values: '0x30'}
+    alert_rule_test:
+      - alertname: OttlaRepairStuck
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: warning}
+            exp_annotations:
+              summary: Broker a has a replica that stays damaged.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-repair-does-not-end
+  - name: "OttlaRepairStuck is quiet: the repair ends"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_damaged_replicas{job="ottla", instance="a"}', values: '1x10 0x20'}
+      - {series: 'ottla_damaged_replicas_lost{job="ottla", instance="a"}', values: '0x30'}
+    alert_rule_test: [{alertname: OttlaRepairStuck, eval_time: 20m, exp_alerts: []}]
+
   - name: "OttlaLagRising fires: a group stops, and its coordinator moves"
     interval: 1m
     input_series:

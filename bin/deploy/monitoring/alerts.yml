@@ -99,13 +99,28 @@ groups:
           summary: "Broker {{ $labels.instance }} has a data folder that is offline."
           runbook_url: http://localhost:8080/docs/alerts.html#a-data-folder-has-failed
 
-      # The broker stops each time that it reads the damage, so most scrapes may fail.
+      # The alert stays if the broker stops.
       - alert: OttlaDamageFound
         expr: last_over_time(ottla_damage_found[1h]) == 1
         labels: {severity: critical}
         annotations:
           summary: "Broker {{ $labels.instance }} has found damaged records on its disk."
           runbook_url: http://localhost:8080/docs/alerts.html#a-broker-has-found-damaged-records
+
+      - alert: OttlaDiskDamagesFiles
+        expr: ottla_damaged_places_total > 0 unless ottla_damaged_places_total == ottla_damaged_places_total offset 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has found damage in its files."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-disk-damages-files
+
+      - alert: OttlaRepairStuck
+        expr: ottla_damaged_replicas > ottla_damaged_replicas_lost
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has a replica that stays damaged."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-repair-does-not-end
 
       # The maximum has no label instance, so the alert stays when the coordinator moves to another broker.
       - alert: OttlaLagRising
