@@ -2,10 +2,12 @@
 //!
 //! In the compacted part of a log, `ottla log verify` checks each batch's CRC. It also checks that the offsets ascend (gaps are
 //! allowed) and end before the first uncompacted segment. Each replica compacts at its own pace, so the tool compares only
-//! replicas that have compacted up to the same point. Those replicas must have the same batches.
+//! replicas that have compacted up to the same point. Those replicas must have the same batches. A file
+//! must also have the length and the hashes in its index, if it has one.
 
 use super::segments::{Batch, LogFiles, SegmentReader};
 use ottla_core::ids::{Index, Offset};
+use ottla_core::log::ArchiveCheck;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -64,6 +66,7 @@ struct Cursor<'a> {
     /// Number of the next file to open.
     next_file: usize,
     reader: Option<SegmentReader>,
+    check: Option<ArchiveCheck>,
     next_offset: Offset,
     batches: u64,
 }
@@ -71,7 +74,7 @@ struct Cursor<'a> {
 impl<'a> Cursor<'a> {
     fn new(files: &'a LogFiles) -> Cursor<'a> {
         let next_offset = files.archive.files.first().map_or(Offset(0), |file| file.base_offset);
-        Cursor { files, next_file: 0, reader: None, next_offset, batches: 0 }
+        Cursor { files, next_file: 0, reader: None, check: None, next_offset, batches: 0 }
     }
 
     /// The next batch that begins at this offset or later; `None` at the end.
@@ -89,7 +92,12 @@ impl<'a> Cursor<'a> {
             let Some(mut reader) = self.reader.take() else {
                 let Some(file) = self.files.archive.files.get(self.next_file) else { return Ok(None) };
                 self.next_file += 1;
-                self.reader = Some(file.open()?);
+                let (reader, index) = (file.open()?, std::fs::read(file.path.with_extension("").with_extension("idx")));
+                self.check = index.ok().and_then(|it| ArchiveCheck::new(it.into(), file.base_offset));
+                if let Some(length) = self.check.as_ref().map(ArchiveCheck::length).filter(|length| *length != reader.left()) {
+                    return Err(format!("{}: it has {} bytes, but its index says {length}", file.path.display(), reader.left()));
+                }
+                self.reader = Some(reader);
                 continue;
             };
             let position = reader.position();
@@ -102,6 +110,9 @@ impl<'a> Cursor<'a> {
             let end = self.files.segments.first().map_or(Offset(i64::MAX), |segment| segment.base_offset);
             if batch.header.base_offset < self.next_offset || batch.header.offset_end() > end {
                 return Err(damage(&format!("the base offset is {}", batch.header.base_offset)));
+            }
+            if self.check.as_mut().is_some_and(|check| !check.accept(&batch.bytes)) {
+                return Err(damage("this batch or an earlier one has another offset, epoch or crc than the index says"));
             }
             self.next_offset = batch.header.offset_end();
             self.batches += 1;

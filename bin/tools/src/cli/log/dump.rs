@@ -87,7 +87,7 @@ fn dump_segment(segment: &Segment, wanted: Wanted, out: &mut impl Write) -> Resu
             Format::Json => batch_object(&segment.path, &batch, index),
         };
         print(out, &line)?;
-        if wanted.with_records {
+        if wanted.with_records && !batch.header.is_filler() {
             print_records(&batch, wanted.format, out)?;
         }
         batches += 1;
@@ -103,7 +103,9 @@ fn batch_line(batch: &Batch, index: Option<Index>) -> String {
     };
     let index = index.map_or("-".to_owned(), |index| index.to_string());
     let _ = write!(line, "  index {index}  epoch {}", header.partition_leader_epoch);
-    if !header.is_private() {
+    if header.is_filler() {
+        line.push_str("  given up");
+    } else if !header.is_private() {
         let codec = header.codec().map_or_else(|bits| format!("unknown ({bits})"), |codec| codec.name().to_owned());
         let _ = write!(line, "  codec {codec}  records {}", header.record_count);
         let kind = if header.is_log_append_time() { "appended" } else { "created" };
@@ -139,6 +141,9 @@ fn batch_line(batch: &Batch, index: Option<Index>) -> String {
 
 /// The kind of a batch without an offset, and the size of its payload.
 pub(super) fn private_kind(batch: &Batch) -> Option<(&'static str, usize)> {
+    if batch.header.is_filler() {
+        return batch.header.is_private().then_some(("filler", 0));
+    }
     let (kind, payload) = decode_private(&batch.bytes).ok()?;
     let name = match kind {
         PrivateKind::Noop => "no-op",

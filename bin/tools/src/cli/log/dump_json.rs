@@ -3,7 +3,8 @@
 //! All JSON lines of one type have the same fields, and a field without a value is `null`. In a line with `"type":"batch"`, the
 //! field `kind` is `records`, or `no-op`, `membership` or `command` for Ottla's internal batches, which clients never see. An
 //! internal batch has no offset: its `offset_last` is `null`, and its `offset_first` is the offset of the next record. The dump
-//! never shortens keys and values. It replaces bytes that are not UTF-8, but the sizes count the original bytes.
+//! never shortens keys and values. It replaces bytes that are not UTF-8, but the sizes count the original bytes. A batch
+//! of the kind `filler` stands for damaged records that an operator has given up.
 
 use super::dump::{marker, private_kind, timestamp};
 use super::segments::Batch;
@@ -67,7 +68,7 @@ pub(super) fn batch_object(file: &Path, batch: &Batch, index: Option<Index>) -> 
         file.display().to_string().into(),
         whole(batch.position).into(),
         batch.bytes.len().into(),
-        private.map_or("records", |(kind, _)| kind).into(),
+        private.map_or(if header.is_filler() { "filler" } else { "records" }, |(kind, _)| kind).into(),
         header.base_offset.0.into(),
         ours(header.offset_last().0.into()),
         index.map(|index| whole(index.0)).into(),

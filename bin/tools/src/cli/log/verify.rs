@@ -41,6 +41,8 @@ struct Verdict {
     shortest: Option<Offset>,
     torn_bytes: u64,
     zeros: u64,
+    /// Offsets that fillers stand for.
+    given_up: u64,
     archived: Archived,
 }
 
@@ -192,6 +194,7 @@ impl Verdict {
             shortest: (longest != shortest).then_some(shortest.1),
             torn_bytes: cursors.iter().map(|cursor| cursor.torn_bytes).sum(),
             zeros: cursors.iter().map(|cursor| cursor.zeros).sum(),
+            given_up: cursors.iter().map(|cursor| cursor.given_up).max().unwrap_or(0),
             archived,
         }
     }
@@ -213,6 +216,9 @@ impl Verdict {
         }
         if self.archived.is_partial {
             line.push_str(", compacted batches are not compared because some replicas are still compacting");
+        }
+        if self.given_up > 0 {
+            line.push_str(&format!(", {} offsets of the segments given up", self.given_up));
         }
         if self.zeros > 0 {
             line.push_str(&format!(", {} bytes preallocated", self.zeros));
@@ -252,6 +258,7 @@ struct Cursor<'a> {
     batches: u64,
     torn_bytes: u64,
     zeros: u64,
+    given_up: u64,
 }
 
 impl<'a> Cursor<'a> {
@@ -259,7 +266,7 @@ impl<'a> Cursor<'a> {
         let first = files.segments.first();
         let continuity = Continuity::new(first.map_or(Offset(0), |segment| segment.base_offset), LeaderEpoch::NONE);
         let next_index = first.and_then(|segment| segment.base_index).unwrap_or_default();
-        Cursor { files, next_segment: 0, reader: None, continuity, next_index, batches: 0, torn_bytes: 0, zeros: 0 }
+        Cursor { files, next_segment: 0, reader: None, continuity, next_index, batches: 0, torn_bytes: 0, zeros: 0, given_up: 0 }
     }
 
     /// The next batch and its raft index; `None` at the end.
@@ -284,6 +291,9 @@ impl<'a> Cursor<'a> {
                     let index = self.next_index;
                     self.next_index = Index(index.0 + 1);
                     self.batches += 1;
+                    if batch.header.is_filler() {
+                        self.given_up += batch.header.offset_end().0.abs_diff(batch.header.base_offset.0);
+                    }
                     self.reader = Some(reader);
                     return Ok(Some((index, batch)));
                 }
