@@ -125,9 +125,7 @@ impl<H: Host, M: Machine> Node<H, M> {
             self.broker.round_took(after, after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
         }
         crate::audit::write(&self.audit, self.broker.take_audit(now));
-        self.chronicle.round(&mut self.broker, now);
-        let news = self.broker.take_healing_news();
-        self.chronicle.healing(&self.broker, news, || self.disk.folders());
+        self.chronicle.round_with_repairs(&mut self.broker, now, || self.disk.folders());
         let ended = self.hand_out();
         self.chronicle.take().for_each(&mut self.timeline);
         self.show_all();

@@ -6,10 +6,13 @@ use crate::event::Event;
 use ottla_core::Broker;
 use ottla_core::disk::Folder;
 use ottla_core::raft::{Damage, HealingNews};
+use ottla_core::time::Now;
 
 impl Chronicle {
-    /// Reports the steps of the round that [`Chronicle::round`] has just seen. `folders` gives the files their whole paths.
-    pub fn healing(&mut self, broker: &Broker, news: Vec<HealingNews>, folders: impl FnOnce() -> Vec<Folder>) {
+    /// As [`Chronicle::round`], with the steps of repairs. `folders` gives the files their whole paths.
+    pub fn round_with_repairs(&mut self, broker: &mut Broker, now: Now, folders: impl FnOnce() -> Vec<Folder>) {
+        self.round(broker, now);
+        let news = broker.take_healing_news();
         if !news.is_empty() {
             let folders = folders();
             news.into_iter().for_each(|news| self.rows.tell_or_count(Sort::Other, event(broker, news, &folders)));
