@@ -4,7 +4,7 @@
 use ottla_core::mutant::Mutant;
 use ottla_plan::Plan;
 use ottla_sim::campaign::mutant_of;
-use ottla_sim::{Options, draw_plan, page, run_plan, until, why};
+use ottla_sim::{Options, World, draw_plan, page, until, why};
 use std::process::Command;
 
 /// One record, which the final check reads.
@@ -44,17 +44,21 @@ fn assert_in_order(text: &str, phrases: &[&str]) {
 
 #[test]
 fn a_run_that_a_person_looks_at_is_the_same_run() {
-    for seed in 0..4 {
+    for (seed, world) in (0..4).flat_map(|seed| [(seed, World::Heap), (seed, World::Madsim)]) {
         let (plan, options) = (draw_plan(seed), Options::default());
-        let report = run_plan(&plan, &options).unwrap();
-        assert_eq!(page(&plan, &options).unwrap().0, report);
-        assert_eq!(why(&plan, &options, "t0-0", 1).unwrap().0, report);
+        let report = world.run_plan(&plan, &options).unwrap();
+        assert_eq!(world.page(&plan, &options).unwrap().0, report);
+        assert_eq!(world.why(&plan, &options, "t0-0", 1).unwrap().0, report);
     }
 }
 
 #[test]
 fn each_arrival_names_its_sending_and_each_fsync_its_write() {
-    let trace = events(&["replay", "1", "--trace"]);
+    assert_causes(&events(&["replay", "1", "--trace"]));
+    assert_causes(&events(&["replay", "1", "--trace", "--madsim"]));
+}
+
+fn assert_causes(trace: &[String]) {
     let (mut arrivals, mut fsyncs) = (0, 0);
     for (place, line) in trace.iter().enumerate() {
         let (number, _, text, causes) = parts(line);

@@ -8,7 +8,9 @@ use ottla_plan::Plan;
 use ottla_sim::campaign::Campaign;
 use ottla_sim::corpus::{self, Entry, hunting};
 use ottla_sim::files::{self, say, shown};
-use ottla_sim::{Report, draw_plan, workers};
+use ottla_sim::{Report, check_plan, draw_plan, workers};
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use std::ops::Range;
 
 /// Each plan of a bug gets so many dice, unless `--dice` says otherwise.
@@ -43,6 +45,20 @@ enum Outcome {
 
 fn judge(bug: Mutant, plan: &Plan) -> Report {
     Campaign { is_madsim: true, ..hunting(bug) }.judge(plan)
+}
+
+/// A plan with other dice. A smallest plan has no time to spare, so most variants also delay each line by up to 1 to 512 ms.
+fn varied(plan: &Plan, n: u64) -> Plan {
+    let same = Plan { seed: plan.seed.wrapping_add(n), ..plan.clone() };
+    if n.is_multiple_of(3) {
+        return same;
+    }
+    let (mut later, mut dice, us_max) = (same.clone(), ChaCha8Rng::seed_from_u64(n), 1_000_u64 << (n % 10));
+    let faults = later.faults.iter_mut().map(|fault| &mut fault.at);
+    faults.chain(later.operations.iter_mut().map(|operation| &mut operation.at)).for_each(|at| *at += dice.gen_range(0..us_max));
+    later.heal_at += us_max;
+    later.sort();
+    if check_plan(&later).is_ok() { later } else { same }
 }
 
 /// Runs each plan of the corpus without its bug. Returns whether all pass.
@@ -80,7 +96,7 @@ impl Search {
     fn hunt(&self, bug: Mutant, entries: &[Entry]) -> Result<Outcome, String> {
         let number = bug.number();
         let own = || entries.iter().map(|entry| &entry.plan).filter(|plan| plan.bug == Some(number.into()));
-        let stored = (0..self.dice).flat_map(|n| own().map(move |plan| Plan { seed: plan.seed.wrapping_add(n), ..plan.clone() }));
+        let stored = (0..self.dice).flat_map(|n| own().map(move |plan| varied(plan, n)));
         for (runs, plan) in (1_u64..).zip(stored.chain(self.seeds.clone().map(draw_plan))) {
             let Some(failure) = judge(bug, &plan).failure else { continue };
             let control = judge(Mutant::None, &plan);
@@ -90,7 +106,7 @@ impl Search {
                 say(format_args!("FAILED without a deliberate bug: cargo sim shrink {} --madsim\n{control}", shown(&path)));
                 return Ok(Outcome::Stray);
             }
-            let source = if plan.bug.is_some() { "its plan with seed" } else { "seed" };
+            let source = if plan.bug.is_some() { "a variant of its plan with seed" } else { "seed" };
             eprintln!("bug {number}: check {} kills it in run {runs}, {source} {}", failure.check, plan.seed);
             return Ok(Outcome::Dead);
         }
