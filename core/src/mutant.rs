@@ -312,6 +312,10 @@ catalogue! {
     InheritedIsrTrusted = 201,
     /// A follower that answers its leader is in sync, whatever it lacks.
     AnswerCountsAsCaughtUp = 202,
+    /// A group that changes to the consumer protocol takes the partitions of its classic members for free.
+    UpgradeFreesPartitions = 205,
+    /// A regular expression keeps the topics that it matched first.
+    PatternMatchedOnce = 206,
 }
 
 impl Mutant {

@@ -56,7 +56,18 @@ impl Actor {
             }
             ClientKind::Member { group, topics, sharing, is_static, session_us, rebalance_us } => {
                 let topics = (0..plan.topics.len()).filter(|topic| topics.contains(&plan.topics[*topic].name)).collect();
-                let options = member::Options { group, sharing, is_static, session_us, rebalance_us, topics, is_last };
+                let options = member::Options {
+                    group,
+                    sharing,
+                    is_static,
+                    session_us,
+                    rebalance_us,
+                    topics,
+                    is_last,
+                    migrates: plan.cast.migrates,
+                    uses_regex: plan.cast.uses_regex,
+                    consumer_session_us: plan.cast.consumer_session_us,
+                };
                 Actor::Member(Box::new(Member::new(id, brokers, options, agenda)))
             }
             ClientKind::Transactional { id: name, timeout_us, has_old_protocol } => {

@@ -47,6 +47,11 @@ pub(crate) struct Cast {
     pub(crate) roles: Vec<Role>,
     /// The topic of the schema registries. The other clients and their checks don't know it, because its values are no numbers.
     pub(crate) schemas_topic: Option<TopicPlan>,
+    /// The settings `members.migrate` and `members.regex`.
+    pub(crate) migrates: bool,
+    pub(crate) uses_regex: bool,
+    /// The session timeout of the consumer protocol. The brokers have one for all members.
+    pub(crate) consumer_session_us: u64,
 }
 
 impl Role {
@@ -80,7 +85,8 @@ impl Cast {
             }
         }
         let schemas_topic = topics.iter().position(|topic| topic.name == SCHEMAS_TOPIC).map(|place| topics.remove(place));
-        let mut cast = Cast { roles: Vec::new(), schemas_topic };
+        let (migrates, uses_regex) = (plan.is(Setting::MembersMigrate), plan.is(Setting::MembersUseRegex));
+        let mut cast = Cast { schemas_topic, migrates, uses_regex, ..Cast::default() };
         for client in &plan.clients {
             let operations = plan.operations.iter().filter(|operation| operation.client == client.id).cloned().collect();
             let role = Role { id: client.id, kind: client.kind.clone(), operations };
@@ -141,14 +147,12 @@ impl Cast {
 
     fn add_settings(&mut self, settings: &mut Vec<(String, String)>) {
         let stated = settings.iter().find(|(name, _)| name == CONSUMER_SESSION).and_then(|(_, ms)| ms.parse::<u64>().ok());
-        let mut session_ms = stated;
-        for role in &mut self.roles {
-            if let ClientKind::Member { sharing: Sharing::Assigned, session_us, .. } = &mut role.kind {
-                // The brokers have one session timeout for all members with the consumer protocol.
-                *session_us = session_ms.get_or_insert(*session_us / 1_000).saturating_mul(1_000).min(time::TIME_MAX);
-            }
-        }
-        let session_ms = session_ms.unwrap_or(2_000);
+        let first = self.roles.iter().find_map(|role| {
+            let ClientKind::Member { sharing: Sharing::Assigned, session_us, .. } = role.kind else { return None };
+            Some(session_us / 1_000)
+        });
+        let session_ms = stated.or(first).unwrap_or(2_000);
+        self.consumer_session_us = session_ms.saturating_mul(1_000).min(time::TIME_MAX);
         let session = [(CONSUMER_SESSION, session_ms), ("group.consumer.heartbeat.interval.ms", session_ms / 3)];
         let all = SETTINGS.map(|(name, value)| (name, value.to_string())).into_iter();
         for (name, value) in all.chain(session.map(|(name, ms)| (name, ms.to_string()))) {

@@ -10,6 +10,7 @@
 pub(crate) mod assignor;
 mod classic;
 mod consumer;
+mod migration;
 mod offsets;
 mod reading;
 mod session;
@@ -26,6 +27,7 @@ use crate::wire::{self, groups};
 use bytes::Bytes;
 use classic::{Asked, Classic};
 use consumer::Consumer;
+use migration::Migration;
 use ottla_core::protocol::Text;
 use ottla_core::sorted::SortedMap;
 use ottla_plan::{OperationKind, Sharing};
@@ -48,6 +50,10 @@ pub(crate) struct Options {
     pub(crate) topics: Vec<usize>,
     /// Whether it is the one that reads the rest after the faults end.
     pub(crate) is_last: bool,
+    /// As in [`crate::cast::Cast`].
+    pub(crate) migrates: bool,
+    pub(crate) uses_regex: bool,
+    pub(crate) consumer_session_us: u64,
 }
 
 /// The place of the member in a partition.
@@ -123,6 +129,7 @@ pub(crate) struct Member {
     /// partitions.
     classic: Option<Classic>,
     consumer: Option<Consumer>,
+    migration: Option<Migration>,
     heard: Option<Heard>,
     /// When it last got no answer, or one that it could not use.
     troubled_at: u64,
@@ -151,6 +158,7 @@ impl Member {
     /// A member that has not joined yet.
     pub(crate) fn new(who: usize, brokers: usize, plan: Options, agenda: Agenda) -> Member {
         let instance: Option<Text> = plan.is_static.then(|| format!("{}-{who}", plan.group).into());
+        let migration = Migration::away_from(plan.sharing, instance.clone()).filter(|_| plan.migrates);
         let (classic, consumer) = match plan.sharing {
             Sharing::Alone => (None, None),
             Sharing::Eager | Sharing::Cooperative => (Some(Classic::new(plan.sharing, instance)), None),
@@ -171,6 +179,7 @@ impl Member {
             last_coordinator: None,
             classic,
             consumer,
+            migration,
             heard: None,
             troubled_at: 0,
             turned_away_at: 0,
@@ -206,7 +215,9 @@ impl Member {
             }
             Outcome::Reply(frame) => self.replied(shared, doing, frame)?,
         }
-        self.choose(shared)
+        let action = self.choose(shared);
+        self.report_partitions(shared);
+        action
     }
 
     // ---- what next ----
@@ -264,6 +275,7 @@ impl Member {
     fn start_or_stop(&mut self, shared: &mut Shared) {
         while self.pause_us.is_none() && !self.is_final {
             let is_overdue = self.agenda.is_overdue(shared.now);
+            let was_running = self.is_running;
             match self.agenda.due(shared.now) {
                 None => return,
                 Some(OperationKind::Join {}) => self.is_running = true,
@@ -282,6 +294,9 @@ impl Member {
                 Some(_) => {}
             }
             self.agenda.begin();
+            if self.is_running && !was_running {
+                self.choose_protocol();
+            }
         }
     }
 

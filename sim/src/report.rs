@@ -126,6 +126,12 @@ counters! {
     rebalances_cooperative,
     /// Assignments that members of the consumer protocol got.
     rebalances_consumer,
+    /// Of these, the assignments for a regular expression.
+    regex_assignments,
+    /// Groups that changed to the consumer protocol while they had members.
+    groups_upgraded,
+    /// Groups that changed back.
+    groups_downgraded,
     /// Members of consumer groups whose session expired.
     members_expired,
     /// Members that the coordinator refused because of an old generation, or because another process took their place.

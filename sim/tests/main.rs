@@ -9,6 +9,7 @@ mod elastic;
 mod heap_seeds;
 mod looking;
 mod madsim_seeds;
+mod migration;
 mod operations;
 mod plans;
 mod registries;

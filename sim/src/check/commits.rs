@@ -60,6 +60,11 @@ pub(crate) struct Logged {
 }
 
 impl Logged {
+    /// A classic group ends, or changes its protocol.
+    pub(super) fn ended(&mut self, group: &Text) {
+        self.early.remove(group);
+    }
+
     /// The log has a generation from here on. None of its members may have committed before.
     pub(super) fn recorded(&self, group: &Text, generation: i32) -> Result<(), Breach> {
         if self.early.get(group) != Some(&generation) {

@@ -27,10 +27,19 @@ pub(crate) struct Generations {
 pub(crate) struct Recorded {
     /// The last record of each group.
     groups: SortedMap<Text, GroupMetadataValue>,
-    assigned: SortedMap<Place, SortedSet<Named>>,
+    /// A group that changes its protocol and back may record a generation again.
+    assigned: SortedMap<Place, Vec<SortedSet<Named>>>,
 }
 
 impl Recorded {
+    /// Each member with its group.
+    pub(super) fn all(&self) -> SortedSet<(Text, Text)> {
+        self.groups
+            .iter()
+            .flat_map(|(group, now)| now.members.iter().map(move |one| (group.clone(), one.member_id.clone())))
+            .collect()
+    }
+
     /// Whether the group has members.
     pub(super) fn has_some(&self, group: &Text) -> bool {
         self.groups.get(group).is_some_and(|now| !now.members.is_empty())
@@ -87,7 +96,7 @@ impl Generations {
                     );
                 }
             }
-            recorded.assigned.insert(place, share);
+            recorded.assigned.entry(place).or_default().push(share);
         }
         if let Some(before) = recorded.groups.get(group)
             && (generation < before.generation || (generation == before.generation && !is_same(before, value)))
@@ -104,11 +113,15 @@ impl Generations {
         Ok(())
     }
 
-    /// Every assignment that a member got is in the log.
-    pub(crate) fn finish(&self, recorded: &[Recorded]) -> Result<(), Breach> {
+    /// Every assignment that a member got is in the log. `is_mixed` finds those of groups with the consumer protocol.
+    pub(crate) fn finish(
+        &self,
+        recorded: &[Recorded],
+        is_mixed: impl Fn(&Place, &SortedSet<Named>) -> bool,
+    ) -> Result<(), Breach> {
         for (place, told) in &self.told {
             let known = recorded.iter().find_map(|one| one.assigned.get(place));
-            if known != Some(told) {
+            if !known.is_some_and(|known| known.contains(told)) && !is_mixed(place, told) {
                 return breach(
                     "I12",
                     format!("A member gets the assignment that the log has, but {place:?} got {told:?} instead of {known:?}."),

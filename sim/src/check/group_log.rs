@@ -14,12 +14,15 @@ use super::watch::{Watch, same};
 use crate::batch::{crc_of, crc32c};
 use crate::disk::SimDisk;
 use crate::lives::Lives;
+use crate::report::Counters;
 use crate::wire::groups::Committer;
+use crate::workload::TopicPlan;
 use ottla_core::coordinator::group::{Groups, Record};
 use ottla_core::coordinator::{CoordinatorRecord, replay_batch};
 use ottla_core::ids::{Index, LogId, Offset, TopicPartition};
 use ottla_core::protocol::Text;
 use ottla_core::record::{BatchHeader, Records};
+use ottla_core::sorted::SortedSet;
 
 /// The requests of group members and the answers that they got.
 #[derive(Debug, Default)]
@@ -35,9 +38,22 @@ pub(crate) struct GroupHistory {
 pub(super) struct Recorded {
     classic: generations::Recorded,
     consumer: Members,
+    /// The members of both kinds of groups after the last batch.
+    last: [SortedSet<(Text, Text)>; 2],
 }
 
 impl Recorded {
+    /// After a batch: notes the members that are gone, and counts the groups that have changed their protocol.
+    fn follow_members(&mut self, counters: &mut Counters) {
+        let before = std::mem::replace(&mut self.last, [self.classic.all(), self.consumer.all()]);
+        let ([were_classic, were_consumer], [classic, consumer]) = (&before, &self.last);
+        counters.groups_upgraded += u64::from(were_classic.iter().any(|one| consumer.contains(one)));
+        counters.groups_downgraded += u64::from(were_consumer.iter().any(|one| classic.contains(one)));
+        self.consumer
+            .removed
+            .extend(before.into_iter().flatten().filter(|one| !classic.contains(one) && !consumer.contains(one)));
+    }
+
     /// Whether a classic group was in this generation or a later one. True for commits without one.
     pub(super) fn has_generation(&self, group: &Text, generation: i32) -> bool {
         generation < 0 || self.classic.has_generation(group, generation)
@@ -66,7 +82,13 @@ impl GroupHistory {
     }
 
     /// Compares everything with the logs.
-    pub(crate) fn finish(&self, logs: &[GroupLog], lives: &Lives) -> Result<(), Breach> {
+    pub(crate) fn finish(
+        &self,
+        logs: &[GroupLog],
+        lives: &Lives,
+        topics: &[TopicPlan],
+        counters: &mut Counters,
+    ) -> Result<(), Breach> {
         let (mut classic, mut consumer, mut all_logged) = (Vec::new(), Vec::new(), Vec::new());
         for log in logs {
             log.pending.verdict()?;
@@ -80,6 +102,8 @@ impl GroupHistory {
                         Record::GroupMetadata(key, value) => {
                             if let Some(value) = value {
                                 logged.recorded(&key.group, value.generation)?;
+                            } else {
+                                logged.ended(&key.group);
                             }
                             self.generations.record(&mut recorded.classic, &key.group, value.as_ref())?;
                         }
@@ -93,12 +117,13 @@ impl GroupHistory {
                     }
                 }
                 recorded.consumer.check()?;
+                recorded.follow_members(counters);
             }
             classic.push(recorded.classic);
             consumer.push(recorded.consumer);
             all_logged.push(logged);
         }
-        self.generations.finish(&classic)?;
+        self.generations.finish(&classic, |place, told| consumer.iter().any(|one| one.had(place, told, lives, topics)))?;
         self.holders.finish(&consumer)?;
         self.commits.finish(&all_logged)
     }

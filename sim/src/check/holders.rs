@@ -6,6 +6,9 @@
 //! assigned.
 
 use super::breach::{Breach, breach};
+use crate::lives::Lives;
+use crate::wire::groups::Named;
+use crate::workload::TopicPlan;
 use ottla_core::coordinator::group::Record;
 use ottla_core::ids::TopicPartition;
 use ottla_core::protocol::Text;
@@ -23,15 +26,25 @@ struct Overlap {
     new: Text,
     /// The epoch of the new one.
     epoch: i32,
+    /// Whether the old one has the classic protocol.
+    is_old_classic: bool,
 }
 
 /// A member in one epoch of a group.
 type Place = (Text, Text, i32);
 
+/// How a member consumes a partition.
+#[derive(Clone, Copy, Debug)]
+struct Reading {
+    /// The epoch or generation in which it began.
+    epoch: i32,
+    is_classic: bool,
+}
+
 /// What members know of their partitions.
 #[derive(Debug, Default)]
 pub(crate) struct Holders {
-    consuming: SortedMap<(Text, TopicPartition), SortedSet<Text>>,
+    consuming: SortedMap<(Text, TopicPartition), SortedMap<Text, Reading>>,
     overlaps: Vec<Overlap>,
     told: SortedMap<Place, Vec<SortedSet<TopicPartition>>>,
 }
@@ -49,9 +62,28 @@ struct Member {
 pub(crate) struct Members {
     groups: SortedMap<Text, SortedMap<Text, Member>>,
     assigned: SortedMap<Place, Vec<SortedSet<TopicPartition>>>,
+    /// The members that their groups have removed. One with the classic protocol may come back without noticing that, and
+    /// consumes its old partitions until its next SyncGroup, as in Kafka.
+    pub(super) removed: SortedSet<(Text, Text)>,
 }
 
 impl Members {
+    /// Each member with its group.
+    pub(super) fn all(&self) -> SortedSet<(Text, Text)> {
+        self.groups.iter().flat_map(|(group, members)| members.keys().map(move |id| (group.clone(), id.clone()))).collect()
+    }
+
+    /// Whether a member with the classic protocol had this assignment. The coordinator leaves out deleted topics.
+    pub(super) fn had(&self, place: &Place, told: &SortedSet<Named>, lives: &Lives, topics: &[TopicPlan]) -> bool {
+        let name = |one: &TopicPartition| Some((topics[lives.get(lives.by_id(one.topic)?).topic].name.clone(), one.partition));
+        self.assigned.get(place).into_iter().flatten().any(|assigned| {
+            // No client has seen a topic without a name here.
+            let is_it = |one: &TopicPartition, told: &Named| name(one).map_or(one.partition == told.1, |name| name == *told);
+            told.iter().all(|told| assigned.iter().any(|one| is_it(one, told)))
+                && assigned.iter().all(|one| lives.may_be_gone(one.topic) || told.iter().any(|told| is_it(one, told)))
+        })
+    }
+
     /// Whether the group has members.
     pub(super) fn has_some(&self, group: &Text) -> bool {
         self.groups.get(group).is_some_and(|members| !members.is_empty())
@@ -88,15 +120,28 @@ impl Members {
 impl Holders {
     /// A member begins to consume a partition.
     pub(crate) fn begins(&mut self, group: &Text, member: &Text, epoch: i32, partition: TopicPartition) {
+        self.add(group, member, partition, Reading { epoch, is_classic: false });
+    }
+
+    /// The same for a member with the classic protocol, whose group may have the consumer protocol now or later.
+    pub(crate) fn begins_classic(&mut self, group: &Text, member: &Text, generation: i32, partition: TopicPartition) {
+        self.add(group, member, partition, Reading { epoch: generation, is_classic: true });
+    }
+
+    fn add(&mut self, group: &Text, member: &Text, partition: TopicPartition, new: Reading) {
         let consuming = self.consuming.entry((group.clone(), partition)).or_default();
-        self.overlaps.extend(consuming.iter().filter(|old| *old != member).map(|old| Overlap {
+        // A classic member may begin so late that the partition has moved on.
+        let is_overtaken = |old: &Reading| (old.is_classic || new.is_classic) && old.epoch > new.epoch;
+        let others = consuming.iter().filter(|(old, reading)| *old != member && !is_overtaken(reading));
+        self.overlaps.extend(others.map(|(old, reading)| Overlap {
             group: group.clone(),
             partition,
             old: old.clone(),
             new: member.clone(),
-            epoch,
+            epoch: new.epoch,
+            is_old_classic: reading.is_classic,
         }));
-        consuming.insert(member.clone());
+        consuming.insert(member.clone(), new);
     }
 
     /// A member does not consume a partition any more.
@@ -158,7 +203,8 @@ impl Holders {
         }
         for overlap in self.overlaps.iter().filter(|one| one.group == *group && one.new == *id && one.epoch == epoch) {
             let is_new = assigned.contains_key(&overlap.partition) && !before.1.contains_key(&overlap.partition);
-            if is_new && members.contains_key(&overlap.old) {
+            let is_back = overlap.is_old_classic && recorded.removed.contains(&(group.clone(), overlap.old.clone()));
+            if is_new && members.contains_key(&overlap.old) && !is_back {
                 return breach(
                     "I12",
                     format!(

@@ -242,7 +242,10 @@ impl Member {
             return self.refused(shared, "JoinGroup", response.error_code);
         }
         let group = Text::from(self.plan.group.as_str());
-        shared.groups.generations.joined(&group, &response.member_id, response.generation_id, kept);
+        // A group with the consumer protocol has neither a leader nor generations.
+        if !response.leader.is_empty() {
+            shared.groups.generations.joined(&group, &response.member_id, response.generation_id, kept);
+        }
         let is_leader = response.leader == response.member_id;
         let mut shares = Vec::new();
         classic.led = is_leader.then(SortedSet::new);

@@ -46,6 +46,12 @@ impl Consumer {
     }
 }
 
+/// Matches these topics. Its last branch is only a part of other names, and an expression must match a whole name.
+fn regex_for(topics: impl Iterator<Item = Text>) -> Text {
+    let branches: Vec<String> = topics.map(|name| name.replace('.', r"\.")).chain([r"__consumer\w".into()]).collect();
+    branches.join("|").into()
+}
+
 impl Member {
     /// The next heartbeat, if it is due.
     pub(super) fn send_heartbeat(&mut self, shared: &Shared) -> Option<Action> {
@@ -65,13 +71,13 @@ impl Member {
 
     fn heartbeat_as(&mut self, shared: &Shared, epoch: i32) -> Option<Action> {
         let mut dice = if epoch < 0 { self.agenda.dice } else { self.agenda.background(Purpose::Heartbeat) };
-        let (who, version, correlation) = (self.who, dice.version(0, 1), self.correlation());
+        let (who, version, correlation) = (self.who, dice.version(self.plan.uses_regex.into(), 1), self.correlation());
         // The coordinator has to repeat an assignment that the member did not get or could not use.
         let has_missed = self.heard.is_none_or(|heard| heard.sent_at <= self.troubled_at);
         let is_full = epoch == 0 || (epoch > 0 && (has_missed || dice.chance(1, 8)));
         let assignor = *["uniform", "range"].get(usize::from(dice.chance(1, 2))).expect("an index");
         let topics = self.plan.topics.iter().map(|topic| Text::from(shared.topics[*topic].name.as_str()));
-        let topics: Vec<Text> = topics.collect();
+        let (topics, regex) = if self.plan.uses_regex { (Vec::new(), Some(regex_for(topics))) } else { (topics.collect(), None) };
         let consumer = self.consumer.as_mut()?;
         if consumer.member.is_empty() {
             consumer.ids += 1;
@@ -88,6 +94,7 @@ impl Member {
             instance_id: consumer.instance.clone(),
             rebalance_timeout_ms: if is_full { i32::try_from(self.plan.rebalance_us / 1_000).expect("some seconds") } else { -1 },
             subscribed_topic_names: is_full.then_some(topics),
+            subscribed_topic_regex: regex.filter(|_| is_full),
             server_assignor: (epoch == 0).then(|| assignor.into()),
             topic_partitions: (is_full || consumer.has_news).then(|| owned.collect()),
             ..Default::default()
@@ -146,7 +153,11 @@ impl Member {
         if assigned == consumer.assigned {
             return Ok(());
         }
+        if let Some(key) = assigned.iter().find(|key| !self.plan.topics.contains(&shared.lives.get(key.life).topic)) {
+            return breach("group", format!("A member gets only topics of its subscription, but one got {key:?}."));
+        }
         shared.counters.rebalances_consumer += 1;
+        shared.counters.regex_assignments += u64::from(self.plan.uses_regex);
         let partition_of = |key: &Key| TopicPartition { topic: shared.lives.get(key.life).id, partition: key.partition };
         for key in consumer.assigned.difference(&assigned) {
             shared.groups.holders.ends(&group, &consumer.member, partition_of(key));

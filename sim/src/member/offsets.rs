@@ -85,8 +85,8 @@ impl Member {
         self.is_stale |= codes.iter().any(|code| unknown(*code));
         match codes.iter().find(|code| **code != error::NONE && !unknown(**code)) {
             None => {
-                // In the consumer protocol, only heartbeats count.
-                if !is_late && self.classic.is_some() {
+                // In a group with the consumer protocol, only heartbeats count.
+                if !is_late && self.classic.is_some() && self.migration.is_none() {
                     self.is_alive(shared, sent_at);
                 }
                 Ok(())

@@ -77,24 +77,27 @@ impl Member {
     /// A member stays in the group as long as it shows a sign of life within each session timeout.
     fn check_expiry(&self, shared: &Shared) -> Result<(), Breach> {
         let Some(heard) = self.heard else { return Ok(()) };
+        // A member with the consumer protocol that has to give up partitions has only its rebalance timeout.
+        let session_us =
+            if self.classic.is_some() { self.plan.session_us } else { self.plan.consumer_session_us.min(self.plan.rebalance_us) };
         let silent_us = shared.now - heard.sent_at;
         // Another coordinator may have removed the member in the meantime. A member that has missed answers may have held up a
         // rebalance.
         let is_same = Some(heard.broker) == self.coordinator && heard.elections == shared.elections;
         // A deposed coordinator answers with an error although its successor may still commit the member's new assignment.
         let missed_at = self.troubled_at.max(self.turned_away_at);
-        let is_punctual = shared.now >= missed_at + self.plan.session_us + self.plan.rebalance_us;
+        let is_punctual = shared.now >= missed_at + session_us + self.plan.rebalance_us;
         // A commit is a sign of life, but it succeeds during a rebalance, too.
         let has_missed_rebalance = self.classic.is_some() && shared.now - self.stable_at >= self.plan.rebalance_us / 100 * 99;
         // A clock may be a little fast.
-        if !is_same || !is_punctual || has_missed_rebalance || silent_us >= self.plan.session_us / 100 * 99 {
+        if !is_same || !is_punctual || has_missed_rebalance || silent_us >= session_us / 100 * 99 {
             return Ok(());
         }
         breach(
             "early-expiry",
             format!(
                 "A member stays in its group for {} ms after a sign of life, but broker {} forgot client {} after {} ms.",
-                self.plan.session_us / 1_000,
+                session_us / 1_000,
                 heard.broker,
                 self.who,
                 silent_us / 1_000

@@ -37,7 +37,7 @@ impl Run {
 
     pub(super) fn finish(&mut self) {
         let logs = self.cluster.compare_groups();
-        let verdict = self.shared.groups.finish(logs, &self.shared.lives);
+        let verdict = self.shared.groups.finish(logs, &self.shared.lives, &self.shared.topics, &mut self.shared.counters);
         let verdict = self.shared.history.finish(&self.shared.lives).and(verdict);
         if let Err(Breach { check, what }) = verdict.and_then(|()| Witness::check(&self.shared)) {
             self.cluster.fail(FailureKind::Safety, check, self.shared.with_names(what));

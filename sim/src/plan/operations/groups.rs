@@ -6,7 +6,7 @@
 use super::Author;
 use crate::dice::Draw;
 use crate::plan::topics::{COMPACTED, ONCE, TRANSACTIONAL};
-use ottla_plan::{ClientKind, OperationKind, Sharing};
+use ottla_plan::{ClientKind, OperationKind, Setting, Sharing};
 
 impl Author<'_> {
     pub(super) fn groups(&mut self) {
@@ -25,6 +25,11 @@ impl Author<'_> {
         self.group(&mut dice, "classic", classic, members);
         self.group(&mut dice, "alone", Sharing::Alone, 1);
         self.group(&mut dice, "assigned", Sharing::Assigned, 2);
+        for setting in [Setting::MembersMigrate, Setting::MembersUseRegex] {
+            if dice.chance(1, 4) {
+                self.plan.settings.entry(setting).or_insert(1);
+            }
+        }
     }
 
     fn group(&mut self, dice: &mut Draw, name: &str, sharing: Sharing, members: u64) {

@@ -22,6 +22,7 @@ use crate::coordinator::group::classic::{CONSUMER, ClassicGroup, ClassicGroups};
 use crate::coordinator::group::record::{GroupMetadataKey, GroupMetadataValue};
 use crate::coordinator::group::{Record, Turn};
 use crate::ids::TopicPartition;
+use crate::mutant::Mutant;
 use crate::protocol::messages::stored::consumer_group_member_metadata_value::{ClassicMemberMetadata, SupportedProtocols};
 use crate::protocol::messages::stored::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use crate::protocol::messages::stored::group_metadata_value::Members;
@@ -55,6 +56,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
         let Some(assigned) = embedded::assigned(&member.assignment, context.cluster) else {
             return refuse("it uses a custom assignor");
         };
+        let assigned = if context.mutant.is(Mutant::UpgradeFreesPartitions) { Vec::new() } else { assigned };
         let named = subscription.owned_partitions.into_iter().map(|topic| (topic.topic, topic.partitions));
         claims.push((subscription.generation_id, embedded::by_id(context.cluster, named)));
         let protocols = member.protocols.iter();

@@ -115,7 +115,8 @@ impl Update<'_> {
                 turn.timers.cancel(&Timer::ConsumerRebalance(id.clone(), self.id.clone()));
             }
         }
-        if matching::is_due(&subscriptions, context.cluster, context.now.wall.0) {
+        let is_kept = context.mutant.is(Mutant::PatternMatchedOnce) && subscriptions.matched(&new.pattern).is_some();
+        if !is_kept && matching::is_due(&subscriptions, context.cluster, context.now.wall.0) {
             matching::start(turn, id);
         }
         Ok(reached)
