@@ -316,6 +316,8 @@ catalogue! {
     UpgradeFreesPartitions = 205,
     /// A regular expression keeps the topics that it matched first.
     PatternMatchedOnce = 206,
+    /// A group that a static member changes back to the classic protocol does not rebalance, so no member watches its topics.
+    DowngradeKeepsStable = 207,
 }
 
 impl Mutant {

@@ -105,7 +105,7 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
 }
 
 /// The group changes to the classic protocol without the members `leaving`, if all others have it already. Returns whether it
-/// does. The others join again, unless nothing has changed for them.
+/// does. The others join again: only so does one of them learn that it leads, and has to watch the topics.
 pub fn downgrade(
     group: &ConsumerGroup,
     turn: &mut Turn<'_>,
@@ -156,12 +156,13 @@ fn downgraded(group: &ConsumerGroup, context: &Context<'_>, leaving: &[&Text]) -
             assignment: embedded::assignment(member, held(member).into_iter(), context.cluster),
         }
     });
+    let stays_stable = context.mutant.is(Mutant::DowngradeKeepsStable) && leaving.is_empty() && group.state() == "Stable";
     Some(GroupMetadataValue {
         protocol_type: CONSUMER.into(),
         generation: group.epoch,
         protocol: Some(protocol.clone()),
         // A group without a leader rebalances, also with the next coordinator.
-        leader: (leaving.is_empty() && group.state() == "Stable").then(|| leader.clone()),
+        leader: stays_stable.then(|| leader.clone()),
         current_state_timestamp: context.now.wall.0,
         members: members.collect(),
     })
