@@ -202,6 +202,11 @@ impl Cast {
         topics
     }
 
+    /// Whether an operator replaces a broker with a new one.
+    pub(crate) fn replaces_brokers(&self) -> bool {
+        self.roles.iter().flat_map(|role| &role.operations).any(|it| matches!(it.kind, OperationKind::ReplaceBroker { .. }))
+    }
+
     /// The operations of all operators.
     pub(crate) fn operator(&self, seed: u64) -> Agenda {
         let admins = self.roles.iter().filter(|role| role.kind == ClientKind::Admin {});

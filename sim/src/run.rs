@@ -214,7 +214,7 @@ impl Run {
         let shared = Shared::new(&plan);
         let mut cluster = Cluster::new(seed, plan.shape, is_traced);
         if world == World::Madsim {
-            cluster.use_madsim();
+            cluster.use_madsim(plan.cast.replaces_brokers());
         }
         cluster.repairs = repairs;
         cluster.watch.fronts.guard(&plan.topics);

@@ -24,6 +24,8 @@ use std::collections::VecDeque;
 pub(super) struct Shells {
     pub(super) madsim: Madsim,
     pub(super) pipes: Pipes,
+    /// Without a secret, brokers accept only the addresses of their members, so no new one could join.
+    has_secret: bool,
     /// One for each broker that runs.
     running: Vec<Option<Shell>>,
     /// The open connections of clients.
@@ -59,9 +61,10 @@ enum Stage {
 
 impl Cluster {
     /// All brokers will run under madsim. None has started yet.
-    pub(crate) fn use_madsim(&mut self) {
+    pub(crate) fn use_madsim(&mut self, replaces_brokers: bool) {
+        let has_secret = self.seed.is_multiple_of(2) || self.shape.founders < self.shape.brokers || replaces_brokers;
         let (madsim, running) = (Madsim::new(self.seed, self.nodes.len()), self.nodes.iter().map(|_| None).collect());
-        self.shells = Some(Box::new(Shells { madsim, pipes: Pipes::default(), running, clients: SortedMap::new() }));
+        self.shells = Some(Box::new(Shells { madsim, pipes: Pipes::default(), has_secret, running, clients: SortedMap::new() }));
     }
 
     fn shell(&mut self, node: usize) -> Option<&mut Shell> {
@@ -76,11 +79,9 @@ impl Cluster {
     /// Starts the shell of a broker that has recovered.
     pub(super) fn start_shell(&mut self, node: usize) {
         let this = &self.nodes[node];
-        let Some(broker) = this.broker.as_ref().filter(|_| self.shells.is_some()) else { return };
+        let (Some(broker), Some(&Shells { has_secret, .. })) = (&this.broker, self.shells.as_deref()) else { return };
         let config = self.config(node, this.life);
         let others = || (0..self.shape.brokers).filter(|other| *other != node);
-        // Without a secret, brokers accept only the addresses in their settings.
-        let has_secret = self.seed.is_multiple_of(2) || self.shape.founders < self.shape.brokers;
         let named = others().filter(|other| !has_secret || config.voters.contains(&broker_id(*other)));
         let mut dice = draw(self.seed, Stream::Broker, &[n64(node), this.life, 1]);
         let book = PeerBook {
