@@ -18,7 +18,7 @@ Usage: cargo sim corpus [OPTIONS]
 
   --workers N    number of threads (default: one per processor)
   --write        note in the plans' files the dice and the checks that kill their bugs now
-  --madsim       run the plans under madsim, each with up to 300 dice; nine in ten of the bugs must die
+  --madsim       run the plans under madsim, with up to 300 dice and then 200 seeds; nine in ten of the bugs must die
 
 A change of the broker shifts the timing of every run. So a plan may kill its bug with other dice than those of its `seed` line.
 That fails until `--write` has renewed the file. If a plan kills with none of 2,000 dice,
@@ -28,6 +28,9 @@ Exit code: 0 if all is well, else 1.
 
 Example:
   cargo sim corpus";
+
+/// Under madsim, a bug that survives its plans meets so many seeds.
+const MADSIM_SEEDS: u64 = 200;
 
 /// The state of one plan.
 enum State {
@@ -42,7 +45,7 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
     let workers = words.workers()?;
     if words.flag("--madsim") {
         let bugs = Mutant::ALL.map(|(_, bug)| bug).into();
-        let search = Search { bugs, dice: survivors::DICE, seeds: 0..0, workers, writes: false };
+        let search = Search { bugs, dice: survivors::DICE, seeds: 0..MADSIM_SEEDS, workers, writes: false };
         return Ok(Box::new(move || if survivors::replay_corpus(workers)? { search.run() } else { Ok(1) }));
     }
     let writes = words.flag("--write");
