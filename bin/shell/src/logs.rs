@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 /// Bytes of lines that may wait for the writing thread.
 const WAITING_BYTES_MAX: usize = 1024 * 1024;
@@ -208,16 +208,7 @@ fn write_time(to: &mut dyn Write) -> io::Result<()> {
 
 /// RFC 3339 with milliseconds, UTC.
 fn time(now: SystemTime) -> String {
-    let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let (days, second) = (since.as_secs() / 86_400, since.as_secs() % 86_400);
-    let (year, month, day) = crate::datetime::date(days);
-    format!(
-        "{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}.{:03}Z",
-        second / 3600,
-        second / 60 % 60,
-        second % 60,
-        since.subsec_millis()
-    )
+    crate::datetime::format(now, "yyyy-MM-ddTHH:mm:ss.SSSZ")
 }
 
 #[cfg(test)]
@@ -225,6 +216,7 @@ mod tests {
     use super::*;
     use slog::{Level, debug, error, info, warn};
     use std::sync::{Condvar, Mutex};
+    use std::time::UNIX_EPOCH;
 
     /// Takes nothing while it is shut.
     #[derive(Clone, Default)]

@@ -1,8 +1,11 @@
 //! Parses ISO 8601 times and durations, as Kafka's tools do, and formats times with a pattern such as `yyyy-MM-dd`.
 
+use jiff::civil::DateTime;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-const DAY: i64 = 86_400;
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+/// The calendar repeats after 400 years. `jiff` ends with the year 9999, but a record's timestamp may be later.
+const CYCLE_SECONDS: i64 = 146_097 * 86_400;
 
 /// Milliseconds since 1970 of `2026-01-31T18:30:00.000`. Fractions, seconds and a zone such as `Z` or `+02:00` may follow or be missing;
 /// without a zone, the time is UTC.
@@ -30,13 +33,10 @@ fn parse_datetime(text: &str) -> Option<i64> {
     let [hour, minute, second] = numbers(&time, ':')?;
     number(fraction)?;
     let millis = number(&format!("{fraction:0<3}")[..3])?;
-    let is_valid = (1..=12).contains(&month)
-        && (1..=days_of_month(year, month)).contains(&day)
-        && (0..24).contains(&hour)
-        && (0..60).contains(&minute)
-        && (0..60).contains(&second);
-    let seconds = days(year, month, day) * DAY + hour * 3600 + minute * 60 + second - ahead;
-    seconds.checked_mul(1000)?.checked_add(millis).filter(|_| is_valid)
+    let [month, day, hour, minute, second] = [month, day, hour, minute, second].map(|part| i8::try_from(part).ok());
+    let civil = DateTime::new((year % 400) as i16, month?, day?, hour?, minute?, second?, 0).ok()?;
+    let seconds = civil.duration_since(EPOCH).as_secs() + year / 400 * CYCLE_SECONDS - ahead;
+    seconds.checked_mul(1000)?.checked_add(millis)
 }
 
 /// The present time in milliseconds since 1970.
@@ -86,16 +86,17 @@ pub fn span_ms(text: &str) -> Option<i64> {
 /// A time in UTC, in the form of a pattern such as `yyyy-MM-dd HH:mm:ss:SSS`. Knows these letters only.
 pub fn format(time: SystemTime, pattern: &str) -> String {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let second = since.as_secs() % 86_400;
-    let (year, month, day) = date(since.as_secs() / 86_400);
+    let cycle = CYCLE_SECONDS.unsigned_abs();
+    let civil = EPOCH.saturating_add(Duration::from_secs(since.as_secs() % cycle));
+    let year = u64::from(civil.year().unsigned_abs()) + since.as_secs() / cycle * 400;
     let parts = [
         ("yyyy", format!("{year:04}")),
-        ("MM", format!("{month:02}")),
-        ("dd", format!("{day:02}")),
-        ("HH", format!("{:02}", second / 3600)),
-        ("mm", format!("{:02}", second / 60 % 60)),
+        ("MM", format!("{:02}", civil.month())),
+        ("dd", format!("{:02}", civil.day())),
+        ("HH", format!("{:02}", civil.hour())),
+        ("mm", format!("{:02}", civil.minute())),
         ("SSS", format!("{:03}", since.subsec_millis())),
-        ("ss", format!("{:02}", second % 60)),
+        ("ss", format!("{:02}", civil.second())),
     ];
     parts.iter().fold(pattern.to_owned(), |text, (letters, value)| text.replace(letters, value))
 }
@@ -114,32 +115,6 @@ fn numbers(text: &str, separator: char) -> Option<[i64; 3]> {
 fn number(text: &str) -> Option<i64> {
     let is_short = (1..=9).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| is_short)
-}
-
-fn days_of_month(year: i64, month: i64) -> i64 {
-    let next = if month == 12 { (year + 1, 1) } else { (year, month + 1) };
-    days(next.0, next.1, 1) - days(year, month, 1)
-}
-
-/// Days from 1970 to a date of the Gregorian calendar. A year begins in March here, so that the leap day is its last one.
-fn days(year: i64, month: i64, day: i64) -> i64 {
-    let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-    365 * year + leap_days + (153 * month + 2) / 5 + day - 1 - 719_468
-}
-
-/// Year, month and day of a number of days since 1970, in the Gregorian calendar. A year begins in March here, so that the leap day is its
-/// last one; 400 of them have always the same length.
-pub fn date(days: u64) -> (u64, u64, u64) {
-    const DAYS_OF_400_YEARS: u64 = 146_097;
-    let since_march_0000 = days + 719_468;
-    let (era, day) = (since_march_0000 / DAYS_OF_400_YEARS, since_march_0000 % DAYS_OF_400_YEARS);
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * day + 2) / 153;
-    let day = day - (153 * month + 2) / 5 + 1;
-    let (month, next) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    (era * 400 + year + next, month, day)
 }
 
 #[cfg(test)]
@@ -177,6 +152,19 @@ mod tests {
         let time = UNIX_EPOCH + Duration::from_millis(1_769_884_200_250);
         assert_eq!(format(time, "yyyy-MM-dd HH:mm:ss:SSS"), "2026-01-31 18:30:00:250");
         assert_eq!(format(time, "HH:mm"), "18:30");
+    }
+
+    #[test]
+    fn years_beyond_9999_are_read_and_printed() {
+        let cases = [
+            ("9999-12-31T23:59:59.999", 253_402_300_799_999),
+            ("10000-01-01T00:00:00.000", 253_402_300_800_000),
+            ("292278994-08-17T07:12:55.807", i64::MAX),
+        ];
+        for (text, ms) in cases {
+            assert_eq!(parse_datetime(text), Some(ms));
+            assert_eq!(format(UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs()), "yyyy-MM-ddTHH:mm:ss.SSS"), text);
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! Source: RFC 5280 for the layout; RFC 2253 and Java's `X500Principal.getName` for the text of a name.
 
 use super::der::{BITS, BOOLEAN, Der, INTEGER, OCTETS, SEQUENCE, SET, Value, WRAPPED};
+use jiff::civil::{DateTime, date};
 use std::fmt::Write;
 
 const COMMON_NAME: &str = "2.5.4.3";
@@ -120,9 +121,9 @@ fn seconds(time: Value<'_>) -> Option<u64> {
         _ => return None,
     };
     let all = format!("{century}{digits}");
-    let [month, day, hour, minute, second] = [4, 6, 8, 10, 12].map(|start| all[start..start + 2].parse::<u8>().ok());
-    let date = time::Date::from_calendar_date(all[..4].parse().ok()?, month?.try_into().ok()?, day?).ok()?;
-    Some(u64::try_from(date.with_hms(hour?, minute?, second?).ok()?.assume_utc().unix_timestamp()).unwrap_or(0))
+    let [month, day, hour, minute, second] = [4, 6, 8, 10, 12].map(|start| all[start..start + 2].parse::<i8>().ok());
+    let time = DateTime::new(all[..4].parse().ok()?, month?, day?, hour?, minute?, second?, 0).ok()?;
+    Some(u64::try_from(time.duration_since(date(1970, 1, 1).into()).as_secs()).unwrap_or(0))
 }
 
 /// The text of one of ASN.1's kinds of strings.

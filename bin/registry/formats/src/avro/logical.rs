@@ -5,6 +5,7 @@
 
 use super::schema::Primitive;
 use crate::json::Json;
+use jiff::{Span, civil};
 
 /// A longer decimal appears as bytes, because the conversion takes quadratic time. 128 bytes hold 307 digits.
 const DECIMAL_BYTES_MAX: usize = 128;
@@ -144,16 +145,19 @@ fn time(value: i64, digits: u32) -> String {
     format!("{:02}:{:02}:{:02}.{fraction:0width$}", seconds / 3600, seconds / 60 % 60, seconds % 60, width = digits as usize)
 }
 
-/// Shows the day that is `days` after 1970-01-01. The method is Howard Hinnant's: years start in March, in eras of 400 years.
+/// Shows the day that is `days` after 1970-01-01.
 fn date(days: i64) -> Option<String> {
-    if !(-719_528..=2_932_896).contains(&days) {
-        return None;
+    let date = civil::date(1970, 1, 1).checked_add(Span::new().try_days(days).ok()?).ok()?;
+    (date.year() >= 0).then(|| date.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_end_with_the_years_0_and_9999() {
+        assert_eq!([-719_528, -1, 2_932_896].map(|days| date(days).expect("a date")), ["0000-01-01", "1969-12-31", "9999-12-31"]);
+        assert_eq!([i64::MIN, -719_529, 2_932_897, i64::MAX].map(date), [None, None, None, None]);
     }
-    let (era, day_of_era) = ((days + 719_468).div_euclid(146_097), (days + 719_468).rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let months_since_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * months_since_march + 2) / 5 + 1;
-    let month = (months_since_march + 2) % 12 + 1;
-    Some(format!("{:04}-{month:02}-{day:02}", era * 400 + year_of_era + i64::from(month <= 2)))
 }

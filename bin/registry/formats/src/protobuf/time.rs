@@ -2,6 +2,8 @@
 //!
 //! This module has no clock and no time zones. Source: <https://protobuf.dev/programming-guides/json/>.
 
+use jiff::{SignedDuration, civil};
+
 const NANOS_MAX: u32 = 999_999_999;
 
 /// A time in RFC 3339, or `None` outside the years 1 to 9999.
@@ -10,13 +12,8 @@ pub fn timestamp(seconds: i64, nanos: i32) -> Option<String> {
     if !(-62_135_596_800..=253_402_300_799).contains(&seconds) {
         return None;
     }
-    // Days since 1 March of the year 0. In a year that begins with March, the leap day is the last day.
-    let (days, time) = (seconds.div_euclid(86_400) + 719_468, seconds.rem_euclid(86_400));
-    let (century, rest) = ((4 * days + 3) / 146_097, (4 * days + 3) % 146_097 / 4);
-    let (year, day) = (100 * century + (4 * rest + 3) / 1461, (4 * rest + 3) % 1461 / 4);
-    let (month, day) = ((5 * day + 2) / 153 + 3, (5 * day + 2) % 153 / 5 + 1);
-    let (year, month) = if month > 12 { (year + 1, month - 12) } else { (year, month) };
-    Some(format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}{}Z", time / 3600, time / 60 % 60, time % 60, fraction(nanos)))
+    let time = civil::date(1970, 1, 1).at(0, 0, 0, 0).checked_add(SignedDuration::from_secs(seconds)).ok()?;
+    Some(format!("{time}{}Z", fraction(nanos)))
 }
 
 /// Seconds with the suffix `s`, or `None` above 10,000 years or when the two signs differ.
