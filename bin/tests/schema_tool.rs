@@ -92,7 +92,7 @@ fn play(answers: Vec<(&'static str, Value)>) -> (String, Arc<Mutex<String>>) {
     std::thread::spawn(move || {
         for mut socket in listener.incoming().flatten().map(BufReader::new) {
             let head: Vec<String> = (&mut socket).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-            let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
+            let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
             socket.read_exact(&mut vec![0; length.unwrap_or(0)]).expect("a body");
             seen.lock().expect("no panic").push_str(&(head.join("\n") + "\n"));
             let target = head[0].split(' ').nth(1).expect("a path");
@@ -308,7 +308,7 @@ fn the_sasl_password_goes_only_to_the_clusters_registry() {
     succeed(&admin, &format!("schema import {url}"));
     succeed(&secured.client("SASL_SSL", "bootstrap.servers=broker.example.com:9092"), &format!("schema list --registry {url}"));
     let heads = heads.lock().expect("no panic");
-    assert!(heads.contains("GET /subjects") && !heads.contains("Authorization"), "{heads}");
+    assert!(heads.contains("GET /subjects") && !heads.to_lowercase().contains("authorization"), "{heads}");
 }
 
 #[test]

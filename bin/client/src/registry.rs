@@ -200,8 +200,9 @@ impl RegistryClient {
         for (index, (name, value)) in request.query.iter().enumerate() {
             rest += &format!("{}{}={}", if index == 0 { '?' } else { '&' }, encode(name), encode(value));
         }
-        let mut headers = format!("Accept: {MEDIA_TYPE}\r\nContent-Type: {MEDIA_TYPE}\r\n");
-        headers.extend(address.user.as_ref().map(|user| format!("Authorization: Basic {}\r\n", STANDARD.encode(user))));
+        let login = address.user.as_ref().map(|user| format!("Basic {}", STANDARD.encode(user)));
+        let mut headers = vec![("Accept", MEDIA_TYPE), ("Content-Type", MEDIA_TYPE)];
+        headers.extend(login.as_deref().map(|login| ("Authorization", login)));
         let body = if request.body.is_null() { String::new() } else { request.body.to_string() };
         let (method, body) = (request.method.as_str(), body.as_bytes());
         let exchange =

@@ -1,15 +1,26 @@
 //! [`Exchange`]: one HTTP/1.1 request and its answer, with a size limit and a timeout. The broker downloads an OAuth server's
 //! keys with it, and the tools ask schema registries.
 //!
-//! An exchange blocks, has a connection of its own, follows no redirect, and uses no proxy. Source: RFC 9112.
+//! An exchange blocks, has a connection of its own, and follows no redirect. `ureq` speaks the protocol.
 
-use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection, StreamOwned};
-use std::fmt;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{IpAddr, TcpStream, ToSocketAddrs};
+#[cfg(test)]
+mod tests;
+mod tls;
+
+use rustls::ClientConfig;
+use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use std::{env, fmt, io};
+use ureq::http::Request;
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
+use ureq::{Agent, Error, Proxy, ProxyProtocol};
+
+/// If this variable is `true`, `HTTPS_PROXY` and its relatives apply. Many machines set those for other programs, and Kafka ignores them.
+const PROXY_VARIABLE: &str = "OTTLA_USE_PROXY";
+/// Bytes of an answer's status line and headers.
+const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// An `http:` or `https:` address.
 #[derive(Clone, Debug)]
@@ -19,7 +30,6 @@ pub struct Url {
     /// The host, with the port if the address names one.
     authority: String,
     host: String,
-    port: u16,
     /// With the query.
     path: String,
 }
@@ -28,20 +38,17 @@ pub struct Url {
 pub struct Exchange<'a> {
     /// Such as `GET`.
     pub method: &'a str,
-    /// Lines that end with CR LF. The exchange adds `Host`, `User-Agent`, `Connection` and `Content-Length`.
-    pub headers: &'a str,
+    /// Names and values. The exchange adds `Host`, `User-Agent`, `Connection` and `Content-Length`.
+    pub headers: &'a [(&'a str, &'a str)],
     /// Empty if the request has none.
     pub body: &'a [u8],
-    /// Bytes of the answer, with its head.
+    /// Bytes of the answer's body.
     pub answer_bytes_max: usize,
     /// Whether to wait for the body of an answer whose status is not 200.
     pub reads_errors: bool,
     /// Time for the whole exchange.
     pub patience: Duration,
 }
-
-/// A socket whose reads and writes end at a deadline.
-struct Timed(TcpStream, Instant);
 
 impl Url {
     /// Reads the part after the scheme's colon.
@@ -50,15 +57,15 @@ impl Url {
         let rest = rest.strip_prefix("//").filter(|rest| rest.bytes().all(|byte| byte.is_ascii_graphic())).ok_or(FORM)?;
         let rest = rest.split('#').next().unwrap_or_default();
         let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
-            Some((host, port)) => (host, port.parse().map_err(|_| FORM)?),
-            None => (authority, if has_tls { 443 } else { 80 }),
+        let host = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
+            Some((host, port)) => port.parse::<u16>().map(|_| host).map_err(|_| FORM)?,
+            None => authority,
         };
         if host.is_empty() || host.contains('@') {
             return Err(FORM);
         }
         let path = if path.starts_with('/') { path.to_string() } else { format!("/{path}") };
-        Ok(Url { has_tls, authority: authority.to_string(), host: host.trim_matches(['[', ']']).to_string(), port, path })
+        Ok(Url { has_tls, authority: authority.to_string(), host: host.trim_matches(['[', ']']).to_string(), path })
     }
 
     /// Whether the host is this machine.
@@ -93,110 +100,44 @@ impl fmt::Display for Url {
 impl Exchange<'_> {
     /// The status and the body of the answer. An `https:` address needs `tls`.
     pub fn run(&self, url: &Url, tls: Option<&Arc<ClientConfig>>) -> Result<(u16, Vec<u8>), String> {
-        let fetch = || {
-            let socket = connect(url, self.patience)?;
-            if !url.has_tls {
-                return self.ask(url, socket);
-            }
-            let name = ServerName::try_from(url.host.clone()).map_err(io::Error::other)?;
-            let tls = tls.ok_or_else(|| io::Error::other("the broker trusts no certificate"))?;
-            self.ask(url, StreamOwned::new(ClientConnection::new(tls.clone(), name).map_err(io::Error::other)?, socket))
-        };
-        fetch().map_err(|error| {
-            let is_late = [io::ErrorKind::TimedOut, io::ErrorKind::WouldBlock].contains(&error.kind());
-            if is_late { format!("the server did not answer within {} ms", self.patience.as_millis()) } else { error.to_string() }
-        })
+        let proxy = env::var(PROXY_VARIABLE).is_ok_and(|value| value == "true").then(Proxy::try_from_env).flatten();
+        self.ask(url, tls, proxy).map_err(|error| self.explain(error))
     }
 
-    fn ask(&self, Url { path, authority, .. }: &Url, mut stream: impl Read + Write) -> io::Result<(u16, Vec<u8>)> {
-        let Exchange { method, headers, body, answer_bytes_max, .. } = *self;
-        let length = if body.is_empty() { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
-        let own = "User-Agent: ottla\r\nConnection: close";
-        let head = format!("{method} {path} HTTP/1.1\r\nHost: {authority}\r\n{headers}{length}{own}\r\n\r\n");
-        stream.write_all(&[head.as_bytes(), body].concat())?;
-        stream.flush()?;
-        let mut answer = BufReader::new(stream).take(answer_bytes_max as u64 + 1);
-        let read = read_status(&mut answer).and_then(|status| {
-            Ok((status, if status == 200 || self.reads_errors { read_body(&mut answer)? } else { Vec::new() }))
-        });
-        if answer.limit() == 0 {
-            Err(io::Error::other(format!("the answer has more than {answer_bytes_max} bytes")))
-        } else {
-            read
+    fn ask(&self, url: &Url, tls: Option<&Arc<ClientConfig>>, proxy: Option<Proxy>) -> Result<(u16, Vec<u8>), Error> {
+        // Callers send passwords to loopback without TLS, so such a request must not leave the machine.
+        let proxy = proxy.filter(|_| !url.is_loopback());
+        if proxy.as_ref().is_some_and(|proxy| proxy.protocol() != ProxyProtocol::Http) {
+            return Err(io::Error::other("the address of the proxy must begin with http://").into());
         }
+        let config = Agent::config_builder()
+            .proxy(proxy)
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .max_response_header_size(HEAD_BYTES_MAX)
+            .timeout_global(Some(self.patience))
+            .user_agent("ottla");
+        let connector = ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default()).chain(tls::Tls(tls.cloned()));
+        let agent = Agent::with_parts(config.build(), connector, DefaultResolver::default());
+        let query = url.path.find('?').map_or("", |start| &url.path[start..]);
+        let head = Request::builder().method(self.method).uri(format!("{url}{query}")).header("Connection", "close");
+        let head = self.headers.iter().fold(head, |head, (name, value)| head.header(*name, *value));
+        let answer = if self.body.is_empty() { agent.run(head.body(())?) } else { agent.run(head.body(self.body)?) }?;
+        let status = answer.status().as_u16();
+        let body = answer.into_body().into_with_config().limit(self.answer_bytes_max as u64);
+        Ok((status, if status == 200 || self.reads_errors { body.read_to_vec()? } else { Vec::new() }))
     }
-}
 
-fn connect(url: &Url, patience: Duration) -> io::Result<Timed> {
-    let addresses: Vec<_> = (url.host.as_str(), url.port).to_socket_addrs()?.collect();
-    let (deadline, mut failure) = (Instant::now() + patience, io::Error::other("its host has no address"));
-    for address in &addresses {
-        // An address that drops packets leaves time for the next one.
-        match TcpStream::connect_timeout(address, time_left(deadline)? / if addresses.len() > 1 { 3 } else { 1 }) {
-            Ok(socket) => return Ok(Timed(socket, deadline)),
-            Err(error) => failure = error,
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the library's own words do for its other errors")]
+    fn explain(&self, error: Error) -> String {
+        match error {
+            Error::Timeout(_) => format!("the server did not answer within {} ms", self.patience.as_millis()),
+            Error::BodyExceedsLimit(bytes) => format!("the answer has more than {bytes} bytes"),
+            Error::LargeResponseHeader(..) => format!("the answer's headers have more than {HEAD_BYTES_MAX} bytes"),
+            Error::Protocol(_) => "the answer is not HTTP".to_owned(),
+            // The library's words may have the query.
+            Error::BadUri(_) => "the address is not a valid URL".to_owned(),
+            other => other.into_io().to_string(),
         }
-    }
-    Err(failure)
-}
-
-fn malformed() -> io::Error {
-    io::Error::other("the answer is not HTTP")
-}
-
-fn read_status(answer: &mut impl BufRead) -> io::Result<u16> {
-    line(answer)?.split(' ').nth(1).and_then(|status| status.parse().ok()).ok_or_else(malformed)
-}
-
-fn read_body(answer: &mut impl BufRead) -> io::Result<Vec<u8>> {
-    let (mut length, mut is_chunked, mut body) = (None, false, Vec::new());
-    while let Some((name, value)) = line(answer)?.to_ascii_lowercase().split_once(':') {
-        is_chunked |= name == "transfer-encoding" && value.trim() == "chunked";
-        length = length.or_else(|| value.trim().parse::<u64>().ok().filter(|_| name == "content-length"));
-    }
-    if !is_chunked {
-        // A body that was cut off is no JSON, so the end of the stream needs no proof.
-        return match answer.take(length.unwrap_or(u64::MAX)).read_to_end(&mut body) {
-            Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
-            Ok(_) | Err(_) => Ok(body),
-        };
-    }
-    loop {
-        let size =
-            u64::from_str_radix(line(answer)?.split(';').next().unwrap_or_default().trim(), 16).map_err(|_| malformed())?;
-        if answer.take(size).read_to_end(&mut body)? == 0 {
-            return Ok(body);
-        }
-        line(answer)?;
-    }
-}
-
-fn line(answer: &mut impl BufRead) -> io::Result<String> {
-    let mut line = Vec::new();
-    answer.read_until(b'\n', &mut line)?;
-    Ok(String::from_utf8_lossy(&line).trim_end().to_string())
-}
-
-fn time_left(deadline: Instant) -> io::Result<Duration> {
-    Some(deadline.saturating_duration_since(Instant::now()))
-        .filter(|left| left.as_millis() > 0)
-        .ok_or(io::ErrorKind::TimedOut.into())
-}
-
-impl Read for Timed {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.set_read_timeout(Some(time_left(self.1)?))?;
-        self.0.read(buffer)
-    }
-}
-
-impl Write for Timed {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.set_write_timeout(Some(time_left(self.1)?))?;
-        self.0.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }

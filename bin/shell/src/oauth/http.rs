@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The body of the answer. An `https:` address needs `tls`.
 pub(super) fn get(url: &Url, tls: Option<&Arc<ClientConfig>>, patience: Duration) -> Result<Vec<u8>, String> {
-    let headers = "Accept: application/json, application/jwk-set+json, */*;q=0.1\r\n";
+    let headers = &[("Accept", "application/json, application/jwk-set+json, */*;q=0.1")];
     let exchange =
         Exchange { method: "GET", headers, body: &[], answer_bytes_max: JWKS_BYTES_MAX, reads_errors: false, patience };
     match exchange.run(url, tls)? {

@@ -1,6 +1,6 @@
 //! The limits of OAuth keys and tokens, each with its unit, its reason, and what happens at the limit.
 
-/// Bytes of a JWKS with the headers of its HTTP answer; the usual ones have a few thousand. With more, the broker keeps its old keys.
+/// Bytes of a JWKS; the usual ones have a few thousand. With more, the broker keeps its old keys.
 pub const JWKS_BYTES_MAX: usize = 1024 * 1024;
 /// Milliseconds for fetching a JWKS, after the name of its server is resolved. Then the broker keeps its old keys.
 pub const JWKS_FETCH_MS_MAX: u64 = 10_000;

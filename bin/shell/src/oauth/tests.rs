@@ -221,7 +221,7 @@ fn a_fetch_has_bounded_size_and_time() {
     let url = Url::parse(false, &format!("//127.0.0.1:{port}?secret")).expect("a URL");
     assert_eq!(url.to_string(), format!("http://127.0.0.1:{port}/"));
     for (answer, patience_ms, why) in [
-        (answer(&" ".repeat(JWKS_BYTES_MAX)), JWKS_FETCH_MS_MAX, "more than"),
+        (answer(&" ".repeat(JWKS_BYTES_MAX + 1)), JWKS_FETCH_MS_MAX, "more than"),
         ("HTTP/1.1 302 Found\r\nLocation: file:///\r\n\r\n".to_string(), JWKS_FETCH_MS_MAX, "status 302"),
         ("HTTP/1.1 200 OK\r\n\r\n{".to_string(), 50, "did not answer within"),
     ] {
@@ -311,7 +311,7 @@ fn keys_come_in_either_media_type_and_with_a_byte_order_mark() {
         std::thread::spawn(move || {
             let (mut socket, _) = listener.accept()?;
             let head = BufReader::new(&socket).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-            let is_accepted = head.filter(|line| line.starts_with("Accept:") && line.contains(only)).count() == 1;
+            let is_accepted = head.filter(|line| line.to_lowercase().starts_with("accept:") && line.contains(only)).count() == 1;
             let keys = answer(&format!("\u{feff}{}", jwks(&[Issuer::new().jwk("one")])));
             socket.write_all(if is_accepted { keys.as_bytes() } else { b"HTTP/1.1 406 Not Acceptable\r\n\r\n" })
         });
