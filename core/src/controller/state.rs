@@ -206,7 +206,7 @@ impl ClusterState {
     }
     /// All topics whose names come after this one, ascending.
     pub fn topics_after(&self, name: &str) -> impl Iterator<Item = &TopicState> {
-        self.topics.range::<str>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, topic)| topic)
+        self.topics.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, topic)| topic)
     }
     /// Two numbers that tell whether topics or partitions have changed. New ones raise the first, and deletions lower the second.
     #[must_use]

@@ -78,7 +78,7 @@ impl Acls {
         first: &str,
     ) -> impl Iterator<Item = (&String, &ByPrincipal)> {
         let range = (Bound::Included(first), Bound::Unbounded);
-        self.0.get(&(kind, pattern)).map(|names| names.range::<str>(range)).into_iter().flatten()
+        self.0.get(&(kind, pattern)).map(|names| names.range::<str, _>(range)).into_iter().flatten()
     }
 
     /// The ACLs that apply to a resource: those of its name, of its prefixes from the longest on, and of the wildcard.
@@ -86,7 +86,7 @@ impl Acls {
         let mut found = Vec::from_iter(self.named(kind, PatternType::Literal, name));
         if let Some(prefixes) = self.0.get(&(kind, PatternType::Prefixed)) {
             let mut end = Bound::Included(name);
-            while let Some((prefix, acls)) = prefixes.range::<str>((Bound::Unbounded, end)).next_back() {
+            while let Some((prefix, acls)) = prefixes.range::<str, _>((Bound::Unbounded, end)).next_back() {
                 if name.starts_with(prefix) {
                     found.push(acls);
                     end = Bound::Excluded(prefix);

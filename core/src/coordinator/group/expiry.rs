@@ -41,7 +41,7 @@ pub fn begin(turn: &mut Turn<'_>) {
 /// Examines the next groups.
 pub fn expire(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics, progress: &mut Progress) {
     let from = progress.last.take().map_or(Bound::Unbounded, Bound::Excluded);
-    let mut rest = groups.groups.range::<Text>((from, Bound::Unbounded));
+    let mut rest = groups.groups.range::<Text, _>((from, Bound::Unbounded));
     let mut is_full = false;
     for (id, group) in rest.by_ref().take(EXPIRY_GROUPS_PER_TURN) {
         is_full = !look_at(turn, classic, unknown, id, group);
