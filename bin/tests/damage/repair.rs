@@ -92,7 +92,7 @@ fn a_scrub_needs_alter_on_the_cluster_and_is_audited() {
     cluster.until("the audit log has it", || fs::read_to_string(&audit).unwrap().contains("scrub all files"));
     cluster.print("acl allow ANONYMOUS --operation describe --cluster");
     for words in ["damage scrub", "damage give-up orders --partition 0 --yes"] {
-        has(&cluster.fail(words), "ALTER");
+        has(&cluster.fail(words), "CLUSTER_AUTHORIZATION_FAILED");
     }
     has(&cluster.fail("damage list"), "orders 0 lost");
 }
