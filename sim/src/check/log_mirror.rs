@@ -188,7 +188,7 @@ impl NodeMirror {
     pub(crate) fn started(&mut self, log_id: LogId, start: Index) -> u64 {
         let Some(mirror) = self.logs.get_mut(&log_id) else { return 0 };
         mirror.start = mirror.start.max(start);
-        let gone = count(mirror.segments.range(..mirror.start.0).len());
+        let gone = count(mirror.segments.range(..mirror.start.0).count());
         mirror.segments.retain(|base, _| *base >= mirror.start.0);
         if let Some(FileName::Segment { base_offset, .. }) = mirror.segments.values().next().map(|segment| segment.file) {
             mirror.start_offset = mirror.start_offset.max(base_offset);
