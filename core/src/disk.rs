@@ -166,8 +166,8 @@ pub enum DiskAction {
         /// Whether the bytes are for a replica that catches up. The host need not add them to the page cache.
         is_cold: bool,
     },
-    /// Reads `length` bytes at `position` from the disk itself, to look for damage. Returns zeros for bytes that are missing or
-    /// unreadable.
+    /// Reads `length` bytes at `position` from the disk itself, to look for damage. Returns zeros for bytes that are missing, and
+    /// any wrong bytes for those that are unreadable.
     Inspect {
         /// The file.
         file: FileName,

@@ -8,7 +8,7 @@
 //! The broker refuses to start if such a read fails with EIO, because that error has two possible causes. One is
 //! an earlier failed write: some kernels then return EIO for the unwritten blocks until the volume is mounted again (seen with
 //! ext4 on Linux 7.3). The other is a bad sector that holds acknowledged records, which the broker would lose if it truncated
-//! the log there. In the durable part of a log, a bad sector reads as zeros, and the broker repairs it.
+//! the log there. In the durable part of a log, a bad sector is damage, which the broker repairs.
 
 use super::parallel::in_parts;
 use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};

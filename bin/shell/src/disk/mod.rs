@@ -75,6 +75,8 @@ struct FileDisk {
     flusher: Flusher,
     reads: Reads,
     overwrites: Overwrites,
+    /// The places of the last inspections, the newest first.
+    inspected: Vec<(FileName, u64)>,
     pool: Sender<(DiskId, Job, Arc<()>)>,
     /// Each job since the last fence has a clone of it.
     era: Arc<()>,
@@ -100,7 +102,7 @@ impl From<String> for Trouble {
 #[derive(Debug)]
 enum Job {
     Read { name: FileName, path: PathBuf, position: u64, length: u32, is_cold: bool },
-    Inspect { path: Option<PathBuf>, position: u64, length: u32 },
+    Inspect { path: Option<PathBuf>, position: u64, length: u32, doubts_cache: bool },
     Overwrite(Overwrite),
     SyncFolder(PathBuf),
     RemoveFolder { log_id: LogId, folder: PathBuf, parent: PathBuf },
@@ -140,9 +142,22 @@ impl FileDisk {
             let (jobs, report, handles) = (jobs.clone(), report.clone(), handles.clone());
             thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
         }
-        let (lengths, backlog, era, reads, overwrites) = Default::default();
+        let (lengths, backlog, era, reads, overwrites, inspected) = Default::default();
         let preallocation = Preallocation::new(handles_max);
-        Ok(FileDisk { layout, report, handles, lengths, preallocation, flusher, reads, overwrites, pool, era, backlog })
+        Ok(FileDisk {
+            layout,
+            report,
+            handles,
+            lengths,
+            preallocation,
+            flusher,
+            reads,
+            overwrites,
+            inspected,
+            pool,
+            era,
+            backlog,
+        })
     }
 
     /// The only folder of a test.
@@ -228,9 +243,7 @@ impl FileDisk {
                 let path = self.path(*file)?;
                 self.hand(id, Job::Read { name: *file, path, position: *position, length: *length, is_cold: *is_cold })
             }
-            DiskAction::Inspect { file, position, length } => {
-                self.hand(id, Job::Inspect { path: self.layout.path(*file), position: *position, length: *length })
-            }
+            DiskAction::Inspect { file, position, length } => self.inspect(id, *file, *position, *length),
             DiskAction::Overwrite { file, position, data } => self.overwrite(id, *file, *position, data),
             DiskAction::CreateLog { log_id, label } => {
                 let is_known = self.layout.log_folder(*log_id).is_some();
@@ -285,6 +298,7 @@ impl FileDisk {
             Some(file) => file,
             None => {
                 let path = self.path(name).map_err(io::Error::other)?;
+                self.restore_length(name, &path, position)?;
                 let file = Arc::new(OpenOptions::new().read(true).write(true).create(position == 0).truncate(false).open(&path)?);
                 // Also for an empty file: an earlier process may have created it and died before the directory entry was durable.
                 if position == 0 {
@@ -477,8 +491,10 @@ fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
             }
             return Ok(DiskStage::Read(data.into()));
         }
-        Job::Inspect { path, position, length } => {
-            return Ok(DiskStage::Read(salvage::read(path.as_deref(), *position, *length)?.into()));
+        Job::Inspect { path, position, length, doubts_cache } => {
+            let data = salvage::read(path.as_deref(), *position, *length)?;
+            path.iter().filter(|_| *doubts_cache).for_each(|path| salvage::correct_cache(path, *position, &data));
+            return Ok(DiskStage::Read(data.into()));
         }
         Job::Overwrite(overwrite) => overwrite.run()?,
         Job::SyncFolder(folder) => sync_folder(folder)?,

@@ -1,10 +1,10 @@
 //! Writes the bytes of a repair over damaged ones, while the broker goes on reading the file and appending to it.
 //!
 //! The kernel reads a block before it changes a part of it, and that fails at a bad sector. The broker then writes the whole block,
-//! which makes the disk replace the sector. The other bytes of that sector become zeros, which the core repairs next.
+//! which makes the disk replace the sector. The other bytes of that sector stay damaged, and the core repairs them next.
 
 use super::room::{is_no_room, volume_of};
-use super::salvage::{self, BLOCK, is_damage};
+use super::salvage::{self, BLOCK, LANDMARK, is_damage};
 use super::{FileDisk, Job, Trouble, sync_folder};
 use crate::platform::open_past_cache;
 use bytes::Bytes;
@@ -14,7 +14,11 @@ use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
 use std::{fmt, io};
+
+/// The time between two attempts on a full volume.
+const FULL_PAUSE: Duration = Duration::from_millis(100);
 
 /// The files that the pool is overwriting.
 #[derive(Debug, Default)]
@@ -67,10 +71,24 @@ impl FileDisk {
         self.hand(id, Job::Overwrite(Overwrite { file, path, is_new: length == 0, position, data: data.clone(), lock }))
     }
 
+    /// Before an append: fills a log's file with zeros if it has lost its end or is missing. The core repairs them.
+    pub(super) fn restore_length(&mut self, name: FileName, path: &Path, length: u64) -> io::Result<()> {
+        let is_short = || fs::metadata(path).map_or_else(|error| error.kind() == io::ErrorKind::NotFound, |it| it.len() < length);
+        if length > 0 && name.log_id().is_some() && is_short() && self.is_mounted() {
+            self.reopen(name, path)?.0.set_len(length)?;
+            path.ancestors().skip(1).take(2).try_for_each(sync_folder)?;
+        }
+        Ok(())
+    }
+
+    /// The mount point of a volume that has gone is empty.
+    fn is_mounted(&self) -> bool {
+        self.layout.root().join(LANDMARK).exists()
+    }
+
     /// Opens the file that has this path now, and returns its length. The next append needs it, so the pool can't create it.
     fn reopen(&mut self, name: FileName, path: &Path) -> io::Result<(File, u64)> {
-        // The mount point of a volume that has gone is empty.
-        if let Some(folder) = path.parent().filter(|it| !it.exists() && self.layout.root().join("meta.properties").exists()) {
+        if let Some(folder) = path.parent().filter(|it| !it.exists() && self.is_mounted()) {
             fs::create_dir(folder)?;
         }
         let file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
@@ -90,6 +108,8 @@ impl Overwrite {
                 let (disk, length) = (open_past_cache(path)?, file.metadata()?.len());
                 replace_blocks((&disk, file), length, |length| file.set_len(length), *position, data)?;
             }
+            // A sparse file or a copy-on-write volume needs room. The core reads each repair back, and so tries again.
+            Err(error) if is_no_room(&error) => std::thread::sleep(FULL_PAUSE),
             written => written?,
         }
         crate::trouble::before_fsync()?;
@@ -109,15 +129,10 @@ fn replace_blocks<F: FileExt>(
     let (block, data_end) = (BLOCK as u64, position + data.len() as u64);
     let (start, end) = (position / block * block, data_end.next_multiple_of(block).min(length.max(data_end)));
     let kept = |from: u64, to: u64| salvage::read_from(disk, from, usize::try_from(to - from).map_err(io::Error::other)?);
-    let blocks = [&kept(start, position)?[..], data, &kept(data_end, end)?[..]].concat();
-    match file.write_all_at(&blocks, start) {
-        // No write covers all of the file's last block, so the file gets another one.
-        Err(error) if is_damage(&error) && !end.is_multiple_of(block) => {
-            truncate(end / block * block)?;
-            file.write_all_at(&blocks, start)
-        }
-        written => written,
-    }
+    let mut blocks = [&kept(start, position)?[..], data, &kept(data_end, end)?[..]].concat();
+    blocks.resize(blocks.len().next_multiple_of(BLOCK), 0);
+    file.write_all_at(&blocks, start)?;
+    if end.is_multiple_of(block) { Ok(()) } else { truncate(end) }
 }
 
 #[cfg(test)]
@@ -136,7 +151,7 @@ mod tests {
             };
             replace_blocks((&worn, &worn), 10_000, truncate, at as u64, &[2; 300]).expect("it reads nothing");
             let mut expected = vec![1; 10_000];
-            expected[bad..bad + 512].fill(0);
+            expected[bad..bad + 512].fill(salvage::UNREADABLE);
             expected[at..at + 300].fill(2);
             assert!(*worn.bytes.borrow() == expected, "sector {bad}, repair at {at}");
         }

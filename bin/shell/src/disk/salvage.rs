@@ -1,11 +1,15 @@
-//! Reads what is left of a damaged file of a log. Bytes that are missing or unreadable come back as zeros. The core's checksums
-//! then find them, and it repairs them like any other damage.
+//! Reads what is left of a damaged file of a log. Missing bytes come back as zeros, unreadable ones as [`UNREADABLE`]. The core's
+//! checksums then find them, and it repairs them like any other damage.
 //!
-//! A sector counts as unreadable only after three reads have failed: of the whole range, of its block, and of itself.
+//! A sector counts as unreadable only after at least three reads have failed: of the whole range, of its block, and of itself.
 
-use crate::platform::open_past_cache;
+use super::{FileDisk, Job, Trouble, ignore_missing};
+use crate::platform::{drop_pages, open_past_cache, read_cached};
 use bytes::Bytes;
+use ottla_core::disk::FileName;
+use ottla_core::ids::DiskId;
 use rustix::io::Errno;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -14,6 +18,35 @@ use std::path::Path;
 pub(super) const BLOCK: usize = 4096;
 /// No disk has smaller sectors.
 const SECTOR: usize = 512;
+/// Not zero, because the core truncates zeros at the end of a log without asking the other replicas.
+pub(super) const UNREADABLE: u8 = 0xff;
+/// A file that each data folder has.
+pub(super) const LANDMARK: &str = "meta.properties";
+/// So many inspections are remembered.
+const RECENT: usize = 64;
+
+impl FileDisk {
+    /// The core inspects a place again and again if the disk has the right bytes, but its readers get wrong ones from a cache.
+    pub(super) fn inspect(&mut self, id: DiskId, name: FileName, position: u64, length: u32) -> Result<(), Trouble> {
+        let doubts_cache = self.inspected.contains(&(name, position));
+        if doubts_cache {
+            self.reads.forget(|other| other == name);
+        }
+        self.inspected.insert(0, (name, position));
+        self.inspected.truncate(RECENT);
+        self.hand(id, Job::Inspect { path: self.layout.path(name), position, length, doubts_cache })
+    }
+}
+
+/// Drops a file from the page cache if that has other bytes than the disk.
+pub(super) fn correct_cache(path: &Path, position: u64, on_disk: &[u8]) {
+    let Ok(file) = File::open(path) else { return };
+    let mut cached = vec![0; on_disk.len()];
+    let count = read_cached(&file, position, &mut cached);
+    if cached[..count] != on_disk[..count] {
+        drop_pages(&file);
+    }
+}
 
 /// Whether an error is about the stored bytes, and not about the process or its rights.
 pub(super) fn is_damage(error: &io::Error) -> bool {
@@ -23,11 +56,28 @@ pub(super) fn is_damage(error: &io::Error) -> bool {
 
 /// Reads `length` bytes from the disk itself. `path` is `None` if the log has no folder.
 pub(super) fn read(path: Option<&Path>, position: u64, length: u32) -> io::Result<Bytes> {
-    match path.map(open_past_cache) {
-        Some(Ok(file)) => read_from(&file, position, length as usize),
-        Some(Err(error)) if !is_damage(&error) => Err(error),
-        Some(Err(_)) | None => Ok(vec![0; length as usize].into()),
+    let length = length as usize;
+    let Some(path) = path else { return Ok(vec![0; length].into()) };
+    match read_once(path, position, length) {
+        Err(error) if is_damage(&error) => path.ancestors().nth(2).map_or(Ok(()), check_volume)?,
+        read => return read,
     }
+    match open_past_cache(path) {
+        Ok(file) => read_from(&file, position, length),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(vec![0; length].into()),
+        Err(error) => Err(error),
+    }
+}
+
+fn read_once(path: &Path, position: u64, length: usize) -> io::Result<Bytes> {
+    let file = open_past_cache(path)?;
+    in_blocks(position, length, |blocks, at| read_up_to(&file, blocks, at).map(|count| blocks[count..].fill(0)))
+}
+
+/// Fails if a whole data folder is gone or unreadable. Its records are not lost then, and nobody should give them up.
+fn check_volume(root: &Path) -> io::Result<()> {
+    fs::read_dir(root)?.next().ok_or_else(|| io::Error::other("its data folder is empty"))??;
+    ignore_missing(read_once(&root.join(LANDMARK), 0, 1).map(drop))
 }
 
 pub(super) fn read_from(file: &impl FileExt, position: u64, length: usize) -> io::Result<Bytes> {
@@ -64,7 +114,7 @@ fn fill(file: &impl FileExt, buffer: &mut [u8], position: u64, sizes: &[usize]) 
     match (read_up_to(file, buffer, position), sizes) {
         (Ok(count), _) => buffer[count..].fill(0),
         // A disk with large sectors refuses this read with EINVAL.
-        (Err(_), []) => buffer.fill(0),
+        (Err(_), []) => buffer.fill(UNREADABLE),
         (Err(error), _) if !is_damage(&error) => return Err(error),
         (Err(_), [size, smaller @ ..]) => {
             for (piece, at) in buffer.chunks_mut(*size).zip((position..).step_by(*size)) {
@@ -128,10 +178,10 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn only_a_sector_that_keeps_failing_and_the_missing_end_are_zeros() {
+    fn only_a_sector_that_keeps_failing_and_the_missing_end_are_lost() {
         let mut expected = [vec![1; 10_000], vec![0; 5_000]].concat();
         assert!(read_from(&Worn::new(10_000, 5_120, 2), 7, 14_993).expect("it is damage") == expected[7..]);
-        expected[5_120..5_120 + SECTOR].fill(0);
+        expected[5_120..5_120 + SECTOR].fill(UNREADABLE);
         assert!(read_from(&Worn::new(10_000, 5_120, 3), 7, 14_993).expect("it is damage") == expected[7..]);
     }
 

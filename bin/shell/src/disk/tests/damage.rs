@@ -57,3 +57,33 @@ fn a_start_takes_zeros_only_for_durable_bytes_of_a_log() {
     });
     assert_eq!(results, [true, false, false]);
 }
+
+#[test]
+fn an_append_goes_on_after_the_lost_bytes_of_a_short_or_missing_segment() {
+    let mut fixture = Fixture::new();
+    fs::write(fixture.folder.path().join(salvage::LANDMARK), "").expect("writable");
+    let [short, missing] = [0, 9].map(|base| fixture.disk.path(segment(base)).expect("it has a folder"));
+    fs::write(&short, "a").expect("writable");
+    fixture.append(segment(0), 2, &[b"x"]);
+    fixture.append(segment(9), 2, &[b"x"]);
+    assert_eq!([short, missing].map(|path| fs::read_to_string(path).expect("it exists")), ["a\0x", "\0\0x"]);
+}
+
+#[test]
+fn a_second_inspection_of_a_place_ends_wrong_bytes_that_only_a_cache_has() {
+    let mut fixture = Fixture::new();
+    fixture.append(segment(0), 0, &[&[b'a'; 100_000]]);
+    fixture.stages(2);
+    (0..3).for_each(|_| _ = fixture.read(segment(0), 0, 50_000));
+    fs::write(fixture.disk.path(segment(0)).expect("it has a folder"), "b".repeat(100_000)).expect("writable");
+    (0..2).for_each(|_| _ = fixture.submit(DiskAction::Inspect { file: segment(0), position: 0, length: 9 }));
+    fixture.stages(2);
+    assert!(fixture.read(segment(0), 0, 50_000) == bytes(&[b'b'; 50_000]));
+}
+
+#[test]
+fn a_volume_that_has_gone_is_a_failure_and_no_damage() {
+    let mut fixture = Fixture::new();
+    fs::remove_dir_all(fixture.folder.path()).and_then(|()| fs::create_dir(fixture.folder.path())).expect("writable");
+    assert!(matches!(fixture.read(segment(0), 0, 3), DiskStage::Failed(_)));
+}
