@@ -199,7 +199,8 @@ fn between_two_pieces_the_new_files_count_up_to_the_first_old_one() {
     let new = ("00000000000000000000.0000000000000005.archive.log", [batch(0, 0, "a"), batch(2, 0, "b")].concat());
     let old = ("00000000000000000002.0000000000000003.archive.log", batch(2, 0, "b"));
     let (between, done) = (data(&folder, "a", &[new.clone(), old, live.clone()]), data(&folder, "b", &[new, live]));
-    assert_eq!(dumped(&between, true).matches("  created").count(), 4);
+    let dumped = dumped(&between, true);
+    assert_eq!(["offset 0  created", "offset 2  created"].map(|record| dumped.matches(record).count()), [1, 1], "{dumped}");
     let (text, outcome) = run(&[between, done]);
     assert!(outcome.is_ok() && text.contains("2 compacted batches") && text.contains("still compacting"), "{text}");
 }
