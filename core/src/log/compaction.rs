@@ -56,6 +56,8 @@ pub(crate) struct CompactionNeeds {
     pub number: u64,
     pub table_bytes_max: usize,
     pub salt: u64,
+    /// Whether the cluster has level 3. Then an entry of version 1 has pieces too, because it may have waited for space.
+    pub is_finalized: bool,
     pub mutant: Mutant,
 }
 
@@ -198,8 +200,10 @@ impl Compaction {
         self.writer.undo()
     }
 
-    fn has_pieces(&self) -> bool {
-        self.plan.entry.pieces.is_some() && !self.plan.needs.mutant.is(Mutant::CompactionInOnePiece)
+    /// False if it replaces all files at once.
+    pub(crate) fn has_pieces(&self) -> bool {
+        (self.plan.entry.pieces.is_some() || self.plan.needs.is_finalized)
+            && !self.plan.needs.mutant.is(Mutant::CompactionInOnePiece)
     }
 
     /// Chooses the files of the next piece, so that it takes at most half of `free_bytes` if it can. `archive` and `start` are
@@ -247,7 +251,7 @@ impl Compaction {
         let next = plan.sources[..plan.segments.end].get(self.piece.end);
         let (live, rest) = next.map_or((Some(plan.until.0), plan.until.1), |next| (next.index, next.offsets.0));
         let progress = Progress { entry: plan.index, is_complete: next.is_none(), horizon_ms: self.filter.horizon_ms };
-        let progress = plan.entry.pieces.is_some().then_some(progress);
+        let progress = (plan.entry.pieces.is_some() || next.is_some()).then_some(progress);
         Piece { made_by: plan.index, files: writer.files, continued: writer.continued, rest, live, progress }
     }
 

@@ -17,6 +17,8 @@ pub(crate) struct Pause {
     pub until: Instant,
     /// Free bytes above the reserve.
     pub free_bytes_min: u64,
+    /// Whether the compaction lacked space for its whole result, which it does not need from level 3 on.
+    pub ends_at_finalize: bool,
 }
 
 /// How much compactions may use.
@@ -64,6 +66,13 @@ impl Cleaner {
 
     pub(crate) fn pause(&mut self, log_id: LogId, pause: Pause) {
         self.pauses.insert(log_id, pause);
+    }
+
+    /// Ends the pause of a group if level 3 removes its cause.
+    pub(crate) fn finalized(&mut self, log_id: LogId) {
+        if self.pauses.get(&log_id).is_some_and(|pause| pause.ends_at_finalize) {
+            self.resume(log_id);
+        }
     }
 
     /// Ends the pause of a group.

@@ -22,7 +22,7 @@ pub(crate) struct Piece {
     pub rest: Offset,
     /// The first entry that stays in the live part. `None` if the piece ends within the archive.
     pub live: Option<Index>,
-    /// `None` for a Compact entry of version 1, which has only one piece.
+    /// `None` for the last piece of a Compact entry of version 1.
     pub progress: Option<Progress>,
 }
 

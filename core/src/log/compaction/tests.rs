@@ -22,6 +22,7 @@ struct Replica {
     table_bytes: usize,
     mutant: Mutant,
     pieces: Option<InPieces>,
+    is_finalized: bool,
     /// Whether each piece is abandoned once, and the compaction planned again.
     is_interrupted: bool,
     /// The greatest size of all files so far.
@@ -31,7 +32,16 @@ struct Replica {
 impl Replica {
     fn new(segment_bytes: u64, table_bytes: usize) -> Replica {
         let (log, pieces) = (ReplicaLog::born(LOG, segment_bytes, 0), Some(InPieces { start: Offset(0), file_bytes_max: 400 }));
-        Replica { log, files: SortedMap::new(), table_bytes, mutant: Mutant::None, pieces, is_interrupted: false, peak_bytes: 0 }
+        Replica {
+            log,
+            files: SortedMap::new(),
+            table_bytes,
+            mutant: Mutant::None,
+            pieces,
+            is_finalized: false,
+            is_interrupted: false,
+            peak_bytes: 0,
+        }
     }
 
     fn append(&mut self, data: Bytes) -> Index {
@@ -71,7 +81,13 @@ impl Replica {
         let index =
             self.append(encode_private(PrivateKind::Compact, self.log.log_end(), Term(4), &command.to_bytes(self.pieces)));
         let entry = CompactEntry { command, pieces: self.pieces };
-        let needs = CompactionNeeds { number: 1, table_bytes_max: self.table_bytes, salt: 5, mutant: self.mutant };
+        let needs = CompactionNeeds {
+            number: 1,
+            table_bytes_max: self.table_bytes,
+            salt: 5,
+            is_finalized: self.is_finalized,
+            mutant: self.mutant,
+        };
         let plan = |log: &ReplicaLog| {
             let mut compaction = log.plan_compaction(index, entry, needs)?;
             compaction.begin_piece(log.archive(), log.log_start(), u64::MAX);
@@ -355,6 +371,18 @@ fn the_files_do_not_depend_on_segments_memory_or_interruptions() {
             assert_eq!((other.archive(), other.log.archive()), (replicas[0].archive(), replicas[0].log.archive()));
         }
     }
+}
+
+#[test]
+fn an_entry_of_version_1_has_pieces_from_level_3_on_and_the_same_result() {
+    let [whole, split] = [false, true].map(|is_finalized| {
+        let mut replica = Replica { pieces: None, is_finalized, is_interrupted: true, ..Replica::new(400, 1 << 20) };
+        (0..50).for_each(|key| replica.put(&batch(0, &[(key, Some(1))])));
+        replica.compact(Until::Itself, 0, 0).expect("it compacts");
+        replica
+    });
+    assert_eq!((whole.archive(), whole.log.archive()), (split.archive(), split.log.archive()));
+    assert!(split.peak_bytes <= split.bytes() + 800 && whole.peak_bytes > whole.bytes() + 4_000);
 }
 
 /// A replica with three batches of equal size in one file, and that file.

@@ -187,6 +187,10 @@ impl RaftGroup {
                 self.compacting.commands.pop_front();
                 continue;
             }
+            let is_finalized = round.meta.state().level >= crate::raft::HEALING_LEVEL;
+            if is_finalized && entry.pieces.is_none() {
+                round.cleaner.finalized(self.id);
+            }
             // Planning takes time and memory, so only the group that has its turn does it.
             let free_bytes = self.room_to_compact(round);
             if !round.cleaner.begin(self.id, now, free_bytes) {
@@ -200,6 +204,7 @@ impl RaftGroup {
                 number: round.disk.next_id().0,
                 table_bytes_max: round.cleaner.limits.table_bytes_max,
                 salt: keyed(round.config.seed, &[self.id.0, index.0, now.0]),
+                is_finalized,
                 mutant: round.config.mutant,
             };
             let Some(mut compaction) = self.log().plan_compaction(index, entry, needs) else {
@@ -262,7 +267,10 @@ impl RaftGroup {
         let needed_bytes = job.bytes_at_once.max(result) + margin;
         let pause_ms = if round.config.mutant.is(Mutant::CompactionRestsLong) { 600_000 } else { PAUSE_MS };
         let until = if job.has_begun { now.plus_ms(pause_ms) } else { now };
-        round.cleaner.pause(self.id, Pause { until, free_bytes_min: needed_bytes.min(2 * result + margin) });
+        round.cleaner.pause(
+            self.id,
+            Pause { until, free_bytes_min: needed_bytes.min(2 * result + margin), ends_at_finalize: !compaction.has_pieces() },
+        );
         self.events.push(LogEvent::CompactionWithoutRoom { needed_bytes, free_bytes: free_bytes + result - queued });
         job.is_abandoned = true;
         false
@@ -272,7 +280,10 @@ impl RaftGroup {
     pub(super) fn abandon_compaction(&mut self, pause_ms: u64, round: &mut Round<'_>) {
         if let Some(job) = &mut self.compacting.job {
             job.is_abandoned = true;
-            round.cleaner.pause(self.id, Pause { until: round.now.monotonic.plus_ms(pause_ms), free_bytes_min: 0 });
+            round.cleaner.pause(
+                self.id,
+                Pause { until: round.now.monotonic.plus_ms(pause_ms), free_bytes_min: 0, ends_at_finalize: false },
+            );
         }
     }
 

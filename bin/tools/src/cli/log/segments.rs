@@ -121,17 +121,18 @@ pub(super) fn files_of(folder: &Path) -> Result<(Archive, Vec<Segment>), String>
         let (is_in_pieces, has_replaced_segments) = state_of(made_by, &segments)?;
         if has_replaced_segments && (!is_in_pieces || archive.files.is_empty()) {
             archive = Archive { made_by, files, is_unfinished: false };
-        } else if is_in_pieces {
+        } else {
             let end = archive.files.first().unwrap_or(&segments[0]).base_offset;
             files.retain(|file| file.base_offset < end);
-            files.last_mut().into_iter().for_each(|open| open.end = Some(end));
+            let Some(open) = files.last_mut() else { continue };
+            open.end = Some(end);
             archive = Archive { made_by, files: [files, archive.files].concat(), is_unfinished: true };
         }
     }
     Ok((archive, segments))
 }
 
-/// Whether the compaction of this entry works in pieces, and whether the segments begin where it ends. The entry is the first one
+/// Whether this entry has version 2, and whether the segments begin where its compaction ends. The entry is the first one
 /// of a segment.
 fn state_of(made_by: Index, segments: &[Segment]) -> Result<(bool, bool), String> {
     let Some(segment) = segments.iter().find(|segment| segment.base_index == Some(made_by)) else {
