@@ -31,10 +31,10 @@ impl Broker {
         }
     }
 
-    /// All data folders are full, or not. Compactions pause as soon as one is.
+    /// All data folders are full, or not.
     pub(super) fn set_disk_full(&mut self, is_full: bool) {
         self.local.is_disk_full = is_full;
-        self.local.replicas.set_disk_full(is_full || !self.local.full_logs.is_empty());
+        self.local.replicas.set_disk_full(is_full);
         self.local.replicas.set_full_logs(is_full, &self.local.full_logs);
         self.local.controller.set_disk_full(is_full);
     }
