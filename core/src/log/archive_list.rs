@@ -27,7 +27,7 @@ pub(crate) struct Progress {
     pub entry: Index,
     /// Whether the archive has its last piece.
     pub is_complete: bool,
-    /// The next delete horizon in its files, in milliseconds. `i64::MAX` for none.
+    /// When the delete horizons in its files call for the next compaction, in milliseconds. `i64::MAX` for never.
     pub horizon_ms: i64,
 }
 

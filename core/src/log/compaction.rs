@@ -48,6 +48,8 @@ use core::ops::Range;
 
 /// A piece reads at most as many bytes as so many full files have, unless one file is larger.
 const PIECE_FILES: u64 = 2;
+/// Delete horizons start at most so many compactions in one `delete.retention.ms`. A producer can set any number of horizons.
+const EXPIRIES: i64 = 8;
 
 /// The settings of a compaction that don't depend on the log.
 #[derive(Debug, Clone, Copy)]
@@ -250,7 +252,9 @@ impl Compaction {
         self.bytes_after += writer.bytes;
         let next = plan.sources[..plan.segments.end].get(self.piece.end);
         let (live, rest) = next.map_or((Some(plan.until.0), plan.until.1), |next| (next.index, next.offsets.0));
-        let progress = Progress { entry: plan.index, is_complete: next.is_none(), horizon_ms: self.filter.horizon_ms };
+        let command = plan.entry.command;
+        let horizon_ms = self.filter.horizon_ms.max(command.now_ms.saturating_add(command.delete_retention_ms / EXPIRIES));
+        let progress = Progress { entry: plan.index, is_complete: next.is_none(), horizon_ms };
         let progress = (plan.entry.pieces.is_some() || next.is_some()).then_some(progress);
         Piece { made_by: plan.index, files: writer.files, continued: writer.continued, rest, live, progress }
     }

@@ -385,6 +385,21 @@ fn an_entry_of_version_1_has_pieces_from_level_3_on_and_the_same_result() {
     assert!(split.peak_bytes <= split.bytes() + 800 && whole.peak_bytes > whole.bytes() + 4_000);
 }
 
+#[test]
+fn close_delete_horizons_share_one_compaction() {
+    let mut replica = Replica::new(1 << 30, 1 << 20);
+    for key in 0..3 {
+        replica.put(&batch(0, &[(key, None)]));
+        replica.compact(Until::Itself, 10 * i64::from(key), 800).expect("it compacts");
+    }
+    for (now_ms, left) in [(801, 2), (902, 0)] {
+        assert!(replica.log.has_passed_horizon(now_ms) && !replica.log.has_passed_horizon(now_ms - 1));
+        replica.compact(Until::Border(replica.log.first_index()), now_ms, 800).expect("it compacts");
+        assert_eq!(replica.read().len(), left);
+    }
+    assert!(!replica.log.has_passed_horizon(i64::MAX));
+}
+
 /// A replica with three batches of equal size in one file, and that file.
 fn with_three_batches(is_archived: bool) -> (Replica, FileName) {
     let mut replica = Replica::new(1 << 30, 1 << 20);
