@@ -146,6 +146,11 @@ impl RaftGroup {
         self.compacting.job.is_some() || !self.compacting.commands.is_empty() || !self.is_start_settled()
     }
 
+    /// Whether the replica is going to write more files for the Compact entry at `index`.
+    pub(crate) fn will_compact(&self, index: Index) -> bool {
+        self.compacting.commands.iter().any(|(other, _)| *other == index) && !self.log().is_damaged()
+    }
+
     /// Leader only: whether a follower copies a snapshot.
     pub(crate) fn is_copied_by(&self, follower: BrokerId) -> bool {
         !self.lending.is_idle() && self.pending_snapshot(follower.peer()).is_some()

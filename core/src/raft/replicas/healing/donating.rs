@@ -47,6 +47,10 @@ impl Replicas {
             let is_listed = || self.meta.state().logs[&log_id].archive.files.iter().any(|range| range.file(log_id) == file);
             let length =
                 held.map_or_else(|| log.file_length(file), |held| held.files.get(&file).copied().filter(|_| is_listed()));
+            let is_short = length.is_none_or(|length| length < position.saturating_add(u64::from(ask.bytes)));
+            if is_short && self.group(log_id).is_some_and(|group| group.will_compact(made_by)) {
+                return Err(Verdict::Later);
+            }
             let absence = if log.first_index() < ask.first { Verdict::Lacking } else { Verdict::Gone };
             let length = u32::try_from(length.ok_or(absence)?.saturating_sub(position)).unwrap_or(u32::MAX);
             Ok(log.span_in_archive(file, position, length.min(ask.bytes).min(REPAIR_READ_BYTES_MAX), base_offset))
