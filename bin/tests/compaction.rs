@@ -5,6 +5,7 @@ use crate::client::Client;
 use crate::full_disks::{MIB, free_bytes, mount, with_own_mounts};
 use crate::tls::eventually;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request};
+use ottla_core::protocol::messages::{alter_partition_reassignments as moves, list_partition_reassignments};
 use ottla_core::record::{BatchBuilder, BatchHeader};
 use std::fs;
 use std::path::PathBuf;
@@ -139,7 +140,7 @@ fn tombstones_and_abort_markers_go_in_a_topic_without_new_records() {
             "kafka-transactions --bootstrap-server {} abort --topic users --partition 0 --start-offset {offset}",
             broker.address
         );
-        assert!(crate::broker::ottla().args(words.split(' ')).status().unwrap().success());
+        assert!(crate::broker::ottla().args(words.split(' ')).output().unwrap().status.success());
     }
     // An empty batch takes consumers to the log's end.
     let left =
@@ -167,13 +168,19 @@ fn a_throttled_move_of_a_busy_compacted_partition_ends() {
     let mut client = create(&first, "users", "--config cleanup.policy=compact");
     (0..20).for_each(|key| assert_eq!(put(&mut client, "users", key, Some(&vec![b'x'; 100_000])), 0));
     eventually(|| first.log(), || has_offsets(&first, 1..21));
-    let plan = first.folder.join("move.json");
-    fs::write(&plan, r#"{"version": 1, "partitions": [{"topic": "users", "partition": 0, "replicas": [1, 2]}]}"#).unwrap();
     // A copy takes as long as 40 looks for a compaction.
-    run(&first, &format!("kafka-reassign-partitions --execute --throttle 500000 --reassignment-json-file {}", plan.display()));
+    run(
+        &first,
+        "kafka-configs --alter --entity-type brokers --entity-name 1 --add-config leader.replication.throttled.rate=500000",
+    );
+    run(&first, "config set --topic users leader.replication.throttled.replicas=*");
+    let partitions = vec![moves::request::Partitions { partition_index: 0, replicas: Some(vec![1, 2]) }];
+    let topics = vec![moves::request::Topics { name: "users".into(), partitions }];
+    assert_eq!(client.ask(&moves::Request { topics, ..Default::default() }, 0).responses[0].partitions[0].error_code, 0);
     let write_and_look = || {
         assert_eq!(put(&mut client, "users", 20, Some(b"busy")), 0);
-        run(&first, "kafka-reassign-partitions --list").contains("No partition reassignments")
+        client.ask(&list_partition_reassignments::Request::default(), 0).topics.is_empty()
+            && !files(&second, ".archive.log").is_empty()
     };
     eventually(|| first.log(), write_and_look);
     let is_compacted = || archive(&first).is_some_and(|headers| headers.len() == 21 && Some(headers) == archive(&second));
