@@ -4,7 +4,6 @@
 //! Every generated function is `#[inline]`, so that an unused message costs type checking but no machine code. The generated code
 //! is simple: all real logic is in `core/protocol/src/{reader,writer}.rs`.
 
-
 use crate::parse::{Api, Field, Kind, Layouts, Stored, Versions, element_bytes_min};
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -258,6 +258,15 @@ impl ReplicaLog {
         self.segments.iter().map(|segment| segment.length).sum()
     }
 
+    /// Size of the entries from `index` on, at most one row of the sparse index too low.
+    pub(crate) fn bytes_from(&self, index: Index) -> u64 {
+        let rest = |segment: &Segment| {
+            let row = segment.rows.get(segment.rows.partition_point(|row| row.index < index));
+            row.map_or(0, |row| segment.length.saturating_sub(row.position))
+        };
+        self.segments.iter().map(rest).sum()
+    }
+
     /// Size of the entries that are not committed.
     pub(crate) fn unsettled_bytes(&self) -> u64 {
         let mut bytes = 0;

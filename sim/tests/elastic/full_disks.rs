@@ -106,6 +106,16 @@ fn deleted_records_free_full_followers_also_after_a_restart() {
 }
 
 #[test]
+fn a_follower_that_is_too_far_behind_for_a_commit_keeps_its_reserve() {
+    let mut cluster = Cluster::filled(&[3]);
+    let before = cluster.0.free_bytes(3);
+    cluster.0.pause(2, 5_000);
+    assert_eq!(cluster.write(10), None);
+    cluster.0.advance(4_000);
+    assert!(cluster.0.free_bytes(3) > before - 5_000, "{} of {before} bytes", cluster.0.free_bytes(3));
+}
+
+#[test]
 fn a_deleted_topic_frees_full_followers() {
     for small in [&[3][..], &[2, 3]] {
         let mut cluster = Cluster::filled(small);

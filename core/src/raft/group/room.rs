@@ -12,7 +12,7 @@
 
 use super::membership::Contact;
 use super::{RaftGroup, Round};
-use crate::ids::{BrokerId, LogId, Term};
+use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::log::{Batch, majority};
 use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
@@ -28,8 +28,8 @@ const PLENTY_BYTES: u64 = 1 << 48;
 pub(super) enum Headroom {
     /// It takes no records.
     Nothing,
-    /// It takes records if the leader insists.
-    Reserve,
+    /// It takes so many bytes if the leader insists.
+    Reserve(u64),
     /// So many bytes, at least one.
     Free(u64),
 }
@@ -37,12 +37,16 @@ pub(super) enum Headroom {
 impl Headroom {
     pub(super) const PLENTY: Headroom = Headroom::Free(u64::MAX);
 
+    fn is_full(self) -> bool {
+        !matches!(self, Headroom::Free(_))
+    }
+
     fn encode(self) -> u64 {
         match self {
             Headroom::Free(PLENTY_BYTES..) => 0,
             Headroom::Nothing => 1,
-            Headroom::Reserve => 2,
-            Headroom::Free(bytes) => 2 + bytes,
+            Headroom::Reserve(bytes) => 2 * bytes.min(PLENTY_BYTES) + 1,
+            Headroom::Free(bytes) => 2 * bytes,
         }
     }
 
@@ -50,8 +54,8 @@ impl Headroom {
         match number {
             0 => Headroom::PLENTY,
             1 => Headroom::Nothing,
-            2 => Headroom::Reserve,
-            _ => Headroom::Free(number - 2),
+            _ if number.is_multiple_of(2) => Headroom::Free(number / 2),
+            _ => Headroom::Reserve(number / 2),
         }
     }
 }
@@ -111,8 +115,10 @@ impl RaftGroup {
                     && refusal.until.map_or(free == 0 || refusal.bytes > spare, |until| self.ticks < until)
             });
             let headroom = match refusal {
+                // It takes no entries, so no commit can count on its space.
+                None if self.is_hollow() => Headroom::Nothing,
                 None if free > 0 => Headroom::Free(free),
-                None | Some(_) if refusal.map_or(1, |refusal| refusal.bytes) <= spare => Headroom::Reserve,
+                None | Some(_) if refusal.map_or(1, |refusal| refusal.bytes) <= spare => Headroom::Reserve(spare),
                 None | Some(_) => Headroom::Nothing,
             };
             message.reject_hint = headroom.encode();
@@ -133,7 +139,7 @@ impl RaftGroup {
         }
         if let Some(contact) = self.membership.contacts.iter_mut().find(|contact| contact.broker == from) {
             contact.headroom = Headroom::decode(answer.reject_hint);
-            *contact.blocks_records.get_mut() &= contact.headroom <= Headroom::Reserve;
+            *contact.blocks_records.get_mut() &= contact.headroom.is_full();
         }
         // If the leader insists, raft ends the pause at once, and sends the refused entries again.
         let is_paused = answer.reject && self.pause(from) && !self.insists_on(config, from);
@@ -146,7 +152,7 @@ impl RaftGroup {
     /// Whether this replica leads, and a follower has said that it has no free space.
     pub(super) fn is_full(&self, follower: BrokerId) -> bool {
         let mut contacts = self.membership.contacts.iter();
-        contacts.any(|contact| contact.headroom <= Headroom::Reserve && contact.broker == follower) && self.is_leader()
+        contacts.any(|contact| contact.headroom.is_full() && contact.broker == follower) && self.is_leader()
     }
 
     /// The other voters that answer.
@@ -162,17 +168,24 @@ impl RaftGroup {
 
     /// Whether a commit has to use the reserve of this follower. Those with free space come first, then those that lack least.
     fn insists_on(&self, config: &ReplicasConfig, follower: BrokerId) -> bool {
+        // `None` for a follower that would use up its reserve and still not reach the end of the log.
         let rank = |contact: &Contact| {
-            let end = self.node.progress(contact.broker.peer()).map(|progress| match progress.state {
-                ProgressState::Probe => progress.next_idx,
-                ProgressState::Replicate | ProgressState::Snapshot => progress.matched + 1,
-            });
-            (contact.headroom, end, contact.broker)
+            let progress = self.node.progress(contact.broker.peer())?;
+            let next = if progress.state == ProgressState::Probe { progress.next_idx } else { progress.matched + 1 };
+            let is_useful = match contact.headroom {
+                Headroom::Nothing => false,
+                // The follower itself judges a snapshot.
+                Headroom::Reserve(bytes) => Index(next) < self.log().first_index() || self.log().bytes_from(Index(next)) <= bytes,
+                Headroom::Free(_) => true,
+            };
+            is_useful.then_some((!contact.headroom.is_full(), next, contact.broker))
         };
         let is_waiting = self.node.committed() < self.node.last_index() || self.members.pending.is_some();
-        let own = self.live_voters(config).find(|contact| contact.broker == follower && contact.headroom == Headroom::Reserve);
-        own.filter(|_| is_waiting && !config.mutant.is(Mutant::LeaderNeverInsists))
-            .is_some_and(|own| self.live_voters(config).filter(|other| rank(other) > rank(own)).count() < self.followers_needed())
+        if !is_waiting || !self.is_full(follower) || config.mutant.is(Mutant::LeaderNeverInsists) {
+            return false;
+        }
+        let own = self.live_voters(config).find(|contact| contact.broker == follower).and_then(rank);
+        own.is_some() && self.live_voters(config).filter(|other| rank(other) > own).count() < self.followers_needed()
     }
 
     /// Whether the followers with at most so many free bytes leave the log without a majority.
@@ -189,7 +202,7 @@ impl RaftGroup {
         let wanted = if room.uncommitted.contains_key(&self.id) { 2 * room.uncommitted_bytes } else { 0 };
         let refuses = self.lacks_majority_above(config, wanted);
         for contact in &self.membership.contacts {
-            contact.blocks_records.set(refuses && contact.headroom <= Headroom::Reserve);
+            contact.blocks_records.set(refuses && contact.headroom.is_full());
         }
         refuses
     }
