@@ -205,9 +205,12 @@ pub enum DiskAction {
 }
 
 impl DiskAction {
-    /// The bytes that the work adds to a file.
+    /// The most bytes that the work adds to a file.
     #[must_use]
     pub fn appended_bytes(&self) -> u64 {
+        if let DiskAction::Overwrite { data, .. } = self {
+            return data.len() as u64;
+        }
         let DiskAction::Append { data, .. } = self else { return 0 };
         data.iter().map(|part| part.len() as u64).sum()
     }

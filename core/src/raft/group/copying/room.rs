@@ -34,7 +34,10 @@ impl RaftGroup {
             return;
         }
         let until = Some(self.ticks + RETRY_TIMEOUTS * round.config.raft.election_ticks as u64);
-        room.refusals.insert(self.id, Refusal { term: copying.name.term, bytes, until });
+        // A damaged replica has asked for the snapshot itself, and can go on taking entries.
+        if !self.wants_snapshot() || self.is_hollow() || self.node.committed() + 1 < copying.manifest.start.index.0 {
+            room.refusals.insert(self.id, Refusal { term: copying.name.term, bytes, until });
+        }
         self.said.push((copying.leader, copying.name, CopyMessage::Over { is_done: false }));
         self.copies.now = None;
         self.copies.until = Some(round.now.monotonic);

@@ -296,6 +296,11 @@ impl Replicas {
         // Another replica may still have the records that one has given up.
         let with_fillers = || if waits { None } else { self.find_patch(log_id, &attempt, true) };
         if let Some((file, patch)) = self.find_patch(log_id, &attempt, false).or_else(with_fillers) {
+            // The patch of a missing file takes space.
+            if log_id != LogId::CONTROLLER && patch.data.len() as u64 > self.disk.room.spare_bytes(log_id) {
+                self.repair_of(log_id).tries.entry(attempt.hole.key()).or_default().due = now.monotonic.plus_ms(PAUSE_MS.1);
+                return self.healing.wake(log_id);
+            }
             self.healing.totals.bytes_repaired += patch.data.len() as u64;
             self.repair_of(log_id).bytes += patch.data.len() as u64;
             return self.write_patch(log_id, file, patch, out);
