@@ -1,12 +1,14 @@
-//! Gives internal topics further replicas as brokers join, up to three. A small cluster creates them with fewer.
+//! Gives internal topics three replicas as soon as the cluster has three brokers. A smaller cluster creates them with fewer. They do
+//! not grow to two: with `min.insync.replicas=2`, the stop of either broker would then stop them.
 //!
-//! The preferred leader of each partition asks the controller for an ordinary reassignment. The controller can't decide that,
-//! because a node that is only a controller often lacks the brokers' settings.
+//! The brokers with a replica ask the controller for an ordinary reassignment. The controller can't decide that, because a node that
+//! is only a controller often lacks the brokers' settings.
 //!
 //! A replication factor that somebody chose stays. The metadata does not say who chose it, so a partition grows only if its topic
 //! has the default factor (`controller/internal_topics.rs`), and one of these holds:
 //! - Its replicas have not changed since its creation.
-//! - This broker has seen it with a replica on every broker, and nobody has lowered its factor since.
+//! - This broker has seen it with a replica on every broker, or moved as a whole within a small cluster. Nobody has lowered its
+//!   factor since.
 
 use super::Broker;
 use crate::config::{Change, Edit};
@@ -37,7 +39,9 @@ impl Broker {
                 let Some(before) = partitions.get(log_id).map(|here| here.growing_from) else { continue };
                 let present = changed.map_or(&partition.replicas, |known| &known.target);
                 let count = present.len();
-                let follows = changed.is_none() || count >= brokers || before.is_some_and(|from| usize::from(from) <= count);
+                let has_moved = changed.is_some_and(|known| known.members.list.iter().all(|member| member.since > 0));
+                let is_capped = count >= brokers || has_moved && brokers < factor;
+                let follows = changed.is_none() || is_capped || before.is_some_and(|from| usize::from(from) <= count);
                 let growing_from = u8::try_from(count).ok().filter(|_| follows && count < factor);
                 if growing_from != before
                     && let Some(here) = partitions.get_mut(log_id)
@@ -45,10 +49,9 @@ impl Broker {
                     here.growing_from = growing_from;
                 }
                 // A move that takes a replica away ends first.
-                if growing_from.is_some() && count < brokers && present[0] == self.config.broker && *present == partition.replicas
-                {
+                if growing_from.is_some() && brokers >= factor && *present == partition.replicas {
                     let target = with_further_replicas(cluster, log_id, present, factor);
-                    targets.extend((target.len() > count).then_some((number, Some(target))));
+                    targets.extend((target.len() == factor).then_some((number, Some(target))));
                 }
             }
             if !targets.is_empty() {

@@ -28,11 +28,20 @@ fn join(world: &mut World, brokers: &[usize]) -> Vec<usize> {
     topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.isr_nodes.len()).collect()
 }
 
+fn reassign_first(world: &mut World, replicas: &[i32]) {
+    let partitions = vec![moves::request::Partitions { partition_index: 0, replicas: Some(replicas.to_vec()) }];
+    let request =
+        moves::Request { topics: vec![moves::request::Topics { name: TOPICS[0].into(), partitions }], ..Default::default() };
+    assert_eq!(world.request(0, 0, 0, &request).expect("an answer").responses[0].partitions[0].error_code, 0);
+}
+
 #[test]
 fn internal_topics_grow_to_three_replicas_as_brokers_join() {
     let mut world = alone(&[]);
     assert_eq!(join(&mut world, &[]), [1; 5]);
-    assert_eq!(join(&mut world, &[1]), [2; 5]);
+    assert_eq!(join(&mut world, &[1]), [1; 5], "two replicas would need both brokers");
+    reassign_first(&mut world, &[1]);
+    assert_eq!(join(&mut world, &[]), [1; 5]);
     world.kill(0);
     assert_eq!(join(&mut world, &[0, 2]), [3; 5]);
     assert_eq!(join(&mut world, &[3]), [3; 5]);
@@ -61,12 +70,9 @@ fn a_factor_from_a_setting_a_creation_or_a_reassignment_stays() {
     let created = world.request(0, 0, 7, &create_topics::Request { topics: vec![topic], ..Default::default() });
     assert_eq!(created.expect("an answer").topics[0].error_code, 0);
     join(&mut world, &[]);
-    assert_eq!(join(&mut world, &[1]), [2, 2, 1, 1, 1]);
-    let partitions = vec![moves::request::Partitions { partition_index: 0, replicas: Some(vec![0]) }];
-    let request =
-        moves::Request { topics: vec![moves::request::Topics { name: TOPICS[0].into(), partitions }], ..Default::default() };
-    assert_eq!(world.request(0, 0, 0, &request).expect("an answer").responses[0].partitions[0].error_code, 0);
-    assert_eq!(join(&mut world, &[2]), [1, 3, 1, 1, 1]);
+    assert_eq!(join(&mut world, &[1, 2]), [3, 3, 1, 1, 1]);
+    reassign_first(&mut world, &[0]);
+    assert_eq!(join(&mut world, &[]), [1, 3, 1, 1, 1]);
     world.kill(0);
     assert_eq!(join(&mut world, &[0, 3]), [1, 3, 1, 1, 1]);
 }
