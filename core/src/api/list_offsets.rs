@@ -435,6 +435,10 @@ fn log_end(view: &View<'_>, topic: &str, asked: &request::Partitions) -> Result<
     let (_, raft) = view.replica(log_id).ok_or_else(|| view.why_no_replica(log_id))?;
     super::view::check_epoch(asked.current_leader_epoch, raft.term().leader_epoch())?;
     let (log, durable) = (raft.log(), raft.durable_end());
+    if raft.is_hollow() || raft.wants_snapshot() || log.holes().iter().any(|hole| !hole.is_lost) {
+        // The replica needs another one for a repair, so its end would promise too much.
+        return Err(ErrorCode::KafkaStorageError);
+    }
     let offset = if raft.is_leader() || durable >= log.last_index() { log.log_end() } else { log.offset_end_at(durable) };
     Ok(State::Found(Found { offset, epoch: view.leaders.epoch(log_id), ..Found::NOTHING }))
 }

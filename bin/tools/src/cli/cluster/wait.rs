@@ -8,6 +8,7 @@
 
 use crate::cli::{Failed, Reach, print};
 use crate::client::{Client, Failure, Target, TopicPartition};
+use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::list_offsets::{ListOffsetsRequest, request};
 use ottla_core::protocol::messages::metadata::MetadataRequest;
 use std::collections::BTreeMap;
@@ -91,6 +92,9 @@ fn lagging_replica(client: &mut Client, replicas: &Replicas) -> Result<Option<St
         goals.entry(at.clone()).and_modify(|goal| *goal = (*goal).max(*end)).or_insert(*end);
     }
     let lack = |(broker, at, end): &(i32, TopicPartition, i64)| {
+        if *end < 0 {
+            return Some(format!("The replica of {at} on broker {broker} is not ready, or waits for a repair"));
+        }
         let goal = goals.get(at).filter(|goal| *goal > end)?;
         Some(format!("Broker {broker} has {at} only up to offset {end} of {goal}"))
     };
@@ -104,7 +108,7 @@ fn lagging_replica(client: &mut Client, replicas: &Replicas) -> Result<Option<St
     Ok(ends.iter().find_map(lack))
 }
 
-/// Broker, partition and log end of each replica that tells it. Followers of an earlier release do not.
+/// Broker, partition and log end of each replica; -1 after an error. Leaves out followers of an earlier release, which refuse.
 fn log_ends(client: &mut Client, replicas: &Replicas) -> Result<Vec<(i32, TopicPartition, i64)>, Failure> {
     let mut ends = Vec::new();
     for (broker, partitions) in replicas {
@@ -113,7 +117,7 @@ fn log_ends(client: &mut Client, replicas: &Replicas) -> Result<Vec<(i32, TopicP
         let topics = topics.into_iter().map(|(name, partitions)| request::Topics { name, partitions }).collect();
         let request = ListOffsetsRequest { replica_id: DEBUGGING_REPLICA, topics, ..Default::default() };
         for topic in client.ask(Target::Broker(*broker), &request)?.topics {
-            let told = topic.partitions.iter().filter(|one| one.error_code == 0);
+            let told = topic.partitions.iter().filter(|one| one.error_code != ErrorCode::NotLeaderOrFollower.code());
             ends.extend(told.map(|one| (*broker, TopicPartition::new(&topic.name, one.partition_index), one.offset)));
         }
     }
