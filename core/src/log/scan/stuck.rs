@@ -12,7 +12,7 @@ use super::{LogScan, Scanned};
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset, Term};
 use crate::log::ProducerTable;
-use crate::log::batch::Batch;
+use crate::log::batch::{Batch, compact_command};
 use crate::log::replica_log::ReplicaLog;
 use crate::log::segment::Mark;
 use crate::log::survey::{Border, Part, Patch, Span, SpanEnd};
@@ -283,6 +283,11 @@ impl LogScan {
             let (at, is_durable) = (data.len(), *index <= self.durable);
             let is_in_file = at + batch.length <= own.len() || span.end == SpanEnd::Unknown || self.has_lost_end;
             if *index != next.index || *index >= end || !is_durable && !is_in_file {
+                break;
+            }
+            // A Compact entry begins a segment. Within one, the replica would skip its compaction.
+            let begins_file = at == 0 && (span.position == 0 || own.is_empty() && donation.begins_segment);
+            if batch.is_private && !begins_file && compact_command(bytes).is_some() {
                 break;
             }
             let is_in_gap = parts.first().is_none_or(|gap| at + batch.length <= gap.bytes.end || later.is_none());
