@@ -4,7 +4,7 @@
 //! carry a producer id and sequence numbers, so that the broker recognises a batch that arrives a second time.
 //!
 //! After a failure, the producer can't know what the brokers have. It repeats that failure until the caller aborts. So a
-//! transaction that lacks a record or an offset can't commit.
+//! transaction can't commit without a record or an offset that the producer has accepted.
 
 use crate::call::Call;
 use crate::leaders::Leaders;
@@ -136,7 +136,8 @@ impl Producer {
 
     /// Queues a record. Returns true if it is time to flush, because a batch or the buffer is full.
     ///
-    /// Refuses the record during a commit or an abort, and beyond [`BUFFER_BYTES_MAX`].
+    /// Refuses the record during a commit or an abort, and beyond [`BUFFER_BYTES_MAX`]. Also refuses one that fits in no request.
+    /// The transaction can still commit without a refused record.
     pub fn add(&mut self, at: TopicPartition, record: &Draft<'_>) -> Result<bool, Failure> {
         self.check_writing()?;
         let headers = record.headers.iter().flat_map(|(key, value)| [Some(*key), *value]);
