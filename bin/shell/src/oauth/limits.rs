@@ -2,7 +2,7 @@
 
 /// Bytes of a JWKS; the usual ones have a few thousand. With more, the broker keeps its old keys.
 pub const JWKS_BYTES_MAX: usize = 1024 * 1024;
-/// Milliseconds for fetching a JWKS, after the name of its server is resolved. Then the broker keeps its old keys.
+/// Milliseconds for fetching a JWKS, including the lookup of its server's name. Then the broker keeps its old keys.
 pub const JWKS_FETCH_MS_MAX: u64 = 10_000;
 /// Milliseconds between two fetches, so that tokens with invented key ids can't flood the OAuth server. In between, such a token is invalid.
 pub const JWKS_PAUSE_MS_MIN: u64 = 10_000;
