@@ -181,7 +181,7 @@ events! {
         "the broker can't give up the damage of partition {topic}-{partition} in {path}: {reason}";
     ScrubBegun "scrub_begun" Info Timeline { bytes: u64 } "the scrubber begins to check {bytes} bytes for damage";
     ScrubEnded "scrub_ended" Info Both { bytes: u64, count: u64 }
-        "the scrubber has checked {bytes} bytes, and found {count} damaged places";
+        "the scrubber has checked {bytes} bytes, and found {count} new damaged place(s)";
     FolderEmpty "folder_empty" Warning Both { waits_for: Option<i32>, replicas: u64 }
         "the data folder is empty, but this broker was in the cluster before, so it has lost its data; the broker is asking \
          the other replicas which Raft votes and acknowledgements it may have sent before the loss";

@@ -21,7 +21,7 @@ fn check_given_up(mut cluster: Cluster, lost: &[Range<usize>]) {
     cluster.expect("orders", kept());
     cluster.print("damage scrub");
     has(&cluster.log_tool("dump", 1).unwrap(), "  given up  ");
-    has(&cluster.finish(), &format!(", {} offsets of the segments given up", RECORDS + 1 - kept().count()));
+    has(&cluster.finish(), &format!(", {} offsets given up", RECORDS + 1 - kept().count()));
 }
 
 fn lose_while_running(name: &str, brokers: usize) {

@@ -43,7 +43,8 @@ pub enum LogCommand {
     },
     /// Check all segments in the data folders for damage, and check that replicas match byte for byte.
     ///
-    /// If the command finds a damaged file, it prints the file's name on standard error and exits with code 1.
+    /// If the command finds a damaged file, it prints the file's name on standard error and exits with code 1. It stops
+    /// there; `ottla damage scrub` lists all damage of running brokers.
     #[command(after_help = "Example:\n  ottla log verify ottla-data/broker-1 ottla-data/broker-2 ottla-data/broker-3")]
     Verify {
         /// The data folders (log.dirs) to check. Give the folders of several brokers to compare their replicas.

@@ -3,7 +3,7 @@
 //! The replicas take turns, the leader first, so that the others copy its fillers. An offline replica shows one place at a time. So
 //! the command repeats until no damage is left, and asks again before it gives up records that it has not shown.
 
-use super::{LOOK_EVERY, ask, ask_all};
+use super::{LOOK_EVERY, ONLY_KNOWN, ask, ask_all};
 use crate::cli::names::TopicName;
 use crate::cli::output::Section;
 use crate::cli::{Failed, Print, Reach, chosen_partitions};
@@ -37,6 +37,7 @@ impl GiveUp {
         let (mut client, name) = (self.reach.client(), format!("{}-{}", self.topic, self.partition));
         let brokers = self.replicas(&mut client)?;
         let (mut agreed, mut refusals, mut moved_at) = (Vec::new(), BTreeMap::new(), Instant::now());
+        let mut has_waited = false;
         loop {
             let reports = ask_all(&mut client, &brokers, &self.list())?;
             if reports.values().all(|report| report.replicas.is_empty()) {
@@ -52,6 +53,12 @@ impl GiveUp {
                 }
                 moved_at = Instant::now();
             } else if moved_at.elapsed() <= client.patience() {
+                if agreed.is_empty() && !std::mem::replace(&mut has_waited, true) {
+                    eprintln!(
+                        "Another replica may still repair {name}. The command waits up to {} s for that.",
+                        client.patience().as_secs()
+                    );
+                }
                 std::thread::sleep(LOOK_EVERY);
             } else if let Some((broker, why)) = refusals.pop_first() {
                 return Err(Failed(format!("broker {broker} can't give up the damage of {name}: {why}")));
@@ -70,8 +77,8 @@ impl GiveUp {
                 offsets.clone().next_back().into(),
             ]);
         }
-        let end = if agreed.is_empty() { ", so nothing was given up" } else { " any more" };
-        self.print.acknowledge(&format!("The online replicas of {name} know of no damage{end}."), done)
+        let end = if agreed.is_empty() { format!(", so nothing was given up. {ONLY_KNOWN}") } else { " any more.".to_owned() };
+        self.print.acknowledge(&format!("The online replicas of {name} know of no damage{end}"), done)
     }
 
     fn list(&self) -> DamageOrder {

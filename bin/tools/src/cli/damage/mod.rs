@@ -17,6 +17,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// `ottla cluster status` waits so long for the damage of a broker.
 const GLANCE: Duration = Duration::from_secs(2);
 
+const ONLY_KNOWN: &str =
+    "A broker knows only the damage that it has read since its start. `ottla damage scrub` checks all files.";
+
 pub(super) const EXAMPLES: &str = "\
 Examples:
   ottla damage list
@@ -63,7 +66,9 @@ impl DamageCommand {
     /// Runs it.
     pub fn run(self) -> Result<ExitCode, Failed> {
         match self {
-            DamageCommand::List(brokers) => brokers.show(|client, ids, _| ask_all(client, ids, &DamageOrder::List(None))),
+            DamageCommand::List(brokers) => brokers
+                .show(|client, ids, _| ask_all(client, ids, &DamageOrder::List(None)))
+                .inspect(|_| eprintln!("{ONLY_KNOWN}")),
             DamageCommand::Scrub(brokers) => brokers.show(scrub::scrub),
             DamageCommand::GiveUp(give_up) => give_up.run().map(|()| ExitCode::SUCCESS),
         }
@@ -85,7 +90,7 @@ impl Brokers {
             advise(&reports);
         }
         if let Some(id) = offline.first() {
-            return Err(Failed(format!("broker {id} is not online, so its damage is unknown")));
+            return Err(Failed(format!("broker {id} is not online or does not exist, so its damage is unknown")));
         }
         Ok(if reports.values().all(|report| report.replicas.is_empty()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }

@@ -67,7 +67,7 @@ fn wait(client: &mut Client, brokers: &[i32], begun: &Reports) -> Result<Reports
             for (id, it) in now.iter().filter(|(id, it)| is_reading(id) || is_repairing(it)) {
                 let read = if is_reading(id) { it.bytes_read.min(it.bytes_total) } else { it.bytes_total };
                 eprintln!(
-                    "Broker {id}: {} of {} MiB checked, {} replicas damaged.",
+                    "Broker {id}: {} of {} MiB checked, {} replica(s) damaged.",
                     read >> 20,
                     it.bytes_total >> 20,
                     it.replicas.len()

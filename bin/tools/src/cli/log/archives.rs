@@ -16,6 +16,8 @@ use std::path::PathBuf;
 pub(super) struct Archived {
     /// Batches of the largest archive.
     pub batches: u64,
+    /// Offsets that fillers stand for.
+    pub given_up: u64,
     /// Whether replicas have archives of different compactions.
     pub is_partial: bool,
     /// The first difference.
@@ -55,6 +57,7 @@ pub(super) fn verify(replicas: &[(usize, &LogFiles)], folders: &[PathBuf]) -> Re
                 archived.difference = Some(format!("{label} log {log_id}: the archives of index {made_by} differ: {places}"));
             }
         }
+        archived.given_up = cursors.iter().map(|(_, cursor)| cursor.given_up).fold(archived.given_up, u64::max);
         archived.batches = cursors.iter().map(|(_, cursor)| cursor.batches).chain([archived.batches]).max().unwrap_or(0);
     }
     Ok(archived)
@@ -69,12 +72,13 @@ struct Cursor<'a> {
     check: Option<ArchiveCheck>,
     next_offset: Offset,
     batches: u64,
+    given_up: u64,
 }
 
 impl<'a> Cursor<'a> {
     fn new(files: &'a LogFiles) -> Cursor<'a> {
         let next_offset = files.archive.files.first().map_or(Offset(0), |file| file.base_offset);
-        Cursor { files, next_file: 0, reader: None, check: None, next_offset, batches: 0 }
+        Cursor { files, next_file: 0, reader: None, check: None, next_offset, batches: 0, given_up: 0 }
     }
 
     /// The next batch that begins at this offset or later; `None` at the end.
@@ -116,6 +120,7 @@ impl<'a> Cursor<'a> {
             }
             self.next_offset = batch.header.offset_end();
             self.batches += 1;
+            self.given_up += batch.given_up();
             self.reader = Some(reader);
             return Ok(Some(batch));
         }

@@ -82,6 +82,13 @@ pub(super) struct Batch {
     pub bytes: Vec<u8>,
 }
 
+impl Batch {
+    /// The number of offsets that it stands for, if it is a filler.
+    pub(super) fn given_up(&self) -> u64 {
+        if self.header.is_filler() { self.header.offset_end().0.abs_diff(self.header.base_offset.0) } else { 0 }
+    }
+}
+
 /// All logs of a data folder and of its further ones, ascending by id.
 pub(super) fn logs_of(folder: &Path) -> Result<Vec<LogFiles>, String> {
     let mut logs = Vec::new();

@@ -194,7 +194,7 @@ impl Verdict {
             shortest: (longest != shortest).then_some(shortest.1),
             torn_bytes: cursors.iter().map(|cursor| cursor.torn_bytes).sum(),
             zeros: cursors.iter().map(|cursor| cursor.zeros).sum(),
-            given_up: cursors.iter().map(|cursor| cursor.given_up).max().unwrap_or(0),
+            given_up: cursors.iter().map(|cursor| cursor.given_up).max().unwrap_or(0) + archived.given_up,
             archived,
         }
     }
@@ -218,7 +218,7 @@ impl Verdict {
             line.push_str(", compacted batches are not compared because some replicas are still compacting");
         }
         if self.given_up > 0 {
-            line.push_str(&format!(", {} offsets of the segments given up", self.given_up));
+            line.push_str(&format!(", {} offsets given up", self.given_up));
         }
         if self.zeros > 0 {
             line.push_str(&format!(", {} bytes preallocated", self.zeros));
@@ -291,9 +291,7 @@ impl<'a> Cursor<'a> {
                     let index = self.next_index;
                     self.next_index = Index(index.0 + 1);
                     self.batches += 1;
-                    if batch.header.is_filler() {
-                        self.given_up += batch.header.offset_end().0.abs_diff(batch.header.base_offset.0);
-                    }
+                    self.given_up += batch.given_up();
                     self.reader = Some(reader);
                     return Ok(Some((index, batch)));
                 }
