@@ -10,7 +10,7 @@
 use super::repairing::{Attempt, Failure, Step};
 use super::{Purpose, Replicas, inspect};
 use crate::disk::{DiskAction, FileName};
-use crate::ids::LogId;
+use crate::ids::{Index, LogId};
 use crate::limits::REPAIR_READ_BYTES_MAX;
 use crate::log::{Hole, LogScan, Members, MetaRecord, Part, Position, Promises, ScanStep, Span, SpanEnd, majority};
 use crate::output::Outputs;
@@ -173,6 +173,12 @@ impl Replicas {
             }
             return false;
         }
+        // A replica that has campaigned alone is ahead of its leader's term, so no leader counts on its acknowledgements. Once it is
+        // hollow, its answer to a heartbeat causes an election.
+        let is_ahead = leader.is_none()
+            && attempt.is_answered_by_all()
+            && attempt.said().any(|(_, answer)| answer.lead.is_some() && answer.verdict != Verdict::Damaged);
+        let lead = lead.or(is_ahead.then_some(Position { term, index: Index(0) }));
         if let Some(floor) = lead.filter(|_| failure.is_final || attempt.is_answered_by_all() && attempt.read.is_none()) {
             if !is_read {
                 self.hollow(log_id, hole, floor, out);
