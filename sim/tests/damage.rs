@@ -191,6 +191,14 @@ fn a_compacted_batch_that_has_moved_to_an_unused_offset_is_repaired() {
     read_from_a_damaged_leader(cluster, IN_OFFSET, &[11]);
 }
 
+#[test]
+#[should_panic(expected = "another record at offset 11")]
+fn a_read_that_returns_a_moved_batch_is_noticed() {
+    let mut cluster = Cluster::new(&[1, 2, 3], Mutant::ShiftNotChecked);
+    cluster.compact();
+    read_from_a_damaged_leader(cluster, IN_OFFSET, &[11]);
+}
+
 /// All replicas lose the record at `lost`. A start reads only the newest segment.
 fn lose_and_give_up(replicas: &[i32], (lost, byte): (i64, u64), restarts: bool) {
     println!("replicas {replicas:?}, offset {lost}, byte {byte}, restarts: {restarts}");

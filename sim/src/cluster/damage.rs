@@ -99,11 +99,33 @@ impl Cluster {
     /// Bits flip on the disk of a running broker.
     pub(crate) fn rot_live(&mut self, node: usize, pick: u64) {
         let mut dice = draw(pick, Stream::Disk, &[n64(node)]);
+        // Further damage in the same file would give a moved batch away.
+        if let Some((file, damage)) = self.moved_batch(node, &mut draw(pick, Stream::Disk, &[n64(node), 19])) {
+            return self.damage(node, file, damage);
+        }
         for _ in 0..dice.log_between(1, 40) {
             if let Some(place) = self.any_target(node, &mut dice) {
                 self.flip(node, place, &mut dice);
             }
         }
+    }
+
+    /// In half of the draws: damage that moves a compacted batch to the unused offset before it.
+    fn moved_batch(&self, node: usize, dice: &mut Draw) -> Option<(FileName, Damage)> {
+        let mut all = Vec::new();
+        for file in self.disk(node).files().filter(|file| matches!(file, FileName::Archive { .. })) {
+            for pair in self.targets(node, file, Index(0)).windows(2) {
+                let (before, batch) = (BatchHeader::parse(pair[0].bytes).ok()?, BatchHeader::parse(pair[1].bytes).ok()?);
+                let unused = batch.base_offset.0 - 1;
+                if unused > before.base_offset.0 + i64::from(before.last_offset_delta) {
+                    all.push((
+                        file,
+                        Damage::Foreign { position: pair[1].position, bytes: Bytes::copy_from_slice(&unused.to_be_bytes()) },
+                    ));
+                }
+            }
+        }
+        all.get(dice.index(2 * all.len())).cloned()
     }
 
     /// Some sectors fail, for which the host returns zeros.

@@ -115,6 +115,12 @@ fn damage(seed: u64, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {
                 .push(Fault { at: second * SECOND, kind: FaultKind::Decay { ppm, meanwhile: Meanwhile::Running, pick: second } });
         }
     }
+    if !faults.is_empty() && dice.chance(2, 3) {
+        // Starts find most damage. This comes after the last crash, so it lasts while the cluster recovers.
+        for node in (0..brokers).chain(0..brokers) {
+            faults.push(Fault { at: heal_at - 1_000, kind: FaultKind::RotLive { node, pick: dice.next() } });
+        }
+    }
 }
 
 fn one_damage(mut dice: Draw, brokers: usize, heal_at: u64, faults: &mut Vec<Fault>) {

@@ -33,17 +33,21 @@ pub(super) fn newest_entries(drill: &mut Drill) {
     drill.fault(at, format_args!("decay ppm={ppm}"));
 }
 
-/// Bits flip in a log while brokers compact it and a consumer reads it.
+/// Bits flip in logs while brokers compact them at different speeds, and a consumer reads them.
 pub(super) fn archives(drill: &mut Drill) {
     drill.set(Setting::SegmentBytesCap, 512, 2_048);
     let backoff = drill.dice.between(100, 1_500);
     drill.line(format_args!("config log.cleaner.backoff.ms {backoff}\nclient 1 plain"));
     let settings = "cleanup.policy=compact min.cleanable.dirty.ratio=0 min.compaction.lag.ms=0 segment.ms=10";
-    drill.line(format_args!("topic t0 partitions=1 replicas=3 {settings}"));
-    drill.writer(0, 1, "all", 60, 100);
+    drill.line(format_args!("topic t0 partitions=2 replicas=3 {settings}"));
+    drill.set(Setting::RaftTailBytesMax, 128, 128);
+    drill.writer(0, 2, "all", 60, 100);
     for at in drill.times(2_500, 700) {
         let (broker, pick) = (drill.dice.below(3), drill.dice.below(0xffff));
         drill.fault(at, format_args!("rot-live broker={broker} dice={pick:x}"));
-        drill.operation(at + 1, 1, format_args!("fetch topic=t0 rewind"));
+        drill.operation(at + 1, 1, format_args!("fetch topic=t0 others=1 rewind"));
+        if drill.dice.chance(1, 3) {
+            drill.fault(at, format_args!("hang-disk broker={broker} for=2s"));
+        }
     }
 }
