@@ -29,7 +29,8 @@ pub fn with_own_mounts(test: impl FnOnce()) {
         let done = unshare().arg(std::env::current_exe().unwrap()).args(["--exact", &name]).output().unwrap();
         assert!(text(&done).contains("ok. 1 passed"), "{}", text(&done));
     } else {
-        eprintln!("skipped: this machine allows no mount namespace");
+        // The test harness would capture `println!`.
+        std::io::Write::write_all(&mut std::io::stdout(), b"\nSKIPPED: this machine allows no mount namespace\n").unwrap();
     }
     fs::remove_dir_all(scratch).unwrap();
 }
