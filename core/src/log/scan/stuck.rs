@@ -275,7 +275,6 @@ impl LogScan {
         let later = parts.iter().skip(1).find_map(|part| part.batch);
         let next_file = self.files.iter().map(|found| found.base_index).find(|base| *base > span.first.index);
         let end = next_file.into_iter().chain(self.truncate_from).min().unwrap_or(Index(u64::MAX));
-        let is_new_file = own.is_empty() && span.position > 0 && donation.begins_segment;
         let is_last = later.is_none() && next_file.is_none();
         let (mut data, mut proven, mut next, mut term) = (BytesMut::new(), 0, span.first, self.log.last_term());
         for (index, bytes) in &donation.entries {
@@ -292,10 +291,7 @@ impl LogScan {
                 break;
             }
             let is_in_gap = parts.first().is_none_or(|gap| at + batch.length <= gap.bytes.end || later.is_none());
-            // A Compact entry begins a segment on all replicas.
-            let is_misplaced =
-                batch.is_private && compact_command(bytes).is_some() && !(at == 0 && (span.position == 0 || is_new_file));
-            if is_misplaced || batch.is_filler && !is_in_gap {
+            if batch.is_filler && !is_in_gap {
                 break;
             }
             let is_proven = *index <= self.commit.min(donation.settled)
@@ -313,6 +309,7 @@ impl LogScan {
         if !follows || own.starts_with(&data) || donation.term_before != self.log.last_term() {
             return None;
         }
+        let is_new_file = own.is_empty() && span.position > 0 && donation.begins_segment;
         if is_new_file && (0..self.files.len()).any(|number| self.name(number) == self.next_segment()) {
             return None;
         }
