@@ -89,11 +89,10 @@ fn a_follower_whose_disk_lost_fsynced_records_catches_up_without_a_new_write() {
             cluster.disks[follower].files.get_mut(&file).expect("it is there").data.truncate(length);
         }
         cluster.disconnect(follower);
-        if cluster.start(follower).is_err() {
-            // If the meta log calls these records durable, the broker refuses to start without them.
-            continue;
-        }
-        assert!(cluster.group(follower).log().last_index() < last);
+        cluster.come_back(follower);
+        // If the meta log calls these records durable, the replica stays offline until it has them back.
+        let group = cluster.nodes[follower].as_ref().and_then(|node| node.replicas.group(GROUP));
+        assert!(group.is_none_or(|group| group.log().last_index() < last));
         cluster.connect(follower);
         cluster.run(20_000);
         assert_eq!(cluster.group(follower).log().last_index(), cluster.group(leader).log().last_index(), "seed {seed}");
