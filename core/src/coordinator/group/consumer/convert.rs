@@ -45,7 +45,8 @@ pub fn upgraded(context: &Context<'_>, id: &Text, group: &ClassicGroup) -> Resul
     if i64::try_from(group.members().len()).is_ok_and(|members| members > context.number("group.consumer.max.size")) {
         return refuse("it has more members than group.consumer.max.size allows");
     }
-    let generation = group.generation();
+    // A group in its first rebalance has generation 0. A member with that epoch would join again with each heartbeat.
+    let generation = group.generation().max(1);
     let (mut members, mut claims) = (Vec::new(), Vec::new());
     for (member_id, member) in group.members() {
         let protocol = group.protocol().or_else(|| member.protocols.first().map(|protocol| &protocol.name));
