@@ -85,7 +85,7 @@ impl Replicas {
         let entries: Vec<(Index, Bytes)> = whole.map(|part| (part.first.index, data.slice(part.bytes.clone()))).collect();
         let verdict = match entries.first() {
             Some((index, _)) if *index == ask.first => Verdict::Whole,
-            _ if before <= log.last_index() => Verdict::Damaged,
+            _ if !span.epochs.is_empty() || span.first.index == ask.first => Verdict::Damaged,
             _ if wanted.is_empty() && matches!(span.end, SpanEnd::NotBefore(_)) && parts.iter().all(|part| part.is_end_sure) => {
                 Verdict::Lacking
             }
@@ -98,6 +98,9 @@ impl Replicas {
         } else {
             previous.map(|batch| batch.term).unwrap_or_default()
         };
+        // Without that term, a held replica could not use the entries, and might truncate its own.
+        let is_early = verdict == Verdict::Whole && term_before.0 == 0 && self.group(log_id).is_none();
+        let verdict = if is_early { Verdict::Later } else { verdict };
         let settled = log.settled().max(self.meta.state().logs[&log_id].commit);
         if !span.epochs.is_empty() {
             self.note_survey(log_id, span, &parts);

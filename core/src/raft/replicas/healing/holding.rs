@@ -168,7 +168,7 @@ impl Replicas {
         if held.scan.is_at_tail() {
             let has_majority = attempt.said().count() + 1 >= majority(attempt.answers.len() + 1);
             let is_late = now.monotonic >= *held.tail_until.get_or_insert(now.monotonic.plus_ms(TAIL_MS));
-            if lead.is_some() || attempt.is_answered_by_all() || has_majority && failure.is_final || is_late {
+            if lead.is_some() || attempt.is_answered_by_all() || (has_majority || is_late) && failure.is_final {
                 held.scan.drop_tail();
             }
             return false;
