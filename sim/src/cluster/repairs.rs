@@ -70,12 +70,13 @@ impl Cluster {
             self.forget_missing(node);
             // An open replica serves its other records, so the operator leaves it until the faults end.
             let is_urgent = |file: &FileName| !self.is_buggy || file.log_id().is_some_and(|log_id| !self.is_open(node, log_id));
-            if self.lost_files(node).iter().any(is_urgent) {
+            let is_stranded = self.repairs.has_backups && self.hollow_logs(node).any(|log_id| !self.has_sound_majority(log_id));
+            if is_stranded || self.lost_files(node).iter().any(is_urgent) {
                 self.end(node, CrashKind::Kill, None);
                 self.start(node);
             }
         }
-        if self.nodes.iter().any(|node| node.disk.is_rotten()) {
+        if (0..self.shape.brokers).any(|node| self.disk(node).is_rotten() || self.hollow_logs(node).next().is_some()) {
             self.watch_damage();
         }
     }
@@ -131,11 +132,22 @@ impl Cluster {
         };
         let is_replaced = piece.is_replaced(self.disk(node));
         let donates = |other: usize| !is_replaced && is_proven(other) && self.watch.has_whole(other, self.disk(other), piece);
-        let is_sound = |other: usize| {
+        own.voters.len() + own.learners > 1 && ((0..self.shape.brokers).any(donates) || self.has_sound_majority(log_id))
+    }
+
+    /// Whether the voters without damage can elect a leader, and commit.
+    fn has_sound_majority(&self, log_id: LogId) -> bool {
+        self.watch.can_elect(log_id, |other: usize| {
             self.watch.promised(other, log_id).is_some_and(|promised| !promised.is_forgetful)
                 && self.disk(other).damaged_files().all(|file| file.log_id() != Some(log_id))
-        };
-        own.voters.len() + own.learners > 1 && ((0..self.shape.brokers).any(donates) || self.watch.can_elect(log_id, is_sound))
+                && self.hollow_logs(other).all(|hollow| hollow != log_id)
+        })
+    }
+
+    /// Replicas that wait for a snapshot. They have deleted their damaged producer state, so their disk may look clean.
+    fn hollow_logs(&self, node: usize) -> impl Iterator<Item = LogId> {
+        let replicas = self.broker(node).into_iter().flat_map(|broker| broker.revised_replicas());
+        replicas.filter(|(_, raft)| raft.is_hollow()).map(|(_, raft)| raft.id())
     }
 
     /// A broker has started, and has read these damaged files from these positions on.
@@ -179,8 +191,7 @@ impl Cluster {
     pub(super) fn check_votes(&self, node: usize, frame: &[u8]) -> Result<(), Breach> {
         for (message, _) in messages(frame) {
             let Message::Raft(RaftMessage { kind: VOTE_RESPONSE, is_rejected: false, log_id, .. }) = message else { continue };
-            let mut replicas = self.broker(node).into_iter().flat_map(|broker| broker.revised_replicas());
-            if replicas.any(|(_, raft)| raft.id() == log_id && raft.is_hollow()) {
+            if self.hollow_logs(node).any(|hollow| hollow == log_id) {
                 return breach(
                     "I19",
                     format!("A replica that can't read its log does not vote, but broker {node} does in log {log_id}."),
