@@ -48,13 +48,17 @@ pub(crate) struct Donation {
     pub settled: Index,
     /// The term of the entry before the first one that was asked for.
     pub term_before: Term,
-    /// The CRC of that entry. 0 if the donor has not read it.
+    /// The CRC of that entry. 0 if the donor has not read it. Before a segment: half of the hash of all earlier entries.
     pub crc_before: u32,
     /// Whether that first entry begins a segment there.
     pub begins_segment: bool,
 }
 
 impl Donation {
+    pub(crate) fn half(chain: u64) -> u32 {
+        u32::try_from(chain >> 32).expect("half of 64 bits")
+    }
+
     /// Whether the entries may follow one with this CRC (0: unknown). If not, a misdirected write has put a whole batch there.
     pub(crate) fn follows(&self, crc: u32) -> bool {
         crc == 0 || [0, crc].contains(&self.crc_before)
@@ -305,7 +309,13 @@ impl LogScan {
             (next, term) = (Border { index: Index(index.0 + 1), offset: batch.end_offset }, batch.term);
         }
         let data = data.split_to(proven).freeze();
-        let follows = self.last_crc.0 != self.log.last_index() || donation.follows(self.last_crc.1);
+        let follows = if donation.begins_segment {
+            self.has_fillers
+                || self.log_id != LogId::CONTROLLER
+                || donation.follows(Donation::half(self.log.chain_at(self.log.last_index())))
+        } else {
+            self.last_crc.0 != self.log.last_index() || donation.follows(self.last_crc.1)
+        };
         if !follows || own.starts_with(&data) || donation.term_before != self.log.last_term() {
             return None;
         }

@@ -92,7 +92,9 @@ impl Replicas {
             _ => Verdict::Later,
         };
         let previous = parts.iter().find(|part| part.first.index == before && part.is_first_sure).and_then(|part| part.batch);
-        let crc_before = previous.map_or(0, |batch| batch.own_crc());
+        let begins_segment = span.position == 0 && span.first.index == ask.first;
+        let chain = || log.start_at(ask.first).filter(|_| begins_segment).map_or(0, |start| Donation::half(start.chain));
+        let crc_before = previous.map_or_else(chain, |batch| batch.own_crc());
         let term_before = if log.first_index() <= ask.first && before <= log.last_index() {
             log.term(before)
         } else {
@@ -105,7 +107,6 @@ impl Replicas {
         if !span.epochs.is_empty() {
             self.note_survey(log_id, span, &parts);
         }
-        let begins_segment = span.position == 0 && span.first.index == ask.first;
         self.answer(log_id, to, ask, verdict, Donation { entries, settled, term_before, crc_before, begins_segment });
     }
 

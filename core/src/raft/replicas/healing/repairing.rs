@@ -293,9 +293,8 @@ impl Replicas {
         }
         let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
         let waits = is_open && now.monotonic < attempt.until;
-        // Another replica may still have the records that one has given up.
-        let with_fillers = || if waits { None } else { self.find_patch(log_id, &attempt, true) };
-        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false).or_else(with_fillers) {
+        let doubtful = || if waits { None } else { self.find_patch(log_id, &attempt, true) };
+        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false).or_else(doubtful) {
             // The patch of a missing file takes space.
             if log_id != LogId::CONTROLLER && patch.data.len() as u64 > self.disk.room.spare_bytes(log_id) {
                 self.repair_of(log_id).tries.entry(attempt.hole.key()).or_default().due = now.monotonic.plus_ms(PAUSE_MS.1);
@@ -329,9 +328,12 @@ impl Replicas {
         self.healing.wake(log_id);
     }
 
-    fn find_patch(&self, log_id: LogId, attempt: &Attempt, has_fillers: bool) -> Option<(FileName, Patch)> {
+    fn find_patch(&self, log_id: LogId, attempt: &Attempt, is_second_choice: bool) -> Option<(FileName, Patch)> {
         let (span, own, parts) = attempt.read.as_ref()?;
-        let mut donations = attempt.said().map(|(_, answer)| &answer.donation).filter(|it| it.has_fillers() == has_fillers);
+        // Another replica may still have the records that one has given up. And the controller's commands have no offsets, so a
+        // damaged replica may have one in the place of another.
+        let is_doubtful = |answer: &Answer| answer.donation.has_fillers() || log_id == LogId::CONTROLLER && !answer.is_sound;
+        let mut donations = attempt.said().filter(|(_, it)| is_doubtful(it) == is_second_choice).map(|(_, it)| &it.donation);
         if span.is_archived() {
             return donations.find_map(|donation| Some((span.file, span.merge(own, &donation.entries.first()?.1)?)));
         }
@@ -341,8 +343,9 @@ impl Replicas {
         let (log, gap) = (self.group(log_id)?.log(), attempt.gap()?);
         let in_memory = (gap.first.index.0..gap.end.index.0).map(Index).filter_map(|index| Some((index, log.entry(index)?)));
         let before = parts.iter().find(|part| part.bytes.end == gap.bytes.start).and_then(|part| part.batch);
-        let mut donations =
-            donations.filter(|donation| !gap.is_first_sure || donation.follows(before.map_or(0, |batch| batch.own_crc())));
+        let mut donations = donations.filter(|donation| {
+            !gap.is_first_sure || donation.begins_segment || donation.follows(before.map_or(0, |batch| batch.own_crc()))
+        });
         let patch = span.place(own, gap, &in_memory.collect::<Vec<_>>());
         Some((span.file, patch.or_else(|| donations.find_map(|donation| span.place(own, gap, &donation.entries)))?))
     }
