@@ -73,7 +73,11 @@ impl Replicas {
             let row = log.span_at(span.file, span.position).filter(|row| row.positions() == span.positions());
             let parts = row.as_ref().unwrap_or(span).survey(&data);
             let is_whole = !parts.iter().take(if row.is_some() { parts.len() } else { 1 }).any(Part::is_gap);
-            row.inspect(|row| _ = self.note_survey(log_id, row, &parts));
+            match row {
+                Some(row) => _ = self.note_survey(log_id, &row, &parts),
+                None if !is_whole && self.held(log_id).is_none() => self.suspect(span.file, span.positions()),
+                None => {}
+            }
             let verdict = if is_whole { Verdict::Whole } else { Verdict::Damaged };
             return self.answer(log_id, to, ask, verdict, Donation { entries: vec![(Index(0), data)], ..Donation::default() });
         }

@@ -333,6 +333,14 @@ impl Replicas {
         // Another replica may still have the records that one has given up. And the controller's commands have no offsets, so a
         // damaged replica may have one in the place of another.
         let is_doubtful = |answer: &Answer| answer.donation.has_fillers() || log_id == LogId::CONTROLLER && !answer.is_sound;
+        let is_contradicted = || {
+            attempt.said().any(|(_, it)| {
+                !is_doubtful(it) && it.verdict == Verdict::Whole && it.donation.settled >= attempt.hole.first.index
+            })
+        };
+        if is_second_choice && log_id == LogId::CONTROLLER && is_contradicted() {
+            return None;
+        }
         let mut donations = attempt.said().filter(|(_, it)| is_doubtful(it) == is_second_choice).map(|(_, it)| &it.donation);
         if span.is_archived() {
             return donations.find_map(|donation| Some((span.file, span.merge(own, &donation.entries.first()?.1)?)));
