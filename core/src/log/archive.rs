@@ -109,6 +109,15 @@ pub(crate) fn digest(before: u64, batch: &Batch) -> u64 {
     keyed(before, &[batch.base_offset.0.unsigned_abs(), batch.term.0, u64::from(batch.crc)])
 }
 
+/// The hash of an archived file after these batches, and their size. `None` if one is a filler.
+pub(crate) fn hash_of(read: &[u8], before: u64) -> Option<(u64, usize)> {
+    let (mut at, mut hash) = (0, before);
+    while let Some(Ok(batch)) = read.get(at..).map(Batch::parse) {
+        (at, hash) = (at + batch.length, (!batch.is_filler).then(|| digest(hash, &batch))?);
+    }
+    Some((hash, at))
+}
+
 /// All archived files of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Archive {

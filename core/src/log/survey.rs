@@ -10,7 +10,7 @@ mod tests;
 
 pub(crate) use patch::Patch;
 
-use super::archive::digest;
+use super::archive::hash_of;
 use super::batch::{Batch, private_payload};
 use super::segment::Mark;
 use crate::disk::FileName;
@@ -68,7 +68,7 @@ pub(crate) struct Part {
     pub end: Border,
     /// `None` for a gap.
     pub batch: Option<Batch>,
-    /// Whether the indexes of `first` and `end` are certain.
+    /// Whether the indexes of `first` and `end` are certain. In the archive: whether the offsets of its row are.
     pub is_first_sure: bool,
     pub is_end_sure: bool,
 }
@@ -98,7 +98,7 @@ impl Span {
         self.position..self.position + u64::from(self.length)
     }
 
-    fn border_after(&self) -> Option<Border> {
+    pub(crate) fn border_after(&self) -> Option<Border> {
         if let SpanEnd::At(end) = self.end { Some(end) } else { None }
     }
 
@@ -147,7 +147,7 @@ impl Span {
                 uncounted.pop();
             }
         }
-        if self.is_archived() { self.check_hash(parts, bytes.len()) } else { self.count(parts, uncounted, bytes.len()) }
+        if self.is_archived() { self.check_hash(parts, bytes) } else { self.count(parts, uncounted, bytes.len()) }
     }
 
     /// The whole batch at a position, if it can be one of this span.
@@ -221,12 +221,11 @@ impl Span {
     }
 
     /// Only the hash shows that the offset of a compacted batch has moved within the unused offsets around it.
-    fn check_hash(&self, parts: Vec<Part>, length: usize) -> Vec<Part> {
-        let hash = |before| {
-            parts.iter().try_fold(before, |chain, part| part.batch.filter(|it| !it.is_filler).map(|it| digest(chain, &it)))
-        };
-        let is_other = self.chains.is_some_and(|(before, after)| hash(before).is_some_and(|chain| chain != after));
-        if is_other || parts.is_empty() { self.all_damaged(length) } else { parts }
+    fn check_hash(&self, mut parts: Vec<Part>, bytes: &Bytes) -> Vec<Part> {
+        let is_other =
+            self.chains.is_some_and(|(before, after)| hash_of(bytes, before).is_some_and(|it| it != (after, bytes.len())));
+        parts.iter_mut().for_each(|part| part.is_end_sure = !is_other && !(part.is_gap() && self.border_after().is_none()));
+        if is_other && !parts.iter().any(Part::is_gap) || parts.is_empty() { self.all_damaged(bytes.len()) } else { parts }
     }
 
     /// Shares out the entries that the survey has not seen among the `uncounted` gaps.

@@ -30,9 +30,14 @@ impl ReplicaLog {
         let length = (file.row_end(number) - row.position + u64::from(bytes_max)).min(useful);
         // Only whole rows can be compared with their hash.
         let rows_read = file.rows.partition_point(|other| other.position < row.position + length);
+        // A damaged row is read by itself.
+        let hole =
+            self.holes().iter().find(|hole| hole.file == file.range.file(self.log_id) && hole.positions.start >= row.position);
+        let damaged = hole.map(|hole| file.rows.partition_point(|other| other.position <= hole.positions.start) - 1);
+        let rows_read = damaged.map_or(rows_read, |damaged| damaged.clamp(number + 1, rows_read));
         let length = u32::try_from(file.row_end(rows_read - 1) - row.position).unwrap_or(u32::MAX);
         let stretch = Stretch::archived(row, file.rows[rows_read - 1].end, file.chains(number..rows_read));
-        Some(self.read_around_holes(from, (file.range.file(self.log_id), row.position, length), stretch))
+        Some(self.read_around_holes(from.max(row.offset), (file.range.file(self.log_id), row.position, length), stretch))
     }
 
     /// The archive's files and the epochs before the live part, for a log that starts there. Empty if consumers begin in the live

@@ -5,7 +5,7 @@ use super::reading::RunBudget;
 use super::{CatchUpPlan, RecordRun, ReplicaLog, Stretch};
 use crate::disk::ReadBytes;
 use crate::ids::{Index, Offset};
-use crate::log::archive::digest;
+use crate::log::archive::hash_of;
 use crate::log::batch::{Batch, BatchError};
 use crate::mutant::Mutant;
 use crate::record::{shown_filler, verify_crc};
@@ -160,15 +160,6 @@ fn has_ascending_offsets(read: &[u8], offsets: Range<Offset>) -> bool {
         (at, next) = (at + batch.length, batch.end_offset);
     }
     true
-}
-
-/// The hash of an archived file after these batches, and their size. `None` if one is a filler.
-fn hash_of(read: &[u8], before: u64) -> Option<(u64, usize)> {
-    let (mut at, mut hash) = (0, before);
-    while let Some(Ok(batch)) = read.get(at..).map(Batch::parse) {
-        (at, hash) = (at + batch.length, (!batch.is_filler).then(|| digest(hash, &batch))?);
-    }
-    Some((hash, at))
 }
 
 /// Whether the disk returned a batch from another place. Looks at the first batch that is no no-op, once per read (`is_known`).

@@ -5,6 +5,7 @@ use super::{ReplicaLog, Stretch};
 use crate::disk::FileName;
 use crate::ids::{Index, Offset};
 use crate::limits::HOLES_PER_LOG_MAX;
+use crate::log::segment::Mark;
 use crate::log::survey::{Border, Part, Span};
 use core::ops::Range;
 
@@ -19,18 +20,23 @@ pub(crate) struct Hole {
     pub is_end_sure: bool,
     /// Whether all other replicas lack these bytes too.
     pub is_lost: bool,
+    /// Identifies the batches after it, as for a row.
+    pub mark: Option<Mark>,
 }
 
 impl Hole {
     pub(crate) fn of(span: &Span, gap: &Part) -> Hole {
         let positions = span.position + gap.bytes.start as u64..span.position + gap.bytes.end as u64;
-        Hole { file: span.file, positions, first: gap.first, end: gap.end, is_end_sure: gap.is_end_sure, is_lost: false }
+        // A damaged header hides whether another compacted batch of the row has moved.
+        let row = span.border_after().filter(|_| span.is_archived() && !gap.is_end_sure).map(|end| (span.first, end));
+        let (first, end) = row.unwrap_or((gap.first, gap.end));
+        Hole { file: span.file, positions, first, end, is_end_sure: gap.is_end_sure, is_lost: false, mark: None }
     }
 
     /// Damage whose records are unknown.
     pub(crate) fn somewhere_in(file: FileName, positions: Range<u64>) -> Hole {
         let first = Border { index: Index(0), offset: file.numbers().map_or(Offset(0), |(offset, _)| offset) };
-        Hole { file, positions, first, end: first, is_end_sure: false, is_lost: false }
+        Hole { file, positions, first, end: first, is_end_sure: false, is_lost: false, mark: None }
     }
 
     /// Identifies it within its log.
@@ -86,7 +92,13 @@ impl ReplicaLog {
 
     /// Replaces the holes of a span by the gaps of its survey. Returns the first new one.
     pub(crate) fn note_survey(&mut self, span: &Span, parts: &[Part]) -> Option<Hole> {
-        let found: Vec<Hole> = parts.iter().filter(|part| part.is_gap()).map(|gap| Hole::of(span, gap)).collect();
+        let mark_after = |number: usize| {
+            let mut whole = parts[number + 1..].iter().map_while(|part| Some((part.bytes.start, part.batch?)));
+            let (start, batch) = whole.find(|(_, batch)| !batch.is_noop())?;
+            Some(Mark { at: u32::try_from(start - parts[number].bytes.end).ok()?, crc: batch.crc })
+        };
+        let gaps = parts.iter().enumerate().filter(|(_, part)| part.is_gap());
+        let found: Vec<Hole> = gaps.map(|(number, gap)| Hole { mark: mark_after(number), ..Hole::of(span, gap) }).collect();
         if found.is_empty() && self.holes.is_none() {
             return None;
         }
@@ -143,7 +155,7 @@ impl ReplicaLog {
                 (range.end, stretch.chains) = (hole.positions.start, None);
             } else if hole.is_lost && is_passed(hole.end, hole.is_end_sure) && hole.positions.end < range.end {
                 (range.start, first) = (hole.positions.end, Some(hole.end));
-                *stretch = stretch.beginning_at(hole.end.offset);
+                *stretch = stretch.beginning_at(hole.end.offset, hole.mark);
             }
         }
         (*position, *length) = (range.start, u32::try_from(range.end - range.start).expect("no longer than before"));

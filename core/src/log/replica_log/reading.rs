@@ -60,8 +60,8 @@ impl Stretch {
     }
 
     /// The rest of the range, from a batch on that begins no row.
-    pub(super) fn beginning_at(self, offset: Offset) -> Stretch {
-        Stretch { offset, archived_end: self.archived_end, ..Stretch::default() }
+    pub(super) fn beginning_at(self, offset: Offset, mark: Option<Mark>) -> Stretch {
+        Stretch { offset, mark, archived_end: self.archived_end, ..Stretch::default() }
     }
 
     fn of(row: &Row, end: u64) -> Stretch {
