@@ -89,6 +89,8 @@ impl RaftGroup {
 
     /// The group has begun without the log in these files.
     pub(crate) fn set_hollow(&mut self, files: Vec<FileName>, floor: Position) {
+        // They stay open until the snapshot replaces them, which gets a later number.
+        self.truncations_found = Box::default();
         self.mending = Some(Box::new(Mending { wanted: Some(floor), hollow: Some(files), ..Mending::default() }));
     }
 

@@ -115,7 +115,6 @@ impl Replicas {
                 .iter()
                 .map(|(number, _)| *number)
                 .chain(meta.install.as_ref().map(|i| i.number))
-                .filter(|_| !is_hollow)
                 .collect(),
             producers_file: scanned.producers_file,
             operations,
