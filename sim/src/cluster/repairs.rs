@@ -71,7 +71,7 @@ impl Cluster {
             // An open replica serves its other records, so the operator leaves it until the faults end.
             let is_urgent = |file: &FileName| !self.is_buggy || file.log_id().is_some_and(|log_id| !self.is_open(node, log_id));
             let is_stranded = self.repairs.has_backups && self.hollow_logs(node).any(|log_id| !self.has_sound_majority(log_id));
-            if is_stranded || self.lost_files(node).iter().any(is_urgent) {
+            if is_stranded || self.has_read_outdated_commands(node) || self.lost_files(node).iter().any(is_urgent) {
                 self.end(node, CrashKind::Kill, None);
                 self.start(node);
             }
@@ -79,6 +79,16 @@ impl Cluster {
         if (0..self.shape.brokers).any(|node| self.disk(node).is_rotten() || self.hollow_logs(node).next().is_some()) {
             self.watch_damage();
         }
+    }
+
+    /// Whether a start waits in the controller's log behind bytes that are damaged by now, and no leader can help. It may have taken
+    /// a misdirected command there, which the disk no longer shows.
+    fn has_read_outdated_commands(&self, node: usize) -> bool {
+        let known = self.broker(node).and_then(|broker| broker.damage().next());
+        known.filter(|it| it.is_offline && it.log_id == LogId::CONTROLLER && self.repairs.has_backups).is_some_and(|it| {
+            let read = u32::try_from(it.positions.start).expect("simulated files are small");
+            self.disk(node).is_damaged(it.file, 0, read) && !self.has_sound_majority(it.log_id)
+        })
     }
 
     fn is_open(&self, node: usize, log_id: LogId) -> bool {
