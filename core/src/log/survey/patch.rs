@@ -40,7 +40,8 @@ impl Span {
             && at < gap.bytes.end
             && let Some((batch, data)) = entry(next.index)
             && batch.base_offset == next.offset
-            && at + batch.length <= own.len()
+            // No offset tells a private batch from a misdirected one, so it has to fit into the gap.
+            && at + batch.length <= if batch.is_private { gap.bytes.end } else { own.len() }
         {
             (at, next) = (at + batch.length, Border { index: Index(next.index.0 + 1), offset: batch.end_offset });
             has_filler |= batch.is_filler;
