@@ -106,9 +106,10 @@ impl Replicas {
         };
         // Without that term, a held replica could not use the entries, and might truncate its own.
         let is_early = verdict == Verdict::Whole && term_before.0 == 0 && self.group(log_id).is_none();
-        // Only the CRC of the command before shows that the other replica has counted its commands right.
+        // Only the CRC of the command before shows that the other replica has counted its commands right. An open replica is
+        // about to repair that one.
         let lacks_crc =
-            log_id == LogId::CONTROLLER && !span.epochs.is_empty() && span.first.index < ask.first && previous.is_none();
+            log_id == LogId::CONTROLLER && self.held(log_id).is_none() && span.first.index < ask.first && previous.is_none();
         let verdict = if is_early || lacks_crc && verdict == Verdict::Whole { Verdict::Later } else { verdict };
         let settled = log.settled().max(self.meta.state().logs[&log_id].commit);
         if !span.epochs.is_empty() {
