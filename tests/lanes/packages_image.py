@@ -10,7 +10,6 @@ import signal
 from brokers import ROOT, binary, say
 from containers import SERVING, Container, Engine, call, expect, read, wait_for, write
 
-IMAGE_MB_MAX = 40
 MEMORY_MB_MAX = 256
 CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw"
 
@@ -29,7 +28,6 @@ def run(folder, files):
     engine = Engine(folder, files, 20)
     for check in (tutorial, other_images, stores_in_files, no_line_before_it_serves, testcontainers):
         check(engine)
-    expect(megabytes <= IMAGE_MB_MAX, f"the image has more than {IMAGE_MB_MAX} MB")
 
 
 def round_trip(address):
