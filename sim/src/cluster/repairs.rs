@@ -81,13 +81,15 @@ impl Cluster {
         }
     }
 
-    /// Whether a start waits in the controller's log behind bytes that are damaged by now, and no leader can help. It may have taken
-    /// a misdirected command there, which the disk no longer shows.
+    /// Whether a start waits in the controller's log behind bytes that are damaged by now, and no leader can help. A broker repairs
+    /// those only after a restart, as the book says.
     fn has_read_outdated_commands(&self, node: usize) -> bool {
         let known = self.broker(node).and_then(|broker| broker.damage().next());
         known.filter(|it| it.is_offline && it.log_id == LogId::CONTROLLER && self.repairs.has_backups).is_some_and(|it| {
             let read = u32::try_from(it.positions.start).expect("simulated files are small");
-            self.disk(node).is_damaged(it.file, 0, read) && !self.has_sound_majority(it.log_id)
+            let is_earlier = |file: FileName| matches!(file, FileName::Segment { .. }) && file < it.file;
+            let has_earlier = matches!(it.file, FileName::Segment { .. }) && self.disk(node).damaged_files().any(is_earlier);
+            (has_earlier || self.disk(node).is_damaged(it.file, 0, read)) && !self.has_sound_majority(it.log_id)
         })
     }
 
