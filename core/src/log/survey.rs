@@ -224,7 +224,7 @@ impl Span {
     fn check_hash(&self, mut parts: Vec<Part>, bytes: &Bytes) -> Vec<Part> {
         let is_other =
             self.chains.is_some_and(|(before, after)| hash_of(bytes, before).is_some_and(|it| it != (after, bytes.len())));
-        parts.iter_mut().for_each(|part| part.is_end_sure = !is_other && !(part.is_gap() && self.border_after().is_none()));
+        parts.iter_mut().for_each(|part| part.is_end_sure = !(is_other || part.is_gap() && self.border_after().is_none()));
         if is_other && !parts.iter().any(Part::is_gap) || parts.is_empty() { self.all_damaged(bytes.len()) } else { parts }
     }
 
