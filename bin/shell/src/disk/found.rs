@@ -152,3 +152,31 @@ fn read_aligned(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
         if end < position + u64::from(length) { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scratch::Scratch;
+
+    #[test]
+    fn only_an_error_of_the_disk_gets_the_advice_to_mount_again() {
+        let text = |errno: Errno| explained(Path::new("orders-0/0.log"), &errno.into()).to_string();
+        assert!(text(Errno::IO).starts_with("orders-0/0.log can't be read") && text(Errno::IO).contains("mount it again"));
+        assert!(!text(Errno::ACCESS).contains("mount"));
+    }
+
+    #[test]
+    fn reads_past_the_page_cache_give_any_range() {
+        let folder = Scratch::new();
+        let path = folder.path().join("file");
+        let data: Vec<u8> = (0..20_001_u32).map(|n| n.to_le_bytes()[0] ^ n.to_le_bytes()[1]).collect();
+        std::fs::write(&path, &data).expect("writable");
+        let file = open_past_cache(&path).expect("readable");
+        for (from, to) in [(0, 1), (0, 20_001), (4_095, 4_097), (4_096, 8_192), (8_191, 20_001), (20_000, 20_001)] {
+            let read = read_aligned(&file, from, u32::try_from(to - from).expect("small")).expect("it is there");
+            let place = usize::try_from(from).expect("small")..usize::try_from(to).expect("small");
+            assert!(read == data[place], "{from}..{to}");
+        }
+        assert_eq!(read_aligned(&file, 20_000, 2).expect_err("it ends").kind(), io::ErrorKind::UnexpectedEof);
+    }
+}
