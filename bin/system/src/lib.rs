@@ -1,4 +1,4 @@
-//! What brokers and clients both need: key stores, files of settings, an HTTP client, time, entropy and signals.
+//! Brokers and clients share this package: key stores, files of settings, an HTTP client, time, entropy and signals.
 
 pub mod configuration;
 pub mod datetime;

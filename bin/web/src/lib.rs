@@ -1,4 +1,4 @@
-//! What a broker serves over HTTP: the console's API, the schema registry, metrics and health.
+//! A broker serves these over HTTP: the console's API, the schema registry, metrics and health.
 
 mod console;
 pub mod history;

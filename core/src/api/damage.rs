@@ -25,7 +25,7 @@ const KEY: &str = "ottla.damage";
 /// A topic and the number of one of its partitions.
 pub type PartitionName = (String, i32);
 
-/// What an operator wants of one broker.
+/// An operator's request to one broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum DamageOrder {
     /// Only the report: of one partition, or of all. Needs DESCRIBE on the cluster; the other orders need ALTER.

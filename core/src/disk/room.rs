@@ -29,7 +29,7 @@ pub struct RoomReport {
     pub folders: Vec<Option<Space>>,
 }
 
-/// What a host has told its broker about free space.
+/// The free space that a host has reported to its broker.
 #[derive(Debug, Default)]
 pub struct RoomWatch {
     told: RoomReport,

@@ -54,7 +54,7 @@ pub struct InPieces {
 /// The payload of the entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompactEntry {
-    /// What to compact.
+    /// The compaction that the leader has requested.
     pub command: CompactCommand,
     /// `None` in version 1.
     pub pieces: Option<InPieces>,

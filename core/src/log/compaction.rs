@@ -63,7 +63,7 @@ pub(crate) struct CompactionNeeds {
     pub mutant: Mutant,
 }
 
-/// What to compact.
+/// The compaction that the leader has requested.
 #[derive(Debug)]
 pub(crate) struct CompactionPlan {
     pub log_id: LogId,

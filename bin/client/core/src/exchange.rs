@@ -66,7 +66,7 @@ pub struct Response {
     pub frame: Bytes,
 }
 
-/// What machines have handed to their host.
+/// The outputs that the client's state machines have handed to their host.
 #[derive(Debug, Default)]
 pub struct Outputs {
     /// Host and port of the brokers that responses have named.

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The key of the control record that aborts a transaction: version 0, type 0.
 const ABORT: [u8; 4] = [0, 0, 0, 0];
 
-/// What a Fetch asks for. A response has its first batch whole, even beyond these sizes.
+/// The options of a Fetch request. A response has its first batch whole, even beyond these sizes.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// Whether the isolation level is `read_committed`.

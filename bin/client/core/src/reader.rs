@@ -58,7 +58,7 @@ pub enum OutOfRange {
 /// A set of partitions that are read.
 #[derive(Debug)]
 pub struct Reader {
-    /// What it asks for. By default: also uncommitted records, 1 MiB of a partition and 8 MiB in all, within 250 ms.
+    /// Its Fetch options. By default: also uncommitted records, 1 MiB of a partition and 8 MiB in all, within 250 ms.
     pub fetch: fetch::Options,
     /// It fails at a batch that has more bytes after decompression.
     pub decompressed_bytes_max: usize,
