@@ -1,0 +1,3 @@
+//! Plans SQL statements and runs their operators, without I/O.
+
+#![forbid(unsafe_code)]
