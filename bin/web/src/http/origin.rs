@@ -61,7 +61,8 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 
-fn without_port(host: &str) -> &str {
+/// The name or address in the value of a header `Host`.
+pub fn without_port(host: &str) -> &str {
     let name = host.strip_prefix('[').map_or_else(|| host.split(':').next(), |inner| inner.split(']').next());
     name.unwrap_or_default()
 }

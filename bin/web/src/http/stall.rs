@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
 /// The stream and its patience.
-pub(super) struct Stall<S> {
+pub struct Stall<S> {
     stream: S,
     patience: Duration,
     /// Runs while a write waits.
@@ -16,7 +16,8 @@ pub(super) struct Stall<S> {
 }
 
 impl<S> Stall<S> {
-    pub(super) fn new(stream: S, patience: Duration) -> Stall<S> {
+    /// A stream whose writes wait at most so long.
+    pub fn new(stream: S, patience: Duration) -> Stall<S> {
         Stall { stream, patience, timer: None }
     }
 }

@@ -8,11 +8,11 @@
 //! By default, the metrics listener binds to loopback. The operator can turn on TLS and a login for it ([`Guard`]). The health
 //! pages never need a login.
 
-mod exposition;
+pub mod exposition;
 mod guard;
 pub mod health;
 mod page;
-mod process;
+pub mod process;
 mod volumes;
 
 pub use guard::Guard;
