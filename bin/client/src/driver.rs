@@ -71,7 +71,11 @@ impl Driver {
     }
 
     fn deliver(&mut self, (id, result): Finished) {
-        self.idle.extend(self.busy.remove(&id).filter(|_| result.is_ok()));
+        match self.busy.remove(&id) {
+            // Each further connection to a frozen broker would cost another timeout.
+            Some(failed) if result.is_err() => self.idle.retain(|idle| idle.address != failed.address),
+            connection => self.idle.extend(connection),
+        }
         self.exchange.deliver(id, result);
     }
 
@@ -86,7 +90,7 @@ impl Driver {
             let id = request.id;
             // Requests without a response keep their order only on one connection.
             let result = if is_alone || !request.has_response {
-                let (stop, patience) = (client.stop.clone(), client.patience());
+                let (stop, patience) = (client.stop.clone(), client.request_timeout());
                 Some(client.with_link(request.target, |link| link.carry(&request, stop.as_ref(), patience)))
             } else {
                 self.hand_over(client, request).err().map(Err)
@@ -109,7 +113,7 @@ impl Driver {
             }
         };
         let id = request.id;
-        connection.requests.send((request, client.patience())).expect("the thread runs as long as its connection");
+        connection.requests.send((request, client.request_timeout())).expect("the thread runs as long as its connection");
         self.busy.insert(id, connection);
         Ok(())
     }

@@ -36,6 +36,7 @@
 //!
 //! A client has one time limit, its *patience*. It waits so long for one answer, and retries so long while an error is
 //! retriable. Then the call returns a [`Failure`]. The library prints nothing: [`Client::on_notice`] tells you of retries and quotas.
+//! With [`Client::with_request_timeout`], it gives up on a frozen broker early enough to retry at the next leader.
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
@@ -127,6 +128,7 @@ pub struct Client {
     bootstrap: Vec<String>,
     security: Security,
     patience: Duration,
+    request_timeout: Duration,
     stop: Option<Stop>,
     listener: Listener,
     links: BTreeMap<String, Link>,
@@ -144,6 +146,7 @@ impl Client {
             bootstrap,
             security,
             patience,
+            request_timeout: Duration::MAX,
             stop: None,
             listener: Listener::default(),
             links: BTreeMap::new(),
@@ -156,6 +159,17 @@ impl Client {
     /// The same client with another client id. Brokers show it beside the members of groups.
     pub fn named(self, id: &str) -> Client {
         Client { id: id.to_owned(), ..self }
+    }
+
+    /// The same client, which waits only so long for one answer, like Kafka's `request.timeout.ms`. It still retries for its
+    /// whole patience. [`Client::ask_for`] keeps its own time.
+    pub fn with_request_timeout(self, request_timeout: Duration) -> Client {
+        Client { request_timeout, ..self }
+    }
+
+    /// How long the client waits for one answer.
+    pub fn request_timeout(&self) -> Duration {
+        self.request_timeout.min(self.patience)
     }
 
     /// The same client, which gives its notices to this function.
@@ -187,6 +201,7 @@ impl Client {
     /// A client as the next command starts it: without connections.
     fn anew(&self) -> Client {
         Client { listener: self.listener.clone(), ..Client::new(self.bootstrap.clone(), self.security.clone(), self.patience) }
+            .with_request_timeout(self.request_timeout)
     }
 
     /// How long the client retries.
@@ -206,7 +221,7 @@ impl Client {
 
     /// Sends a request once and waits for the answer.
     pub fn ask<R: Request>(&mut self, target: Target, request: &R) -> Result<R::Response, Failure> {
-        self.ask_for(self.patience, target, request)
+        self.ask_for(self.request_timeout(), target, request)
     }
 
     /// The same, for an answer that may take longer than the client retries.
@@ -354,7 +369,7 @@ impl Client {
 
     fn link(&mut self, address: &str) -> Result<&mut Link, Failure> {
         if !self.links.contains_key(address) {
-            let link = Link::connect_as(&self.id, address, &self.security, self.patience)?;
+            let link = Link::connect_as(&self.id, address, &self.security, self.request_timeout())?;
             self.links.insert(address.to_owned(), link);
         }
         Ok(self.links.get_mut(address).expect("connected above"))

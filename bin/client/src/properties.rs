@@ -28,6 +28,12 @@ impl ClientFile {
         Ok(file)
     }
 
+    /// Settings that a program has gathered itself, without placeholders.
+    pub fn of_values(values: BTreeMap<String, String>) -> Result<ClientFile, String> {
+        let security = Security::read(&|name| values.get(name).cloned())?;
+        Ok(ClientFile { entries: ClientEntries::default(), values, security })
+    }
+
     /// The value of a setting.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str)

@@ -130,6 +130,16 @@ impl Exchange {
         self.now >= time
     }
 
+    /// Asks for the next step at once. A machine with much work lets its host carry requests in between.
+    pub fn wake_now(&mut self) {
+        self.wake_time = Some(self.now);
+    }
+
+    /// Drops the results of all requests so far. Call it after you have dropped their machines.
+    pub fn forget_all(&mut self) {
+        self.awaited.clear();
+    }
+
     pub(crate) fn patience(&self) -> Duration {
         self.patience
     }

@@ -3,7 +3,8 @@
 use crate::{Failure, TopicPartition};
 use ottla_core::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
 use ottla_core::protocol::{Bytes, ErrorCode};
-use ottla_core::record::{BatchHeader, Records, verify_crc};
+use ottla_core::record::{BatchHeader, CompressionFault, Records, decompress_body, verify_crc};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key of the control record that aborts a transaction: version 0, type 0.
@@ -50,6 +51,20 @@ pub struct Batch {
     pub body: Bytes,
     /// Whether consumers skip it: it is a control batch, or `read_committed` hides its aborted transaction.
     pub is_hidden: bool,
+}
+
+impl Batch {
+    /// Its records without compression. Fails if they have more than `bytes_max`.
+    pub fn decompress(&self, at: &TopicPartition, bytes_max: usize) -> Result<Cow<'_, [u8]>, Failure> {
+        let base = self.header.base_offset.0;
+        let unknown = |number| Failure::damaged(at, base, format!("compression {number} does not exist"));
+        decompress_body(self.header.codec().map_err(unknown)?, &self.body, bytes_max).map_err(|fault| {
+            if fault != CompressionFault::TooLarge {
+                return Failure::damaged(at, base, "it can't be decompressed");
+            }
+            Failure::Nonsense(format!("{at}: the batch at offset {base} has more than {bytes_max} bytes after decompression"))
+        })
+    }
 }
 
 /// Each partition of a response, in the broker's order.

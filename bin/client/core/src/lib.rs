@@ -12,7 +12,7 @@
 //! | `producer`, `transaction`, `partitioner` | batches, sequence numbers, commits and aborts |
 //! | `reader` | positions, and one Fetch in flight to each leader |
 //! | [`produce`], [`fetch`], [`offsets`] | build one kind of request and read its response; `fetch` checks CRCs |
-//! | `leaders`, [`call`], `backoff` | find the right broker, and retry |
+//! | `leaders`, `topic_lookup`, [`call`], `backoff` | find the right broker, and retry |
 //! | `exchange`, `notice`, `failure` | what passes between a machine and its host |
 
 #![forbid(unsafe_code)]
@@ -33,6 +33,7 @@ mod printable;
 pub mod produce;
 mod producer;
 mod reader;
+mod topic_lookup;
 mod topic_partition;
 mod transaction;
 
@@ -44,5 +45,6 @@ pub use partitioner::partition_of;
 pub use printable::{printable, printable_lines};
 pub use producer::{BUFFER_BYTES_MAX, Producer, Settings, Written};
 pub use reader::{Flow, Found, OutOfRange, Reader};
+pub use topic_lookup::{TopicInfo, TopicLookup};
 pub use topic_partition::{Assignment, TopicPartition};
 pub use transaction::Transactional;

@@ -72,6 +72,7 @@ pub struct Producer {
     /// The partitions with unacknowledged records.
     queues: BTreeMap<TopicPartition, Queue>,
     queued_bytes: usize,
+    buffer_bytes_max: usize,
     sequences: BTreeMap<TopicPartition, i32>,
     in_flight: BTreeMap<i32, (RequestId, Vec<TopicPartition>)>,
     written: BTreeMap<TopicPartition, Written>,
@@ -118,10 +119,28 @@ impl Producer {
             topic_lookup: Backoff::default(),
             queues: BTreeMap::new(),
             queued_bytes: 0,
+            buffer_bytes_max: BUFFER_BYTES_MAX,
             sequences: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             written: BTreeMap::new(),
         }
+    }
+
+    /// The same producer with another limit than [`BUFFER_BYTES_MAX`].
+    pub fn with_buffer_bytes(self, buffer_bytes_max: usize) -> Producer {
+        Producer { buffer_bytes_max, ..self }
+    }
+
+    /// Forgets all records, requests and failures. The next start ends the open transaction, as that of a new producer does.
+    /// But it names the present epoch, so it fails if a successor has the transactional id (KIP-360).
+    pub fn restart(&mut self) {
+        let fresh = Producer::new(self.settings.clone()).with_buffer_bytes(self.buffer_bytes_max);
+        *self = Producer { identity: self.identity, ..fresh };
+    }
+
+    /// The bytes of the records that wait for their acknowledgement.
+    pub fn queued_bytes(&self) -> usize {
+        self.queued_bytes
     }
 
     /// The acknowledged records of each partition.
@@ -145,7 +164,7 @@ impl Producer {
         if bytes > REQUEST_BYTES_MAX {
             return Err(Failure::of(ErrorCode::MessageTooLarge, at));
         }
-        if self.queued_bytes >= BUFFER_BYTES_MAX {
+        if self.queued_bytes >= self.buffer_bytes_max {
             return Err(Failure::Misuse("the producer's buffer is full; flush it first"));
         }
         let has_room = |batch: &BatchBuilder, more: usize| {
@@ -157,7 +176,7 @@ impl Producer {
         self.queued_bytes -= batch.body_bytes();
         batch.add(record);
         self.queued_bytes += batch.body_bytes();
-        let is_full = !unsent.is_empty() || !has_room(&batch, 0) || self.queued_bytes >= BUFFER_BYTES_MAX;
+        let is_full = !unsent.is_empty() || !has_room(&batch, 0) || self.queued_bytes >= self.buffer_bytes_max;
         unsent.push_back(batch);
         Ok(is_full)
     }

@@ -12,7 +12,7 @@ use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::fetch::FetchRequest;
 use ottla_core::protocol::messages::list_offsets::ListOffsetsRequest;
-use ottla_core::record::{CompressionFault, Record, Records, decompress_body};
+use ottla_core::record::{Record, Records};
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::{Poll, ready};
 use std::time::Duration;
@@ -84,6 +84,7 @@ struct Partition {
     moved: u64,
     /// A request has failed, so the near replica is no longer asked.
     needs_leader: bool,
+    is_paused: bool,
     high_watermark: Option<i64>,
 }
 
@@ -131,6 +132,12 @@ impl Reader {
             self.moves += 1;
             (*known, partition.lookup, partition.moved) = (position, lookup_for(position), self.moves);
         }
+    }
+
+    /// Leaves exactly these partitions out of further requests. A request in flight may still bring their records.
+    pub fn pause_only<'a>(&mut self, paused: impl IntoIterator<Item = &'a TopicPartition>) {
+        let paused = BTreeSet::from_iter(paused);
+        self.partitions.iter_mut().for_each(|(at, partition)| partition.is_paused = paused.contains(at));
     }
 
     /// The offset of the next record of each partition.
@@ -230,7 +237,7 @@ impl Reader {
     /// Sends a request to each broker that has none.
     fn send(&mut self, exchange: &mut Exchange) {
         let mut by_broker: BTreeMap<i32, Vec<(&TopicPartition, &Partition)>> = BTreeMap::new();
-        for (at, partition) in &self.partitions {
+        for (at, partition) in self.partitions.iter().filter(|(_, partition)| !partition.is_paused) {
             if let Some(broker) = self.broker(at, partition).ok().filter(|broker| !self.in_flight.contains_key(broker)) {
                 by_broker.entry(broker).or_default().push((at, partition));
             }
@@ -313,20 +320,14 @@ impl Reader {
     fn walk(
         &self,
         at: &TopicPartition,
-        Batch { header, body, is_hidden }: &Batch,
+        batch @ Batch { header, is_hidden, .. }: &Batch,
         next: &mut i64,
         take: &mut dyn FnMut(&Found<'_>) -> Flow,
     ) -> Result<Flow, Failure> {
         if !is_hidden {
-            let (base, bytes_max) = (header.base_offset.0, self.decompressed_bytes_max);
+            let base = header.base_offset.0;
             let damaged = |why: String| Failure::damaged(at, base, why);
-            let codec = header.codec().map_err(|number| damaged(format!("compression {number} does not exist")))?;
-            let body = decompress_body(codec, body, bytes_max).map_err(|fault| {
-                if fault != CompressionFault::TooLarge {
-                    return damaged("it can't be decompressed".to_owned());
-                }
-                Failure::Nonsense(format!("{at}: the batch at offset {base} has more than {bytes_max} bytes after decompression"))
-            })?;
+            let body = batch.decompress(at, self.decompressed_bytes_max)?;
             let is_log_append_time = header.is_log_append_time();
             for record in Records::new(&body, header.record_count) {
                 let record = record.map_err(|fault| damaged(format!("a record can't be read: {fault:?}")))?;
