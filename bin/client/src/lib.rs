@@ -71,6 +71,7 @@ mod retries;
 mod scope;
 mod security;
 mod spread;
+pub mod sql;
 mod stream;
 mod tokens;
 pub mod topics;

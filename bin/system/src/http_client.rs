@@ -9,13 +9,14 @@ mod tls;
 
 use rustls::ClientConfig;
 use std::net::IpAddr;
+use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{env, fmt, io};
 use ureq::http::Request;
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
-use ureq::{Agent, Error, Proxy, ProxyProtocol};
+use ureq::{Agent, Body, Error, Proxy, ProxyProtocol};
 
 /// If this variable is `true`, `HTTPS_PROXY` and its relatives apply. Many machines set those for other programs, and Kafka ignores them.
 const PROXY_VARIABLE: &str = "OTTLA_USE_PROXY";
@@ -89,6 +90,18 @@ fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
 }
 
+impl FromStr for Url {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Url, &'static str> {
+        match text.split_once(':') {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => Url::parse(false, rest),
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => Url::parse(true, rest),
+            Some(_) | None => Err("must begin with http:// or https://"),
+        }
+    }
+}
+
 impl fmt::Display for Url {
     /// Leaves out the query, which may have a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -100,11 +113,22 @@ impl fmt::Display for Url {
 impl Exchange<'_> {
     /// The status and the body of the answer. An `https:` address needs `tls`.
     pub fn run(&self, url: &Url, tls: Option<&Arc<ClientConfig>>) -> Result<(u16, Vec<u8>), String> {
-        let proxy = env::var(PROXY_VARIABLE).is_ok_and(|value| value == "true").then(Proxy::try_from_env).flatten();
-        self.ask(url, tls, proxy).map_err(|error| self.explain(error))
+        self.ask(url, tls, proxy()).map_err(|error| self.explain(error))
+    }
+
+    /// The status, and a reader that gives the body as it arrives. The caller bounds the bytes that it keeps.
+    pub fn open(&self, url: &Url, tls: Option<&Arc<ClientConfig>>) -> Result<(u16, impl io::Read + Send + use<>), String> {
+        let (status, body) = self.send(url, tls, proxy()).map_err(|error| self.explain(error))?;
+        Ok((status, body.into_reader()))
     }
 
     fn ask(&self, url: &Url, tls: Option<&Arc<ClientConfig>>, proxy: Option<Proxy>) -> Result<(u16, Vec<u8>), Error> {
+        let (status, body) = self.send(url, tls, proxy)?;
+        let body = body.into_with_config().limit(self.answer_bytes_max as u64);
+        Ok((status, if status == 200 || self.reads_errors { body.read_to_vec()? } else { Vec::new() }))
+    }
+
+    fn send(&self, url: &Url, tls: Option<&Arc<ClientConfig>>, proxy: Option<Proxy>) -> Result<(u16, Body), Error> {
         // Callers send passwords to loopback without TLS, so such a request must not leave the machine.
         let proxy = proxy.filter(|_| !url.is_loopback());
         if proxy.as_ref().is_some_and(|proxy| proxy.protocol() != ProxyProtocol::Http) {
@@ -123,9 +147,7 @@ impl Exchange<'_> {
         let head = Request::builder().method(self.method).uri(format!("{url}{query}")).header("Connection", "close");
         let head = self.headers.iter().fold(head, |head, (name, value)| head.header(*name, *value));
         let answer = if self.body.is_empty() { agent.run(head.body(())?) } else { agent.run(head.body(self.body)?) }?;
-        let status = answer.status().as_u16();
-        let body = answer.into_body().into_with_config().limit(self.answer_bytes_max as u64);
-        Ok((status, if status == 200 || self.reads_errors { body.read_to_vec()? } else { Vec::new() }))
+        Ok((answer.status().as_u16(), answer.into_body()))
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "the library's own words do for its other errors")]
@@ -140,4 +162,8 @@ impl Exchange<'_> {
             other => other.into_io().to_string(),
         }
     }
+}
+
+fn proxy() -> Option<Proxy> {
+    env::var(PROXY_VARIABLE).is_ok_and(|value| value == "true").then(Proxy::try_from_env).flatten()
 }

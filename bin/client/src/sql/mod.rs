@@ -1,0 +1,121 @@
+//! [`SqlClient`]: sends statements to a SQL server by ksqlDB's REST API, over HTTP or HTTPS. The shell and the console use it.
+//!
+//! The client knows no SQL. It repeats no request, because the server may have run the statement.
+
+mod rows;
+
+pub use rows::{Event, Rows, cell_text};
+
+use crate::ClientFile;
+use crate::configuration::Address;
+use crate::encryption::Encryption;
+use crate::http_client::{Exchange, Url};
+use crate::login::Login;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
+use std::io::Read;
+use std::time::Duration;
+
+/// Bytes of an answer, and of one row of a query.
+pub const ANSWER_BYTES_MAX: usize = 16 << 20;
+const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
+
+/// A client of one server. Cheap to clone.
+#[derive(Clone)]
+pub struct SqlClient {
+    url: Url,
+    encryption: Option<Encryption>,
+    authorization: Option<String>,
+}
+
+/// The reason why a request has failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SqlFailure {
+    /// The HTTP status; `None` if no SQL server has answered.
+    pub status: Option<u16>,
+    /// Sentences, which may have any character. For a wrong statement they begin with `line L:C: `.
+    pub message: String,
+}
+
+impl SqlClient {
+    /// A client without a login. `setting` gives Kafka's `ssl.` settings. The error is a sentence without a full stop.
+    pub fn new(url: &str, setting: &dyn Fn(&str) -> Option<String>) -> Result<SqlClient, String> {
+        let url: Url = url.parse().map_err(|reason| format!("The SQL server's address {reason}"))?;
+        let encryption = url.has_tls.then(|| Encryption::read(setting)).transpose()?;
+        Ok(SqlClient { url, encryption, authorization: None })
+    }
+
+    /// The same client, which sends this value of the header `Authorization`.
+    pub fn with_authorization(self, value: String) -> SqlClient {
+        SqlClient { authorization: Some(value), ..self }
+    }
+
+    /// The same client, which logs in by HTTP Basic.
+    pub fn with_login(self, user: &str, password: &str) -> SqlClient {
+        self.with_authorization(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
+    }
+
+    /// Logs in as the file's SASL user, if the server is on the host of one of the file's brokers. The password never crosses a
+    /// network without TLS.
+    pub fn with_sasl_user(self, file: &ClientFile) -> SqlClient {
+        let mut brokers = file.get("bootstrap.servers").unwrap_or_default().split(',');
+        if let Some(Login::Plain { user, password } | Login::Scram { user, password, is_token: false, .. }) =
+            file.security.login.as_deref()
+            && (self.url.has_tls || self.url.is_loopback())
+            && brokers.any(|broker| Address::parse(broker.trim()).is_ok_and(|broker| self.url.has_host(&broker.host)))
+        {
+            return self.with_login(user, password);
+        }
+        self
+    }
+
+    /// The server's address.
+    pub fn url(&self) -> String {
+        self.url.to_string().trim_end_matches('/').to_owned()
+    }
+
+    /// `GET` of a path that begins with a slash.
+    pub fn get(&self, path: &str, patience: Duration) -> Result<Value, SqlFailure> {
+        self.read_json(self.open("GET", path, "", patience)?)
+    }
+
+    /// `POST` to a path that begins with a slash.
+    pub fn post(&self, path: &str, body: &Value, patience: Duration) -> Result<Value, SqlFailure> {
+        self.read_json(self.open("POST", path, &body.to_string(), patience)?)
+    }
+
+    /// Starts a `SELECT` or a `PRINT` with this body of `/query`. It fails after `duration`; dropping the rows ends it before.
+    pub fn query(&self, body: &Value, duration: Duration) -> Result<Rows, SqlFailure> {
+        self.open("POST", "/query", &body.to_string(), duration).map(Rows::new)
+    }
+
+    /// The body of an answer with the status 200.
+    fn open(&self, method: &str, path: &str, body: &str, patience: Duration) -> Result<impl Read + Send + use<>, SqlFailure> {
+        let mut headers = vec![("Accept", MEDIA_TYPE), ("Content-Type", MEDIA_TYPE)];
+        headers.extend(self.authorization.as_deref().map(|value| ("Authorization", value)));
+        let (headers, body) = (headers.as_slice(), body.as_bytes());
+        let exchange = Exchange { method, headers, body, answer_bytes_max: ANSWER_BYTES_MAX, reads_errors: true, patience };
+        let tls = self.encryption.as_ref().map(|encryption| &encryption.config);
+        let (status, answer) = exchange.open(&self.url.join(path), tls).map_err(|reason| self.unanswered(&reason))?;
+        if status == 200 {
+            return Ok(answer);
+        }
+        let message = self.read_json(answer).ok().and_then(|error| error["message"].as_str().map(str::to_owned));
+        let message = message.unwrap_or_else(|| format!("The server at {} answers with the status {status}.", self.url()));
+        Err(SqlFailure { status: Some(status), message })
+    }
+
+    fn read_json(&self, answer: impl Read) -> Result<Value, SqlFailure> {
+        let mut bytes = Vec::new();
+        answer.take(ANSWER_BYTES_MAX as u64).read_to_end(&mut bytes).map_err(|error| self.unanswered(&error.to_string()))?;
+        serde_json::from_slice(&bytes)
+            .map_err(|_| self.unanswered(&format!("the answer is not JSON, or has more than {ANSWER_BYTES_MAX} bytes")))
+    }
+
+    fn unanswered(&self, reason: &str) -> SqlFailure {
+        // The TLS library says this about an answer in plain HTTP.
+        let reason = if reason.contains("InvalidContentType") { "the port has no TLS, so begin with http://" } else { reason };
+        SqlFailure { status: None, message: format!("No SQL server answers at {}: {reason}.", self.url()) }
+    }
+}
