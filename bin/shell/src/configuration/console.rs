@@ -1,8 +1,10 @@
 //! [`ConsoleSettings`]: the address of the console, and who may use it.
 
+use super::http::HTTP_LISTENER;
 use super::layers::Counting;
-use super::own::{CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_HOSTS, CONSOLE_LISTENER, REGISTRY_LISTENER};
-use super::{HttpPlace, NodeConfiguration};
+use super::own::{CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_HOSTS, CONSOLE_LISTENER, CONSOLE_SQL_URL, REGISTRY_LISTENER};
+use super::{HttpPlace, ListenerSettings, NodeConfiguration};
+use crate::http_client::Url;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -26,6 +28,8 @@ pub struct ConsoleSettings {
     pub hosts: Vec<String>,
     /// `ottla.console.assets`.
     pub assets: Option<PathBuf>,
+    /// `ottla.console.sql.url`, and the settings that have the trust store for it.
+    pub sql: Option<(String, ListenerSettings)>,
 }
 
 impl ConsoleSettings {
@@ -39,11 +43,16 @@ impl ConsoleSettings {
             Some(text) => return Err((CONSOLE_ANONYMOUS, format!("{CONSOLE_ANONYMOUS}={text} is not read or write."))),
         };
         let hosts = filled(CONSOLE_HOSTS).unwrap_or_default().split(',').map(str::trim).filter(|host| !host.is_empty());
+        if let Some(Err(reason)) = filled(CONSOLE_SQL_URL).map(str::parse::<Url>) {
+            return Err((CONSOLE_SQL_URL, format!("{CONSOLE_SQL_URL} {reason}.")));
+        }
+        let all = counting.values().map(|entry| (entry.name.as_str(), entry.value.as_str()));
         Ok(ConsoleSettings {
             place: HttpPlace::read(counting, CONSOLE_LISTENER)?,
             anonymous,
             hosts: hosts.map(str::to_owned).collect(),
             assets: filled(CONSOLE_ASSETS).map(PathBuf::from),
+            sql: filled(CONSOLE_SQL_URL).map(|url| (url.to_owned(), ListenerSettings::of(HTTP_LISTENER, all))),
         })
     }
 }

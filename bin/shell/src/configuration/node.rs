@@ -205,6 +205,7 @@ impl NodeConfiguration {
                 anonymous: None,
                 hosts: Vec::new(),
                 assets: None,
+                sql: None,
             }),
             http: http.unwrap_or_default(),
             disk_reserve: disk_reserve.unwrap_or_default(),

@@ -31,6 +31,8 @@ pub const CONSOLE_ANONYMOUS: &str = "ottla.console.anonymous";
 pub const CONSOLE_HOSTS: &str = "ottla.console.hosts";
 /// A folder from which the console serves its page.
 pub const CONSOLE_ASSETS: &str = "ottla.console.assets";
+/// The SQL server behind the console's SQL page.
+pub const CONSOLE_SQL_URL: &str = "ottla.console.sql.url";
 
 /// Free bytes on the volume of `log.dirs`. With less, the broker refuses new records with KAFKA_STORAGE_ERROR, so that deletions, metadata and
 /// elections still have space.
@@ -74,7 +76,7 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 25] = [
+pub const OWN_SETTINGS: [OwnSetting; 26] = [
     setting(
         CLUSTER_ID,
         None,
@@ -101,6 +103,7 @@ pub const OWN_SETTINGS: [OwnSetting; 25] = [
          advertised hosts always work.",
     ),
     setting(CONSOLE_ASSETS, None, "Folder from which the console serves its page, instead of the files in the program."),
+    setting(CONSOLE_SQL_URL, None, "Address of the SQL server for the console's SQL page, such as http://127.0.0.1:8088."),
     setting(REGISTRY_LISTENER, Some("127.0.0.1:8081"), "Address of the schema registry: host:port, or off."),
     setting(
         DISK_RESERVE,

@@ -27,6 +27,7 @@ mod schemas;
 mod series;
 mod settings;
 mod sizes;
+mod sql;
 mod standings;
 mod survey;
 mod topics;

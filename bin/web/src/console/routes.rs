@@ -1,7 +1,7 @@
 //! Maps each path of the console's HTTP API to its handler. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
 use super::{
-    acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, schemas, series, settings, topics, users,
+    acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, schemas, series, settings, sql, topics, users,
 };
 use crate::http::Route;
 
@@ -32,6 +32,12 @@ pub const ROUTES: &[Route] = &[
     Route::post("/api/subjects/{subject}/versions", schemas::register),
     Route::get("/api/subjects/{subject}/versions/{version}", schemas::version),
     Route::delete("/api/subjects/{subject}/versions/{version}", schemas::delete_version),
+    Route::get("/api/sql", sql::overview),
+    Route::get("/api/sql/sources/{name}", sql::source),
+    Route::get("/api/sql/queries/{id}", sql::query),
+    Route::post("/api/sql/statements", sql::execute),
+    Route::get("/api/sql/rows", sql::rows),
+    Route::post("/api/sql/rows", sql::rows),
     Route::get("/api/users", users::list),
     Route::post("/api/users", users::create),
     Route::patch("/api/users/{user}", users::replace_password),

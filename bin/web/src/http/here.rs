@@ -1,8 +1,8 @@
 //! [`Here`]: the facts about its own broker that an HTTP handler can read directly, without a Kafka request. No ACL protects
 //! these reads, so the handler must first check the user's permission with [`super::Call::require`].
 
-use super::Caller;
 use super::limits::LOOK_MAX;
+use super::{Caller, SqlServer};
 use crate::history::History;
 use ottla_net::{Lookout, NodeMetrics};
 use ottla_registry::{Answer, Error, Request};
@@ -34,6 +34,8 @@ pub struct Here {
     pub fsyncs: Fsyncs,
     /// Its schema registry, which checks ACLs itself. It is set before the first request.
     pub(super) registry: OnceLock<AskRegistry>,
+    /// The SQL server of its console, if the settings name one.
+    pub(crate) sql: Option<SqlServer>,
     lookout: Lookout,
     runtime: Handle,
     latest: Latest<Option<Arc<NodeMetrics>>>,
@@ -51,6 +53,7 @@ impl Here {
             history,
             fsyncs,
             registry: OnceLock::new(),
+            sql: None,
             lookout,
             runtime,
             latest: Latest(Mutex::new(None)),

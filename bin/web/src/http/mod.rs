@@ -25,6 +25,7 @@ mod route;
 mod server;
 mod sessions;
 mod sink;
+mod sql_server;
 mod stall;
 mod tls;
 
@@ -44,4 +45,5 @@ pub use route::Route;
 pub use server::{Bounds, Server, Site};
 pub use sessions::Sessions;
 pub use sink::{Gone, Sink};
+pub(crate) use sql_server::SqlServer;
 pub use stall::Stall;
