@@ -1,3 +1,39 @@
 //! The command `ottla sql`: the shell, scripts, and tests without a broker.
 
 #![forbid(unsafe_code)]
+
+mod connection;
+mod failure;
+mod limits;
+mod options;
+
+use std::process::ExitCode;
+
+/// The end of the help text of `ottla sql`.
+pub const EXAMPLES: &str = "\
+Examples:
+  ottla sql -e 'SHOW TOPICS;'                       # without -e, it opens the shell
+  echo 'SHOW STREAMS;' | ottla sql --output json";
+
+/// The command line of `ottla sql`.
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Sql {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    shell: options::ShellOptions,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {}
+
+impl Sql {
+    /// Runs the command.
+    pub fn run(self) -> ExitCode {
+        let Some(command) = self.command else {
+            return self.shell.run().map_or_else(|failure| failure.report(), |()| ExitCode::SUCCESS);
+        };
+        match command {}
+    }
+}
