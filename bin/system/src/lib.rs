@@ -4,7 +4,6 @@ pub mod configuration;
 pub mod datetime;
 pub mod entropy;
 pub mod http_client;
-pub mod java_regex;
 pub mod platform;
 pub mod scratch;
 pub mod shell_word;
@@ -12,3 +11,5 @@ pub mod signals;
 pub mod text_file;
 pub mod tls;
 pub mod url;
+
+pub use ottla_regex as java_regex;

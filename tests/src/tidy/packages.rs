@@ -21,6 +21,7 @@ pub struct Package {
 pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
     ("ottla-plan", &[]),
+    ("ottla-regex", &[]),
     ("ottla-history", &[]),
     ("ottla-formats", &[]),
     ("ottla-registry", &["ottla-formats"]),
@@ -30,14 +31,21 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         "ottla-sim",
         &["ottla-plan", "ottla-history", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
     ),
-    ("ottla-system", &["ottla-core", "ottla-protocol"]),
-    ("ottla-records", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-system", &["ottla-regex", "ottla-core", "ottla-protocol"]),
+    (
+        "ottla-records",
+        &["ottla-regex", "ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
+    ),
     ("ottla-client-core", &["ottla-core", "ottla-protocol"]),
-    ("ottla-client", &["ottla-client-core", "ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
-    ("ottla-shell", &["ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    (
+        "ottla-client",
+        &["ottla-regex", "ottla-client-core", "ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"],
+    ),
+    ("ottla-shell", &["ottla-regex", "ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
     (
         "ottla-web",
         &[
+            "ottla-regex",
             "ottla-shell",
             "ottla-client",
             "ottla-client-core",
@@ -54,6 +62,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-tools",
         &[
+            "ottla-regex",
             "ottla-shell",
             "ottla-client",
             "ottla-client-core",
@@ -67,12 +76,13 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
             "ottla-protocol",
         ],
     ),
-    ("ottla-sql-language", &[]),
-    ("ottla-sql-formats", &["ottla-sql-language", "ottla-formats"]),
-    ("ottla-sql-engine", &["ottla-sql-formats", "ottla-sql-language", "ottla-formats"]),
+    ("ottla-sql-language", &["ottla-regex"]),
+    ("ottla-sql-formats", &["ottla-regex", "ottla-sql-language", "ottla-formats"]),
+    ("ottla-sql-engine", &["ottla-regex", "ottla-sql-formats", "ottla-sql-language", "ottla-formats"]),
     (
         "ottla-sql-runtime",
         &[
+            "ottla-regex",
             "ottla-sql-engine",
             "ottla-sql-formats",
             "ottla-sql-language",
@@ -85,6 +95,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-flink",
         &[
+            "ottla-regex",
             "ottla-sql-engine",
             "ottla-sql-formats",
             "ottla-sql-language",
@@ -97,6 +108,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-server",
         &[
+            "ottla-regex",
             "ottla-sql-flink",
             "ottla-sql-runtime",
             "ottla-sql-engine",
@@ -114,6 +126,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-cli",
         &[
+            "ottla-regex",
             "ottla-sql-server",
             "ottla-sql-flink",
             "ottla-sql-runtime",
@@ -132,6 +145,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla",
         &[
+            "ottla-regex",
             "ottla-sql-cli",
             "ottla-sql-server",
             "ottla-sql-flink",

@@ -11,7 +11,7 @@ const EMPTY_ROUND: &str = "a repeated part that can match the empty text, as in 
 const KEPT_GROUP: &str = "a capturing group inside a repeated, atomic or look-around group that the match can skip";
 
 /// A pattern in the syntax of `fancy-regex`, with the same numbers for its groups.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct Translation {
     /// The pattern.
     pub text: String,
@@ -154,7 +154,9 @@ impl Parser<'_> {
         self.result.has_dollar |= matches!(anchor, Some("$" | r"\Z"));
         Ok(Some(match anchor {
             Some("^" | r"\A") => r"\A".to_owned(),
-            Some("$" | r"\Z" | r"\z") => r"\z".to_owned(),
+            // `Finder` recognises a dollar by its brackets.
+            Some("$" | r"\Z") => r"(?:\z)".to_owned(),
+            Some(r"\z") => r"\z".to_owned(),
             Some(r"\b") => format!("(?:(?<={WORD})(?!{WORD})|(?<!{WORD})(?={WORD}))"),
             Some(r"\B") => format!("(?:(?<={WORD})(?={WORD})|(?<!{WORD})(?!{WORD}))"),
             Some(other) => return Err(unsupported(other)),

@@ -1,12 +1,15 @@
-//! [`JavaRegex`]: a regular expression with the meaning that `java.util.regex` gives it, for Kafka's settings and tools.
+//! [`JavaRegex`]: a regular expression with the meaning that `java.util.regex` gives it, for Kafka's settings and tools, and for SQL.
 //!
 //! The crate `fancy-regex` does the matching. Its syntax looks like Java's, but the same text can mean something else. So it never
 //! sees a user's text: [`translation`] parses the pattern, and writes each character and class as code points. A construct that
 //! the crate can't match as Java does is refused by name.
 //!
-//! Patterns that clients send to a broker have another syntax, RE2's: see [`ottla_core::coordinator::Pattern`].
+//! Patterns that clients send to a broker have another syntax, RE2's: see `ottla_core::coordinator::Pattern`.
+
+#![forbid(unsafe_code)]
 
 mod class;
+mod finder;
 mod limits;
 mod replacement;
 mod separator;
@@ -15,6 +18,7 @@ mod tests;
 mod translation;
 
 use fancy_regex::{CompileError, Error, Regex, RegexBuilder};
+pub use finder::{Finder, Groups};
 use limits::{BACKTRACKS_MAX, TRANSLATED_REGEX_BYTES_MAX};
 pub use replacement::Replacement;
 pub use separator::Separator;

@@ -1,0 +1,156 @@
+//! Evaluates a typed expression for one row.
+//!
+//! A failure ends the whole expression, with ksqlDB's exceptions: a cast and an item of a constructor become null.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+use super::{arithmetic, like};
+use crate::ast::Comparison;
+use crate::value::collect_bounded;
+use crate::{Context, Expr, ExprKind, Failure, Value, cast};
+
+impl Expr {
+    /// The value for `row`. A column beyond the end of the row is null.
+    #[inline]
+    pub fn evaluate(&self, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
+        self.read(row, context).map(Cow::into_owned)
+    }
+
+    /// Whether a condition is true for `row`. Null counts as false.
+    #[inline]
+    pub fn holds(&self, row: &[Value], context: &mut Context) -> Result<bool, Failure> {
+        Ok(self.read(row, context)?.as_bool() == Some(true))
+    }
+
+    /// Most operands are columns and literals, which need neither a call nor a clone.
+    #[inline]
+    pub(crate) fn read<'a>(&'a self, row: &'a [Value], context: &mut Context) -> Result<Cow<'a, Value>, Failure> {
+        match &self.kind {
+            ExprKind::Column(index) => Ok(Cow::Borrowed(row.get(*index).unwrap_or(&Value::Null))),
+            ExprKind::Literal(value) => Ok(Cow::Borrowed(value)),
+            _ => self.compute(row, context).map(Cow::Owned),
+        }
+    }
+
+    fn compute(&self, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
+        Ok(match &self.kind {
+            ExprKind::Column(_) | ExprKind::Literal(_) => return self.evaluate(row, context),
+            ExprKind::Parameter(index) => element(Some(&context.parameters), *index),
+            ExprKind::Field { base, index } => element(base.read(row, context)?.as_struct(), *index),
+            ExprKind::Subscript { base, index } => subscript(&*base.read(row, context)?, &*index.read(row, context)?),
+            ExprKind::Negate(value) => return arithmetic::negate(&*value.read(row, context)?),
+            ExprKind::Arithmetic { operator, left, right } => {
+                return arithmetic::calculate(*operator, &*left.read(row, context)?, &*right.read(row, context)?, &self.sql_type);
+            }
+            ExprKind::Comparison { operator, left, right } => {
+                compare(*operator, &*left.read(row, context)?, &*right.read(row, context)?).into()
+            }
+            ExprKind::And(operands) => (!any(operands, |operand| Ok(!operand.truth(row, context)?))?).into(),
+            ExprKind::Or(operands) => any(operands, |operand| operand.truth(row, context))?.into(),
+            ExprKind::Not(operand) => (!operand.truth(row, context)?).into(),
+            ExprKind::IsNull(value) => value.read(row, context)?.is_null().into(),
+            ExprKind::Between { value, low, high } => return value.between(low, high, row, context),
+            ExprKind::In { value, list } => return value.is_in(list, row, context),
+            ExprKind::Like { value, pattern, escape } => return value.like(pattern, *escape, row, context),
+            ExprKind::Case { operand, branches, otherwise } => {
+                return choose(operand.as_deref(), branches, row, context)?.unwrap_or(otherwise).evaluate(row, context);
+            }
+            ExprKind::Cast(from) => {
+                from.read(row, context).and_then(|value| cast(&value, &from.sql_type, &self.sql_type)).unwrap_or_default()
+            }
+            ExprKind::Call { function, arguments } => return function.call(arguments, &self.sql_type, row, context),
+            ExprKind::Lambda(body) => return body.evaluate(row, context),
+            ExprKind::Array(elements) => Value::array(items(elements.iter(), row, context)?),
+            ExprKind::Struct(fields) => Value::structure(items(fields.iter(), row, context)?),
+            ExprKind::Map(entries) => {
+                let mut items = items(entries.iter().flat_map(|(key, value)| [key, value]), row, context)?.into_iter();
+                Value::map(std::iter::from_fn(|| items.next().zip(items.next())))
+            }
+        })
+    }
+
+    fn truth(&self, row: &[Value], context: &mut Context) -> Result<bool, Failure> {
+        self.read(row, context)?.as_bool().ok_or_else(Failure::null_operand)
+    }
+
+    fn between(&self, low: &Expr, high: &Expr, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
+        let value = self.read(row, context)?;
+        let is_above = compare(Comparison::GreaterOrEqual, &value, &*low.read(row, context)?);
+        Ok((is_above && compare(Comparison::LessOrEqual, &value, &*high.read(row, context)?)).into())
+    }
+
+    fn is_in(&self, list: &[Expr], row: &[Value], context: &mut Context) -> Result<Value, Failure> {
+        let value = self.read(row, context)?;
+        any(list, |item| Ok(compare(Comparison::Equal, &value, &*item.read(row, context)?))).map(Value::from)
+    }
+
+    fn like(&self, pattern: &Expr, escape: Option<char>, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
+        match (self.read(row, context)?.as_str(), pattern.read(row, context)?.as_str()) {
+            (Some(text), Some(pattern)) => like::matches(text, pattern, escape).map(Value::from),
+            _ => Ok(Value::Null),
+        }
+    }
+}
+
+fn any(list: &[Expr], mut test: impl FnMut(&Expr) -> Result<bool, Failure>) -> Result<bool, Failure> {
+    for item in list {
+        if test(item)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn choose<'a>(
+    operand: Option<&Expr>,
+    branches: &'a [(Expr, Expr)],
+    row: &[Value],
+    context: &mut Context,
+) -> Result<Option<&'a Expr>, Failure> {
+    let wanted = operand.map_or(Ok(Value::Boolean(true)), |operand| operand.evaluate(row, context))?;
+    for (when, then) in branches {
+        if compare(Comparison::Equal, &wanted, &*when.read(row, context)?) {
+            return Ok(Some(then));
+        }
+    }
+    Ok(None)
+}
+
+fn items<'a>(items: impl Iterator<Item = &'a Expr>, row: &[Value], context: &mut Context) -> Result<Vec<Value>, Failure> {
+    collect_bounded(&mut items.map(|item| Ok(item.evaluate(row, context).unwrap_or_default())))
+}
+
+fn element(values: Option<&[Value]>, index: usize) -> Value {
+    values.and_then(|values| values.get(index)).cloned().unwrap_or_default()
+}
+
+/// An array counts from 1, and from -1 at its end.
+fn subscript(base: &Value, index: &Value) -> Value {
+    match (base, index.as_i64()) {
+        (Value::Map(entries), _) => entries.iter().find(|(key, _)| key == index).map(|(_, value)| value.clone()).into(),
+        (Value::Array(elements), Some(index)) => {
+            let index = if index < 0 { elements.len() as i64 + index } else { index - 1 };
+            element(Some(elements), index.try_into().unwrap_or(usize::MAX))
+        }
+        _ => Value::Null,
+    }
+}
+
+#[inline]
+fn compare(operator: Comparison, left: &Value, right: &Value) -> bool {
+    let order = match (left, right) {
+        (Value::Null, _) | (_, Value::Null) => return operator == Comparison::Distinct && left.is_null() != right.is_null(),
+        (Value::Bigint(a), Value::Bigint(b)) => Some(a.cmp(b)),
+        (Value::Double(a), Value::Double(b)) => a.partial_cmp(b),
+        _ => Some(left.cmp(right)),
+    };
+    match operator {
+        Comparison::Equal => order.is_some_and(Ordering::is_eq),
+        Comparison::NotEqual | Comparison::Distinct => order.is_none_or(Ordering::is_ne),
+        Comparison::Less => order.is_some_and(Ordering::is_lt),
+        Comparison::LessOrEqual => order.is_some_and(Ordering::is_le),
+        Comparison::Greater => order.is_some_and(Ordering::is_gt),
+        Comparison::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
+    }
+}
