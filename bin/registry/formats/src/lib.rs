@@ -14,6 +14,7 @@ mod excerpt;
 mod format;
 pub mod json;
 mod json_schema;
+pub mod outline;
 mod parsed;
 #[cfg(feature = "protobuf")]
 mod protobuf;

@@ -2,6 +2,7 @@
 
 use crate::avro::Avro;
 use crate::json_schema::JsonSchema;
+use crate::outline::Outline;
 #[cfg(feature = "protobuf")]
 use crate::protobuf::Protobuf;
 use crate::{Budget, Comparison, Fault, Format, Invalid, Source};
@@ -144,6 +145,27 @@ impl Parsed {
     pub fn decode(&self, payload: &[u8]) -> Result<String, Invalid> {
         let mut budget = Budget::of(1_000_000 + 16 * payload.len() as u64);
         with_format!(self, schema => schema.decode(payload, &mut budget))
+    }
+
+    /// The indexes by which a record names the Protobuf message `name`; `None` if there is no such message.
+    #[cfg(feature = "protobuf")]
+    #[must_use]
+    pub fn message_indexes(&self, name: &str) -> Option<Vec<usize>> {
+        if let Any::Protobuf(schema) = &self.0 { schema.message_indexes(name) } else { None }
+    }
+
+    /// The structure of its records. `sources` are those of [`Parsed::parse`], and `indexes` choose a Protobuf message.
+    ///
+    /// # Errors
+    /// When there is no such message, an Avro type contains itself, or the budget is used up.
+    #[cfg_attr(not(feature = "protobuf"), expect(unused_variables, reason = "only Protobuf has indexes"))]
+    pub fn outline(&self, sources: &[Source<'_>], indexes: &[usize], budget: &mut Budget) -> Result<Outline, Invalid> {
+        match &self.0 {
+            Any::Avro(schema) => schema.outline(budget),
+            Any::Json(schema) => schema.outline(sources, budget),
+            #[cfg(feature = "protobuf")]
+            Any::Protobuf(schema) => schema.outline(indexes, budget),
+        }
     }
 
     /// Its format.

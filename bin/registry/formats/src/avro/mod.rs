@@ -9,6 +9,7 @@ mod defaults;
 mod faults;
 mod logical;
 mod name;
+mod outline;
 mod parse;
 mod print;
 mod resolution;
@@ -23,6 +24,7 @@ mod hostile_tests;
 #[cfg(test)]
 mod parse_tests;
 
+use crate::outline::Outline;
 use crate::{Budget, Comparison, Fault, Format, Invalid, Source};
 use print::Style;
 use schema::Schema;
@@ -36,6 +38,11 @@ pub struct Avro {
 }
 
 impl Avro {
+    /// The structure of its records.
+    pub fn outline(&self, budget: &mut Budget) -> Result<Outline, Invalid> {
+        outline::outline(&self.schema, budget)
+    }
+
     /// Checks that the default of each field fits the field's type. The default of a union may fit any branch.
     ///
     /// [`Format::parse`] accepts wrong defaults, because other registries have stored such schemas. For the same reason, this

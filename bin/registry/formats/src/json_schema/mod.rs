@@ -20,6 +20,7 @@ mod excerpt;
 mod index;
 mod keyword;
 mod object;
+mod outline;
 mod pattern;
 mod reference;
 mod scalar;
@@ -34,6 +35,7 @@ mod hostile_tests;
 mod parse_tests;
 
 use crate::json::Json;
+use crate::outline::Outline;
 use crate::{Budget, Comparison, DECODED_BYTES_MAX, Fault, Format, Invalid, Source};
 use serde_core::de::IgnoredAny;
 
@@ -44,13 +46,20 @@ pub struct JsonSchema {
     graph: shape::Graph,
 }
 
+impl JsonSchema {
+    /// The structure of its records. The graph has lost the titles and the order of properties, so this reads `sources` again.
+    pub fn outline(&self, sources: &[Source<'_>], budget: &mut Budget) -> Result<Outline, Invalid> {
+        let others = read_sources(sources, budget)?;
+        let mut index = index::Index::of(&self.document, &others, budget)?;
+        let targets = reference::resolve(&mut index, budget)?;
+        outline::outline(&self.document, &index, &targets, budget)
+    }
+}
+
 impl Format for JsonSchema {
     fn parse(text: &str, sources: &[Source<'_>], budget: &mut Budget) -> Result<JsonSchema, Invalid> {
         let document = read(text, budget)?;
-        let mut others = Vec::new();
-        for source in sources {
-            others.push((source.name, read(source.text, budget).map_err(|error| index::in_source(source.name, &error))?));
-        }
+        let others = read_sources(sources, budget)?;
         let mut index = index::Index::of(&document, &others, budget)?;
         let targets = reference::resolve(&mut index, budget)?;
         let graph = build::graph(&index, &targets, budget)?;
@@ -79,6 +88,14 @@ impl Format for JsonSchema {
         serde_json::from_str::<IgnoredAny>(text).map_err(|error| Invalid(format!("the record is not valid JSON: {error}")))?;
         Ok(text.to_owned())
     }
+}
+
+fn read_sources<'a>(sources: &[Source<'a>], budget: &mut Budget) -> Result<Vec<(&'a str, Json)>, Invalid> {
+    let mut others = Vec::new();
+    for source in sources {
+        others.push((source.name, read(source.text, budget).map_err(|error| index::in_source(source.name, &error))?));
+    }
+    Ok(others)
 }
 
 /// Parses JSON, and pays first for the bytes and for the values. A comma or an opening bracket precedes every nested value.

@@ -283,7 +283,10 @@ impl Linker<'_> {
         }
         field.json_name = field.json_name.take().filter(|name| !name.is_empty() && *name != camel_case(field.name()));
         let label = written_label(field, self.is_proto3);
-        Ok(Field { symbol, number, json_name: None, kind: field.r#type(), target, label, oneof: None })
+        let mut options = field.options.iter().flat_map(|options| &options.uninterpreted_option);
+        let meta = options.find(|option| option.name.iter().any(|part| part.name_part.ends_with("confluent.field_meta")));
+        let meta = meta.cloned().map(Box::new);
+        Ok(Field { symbol, number, json_name: None, kind: field.r#type(), target, label, oneof: None, meta })
     }
 
     fn spell_default(&self, kind: Type, target: usize, default: &str) -> Option<String> {

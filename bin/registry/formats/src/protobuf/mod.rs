@@ -19,6 +19,7 @@ mod imports;
 mod link;
 mod literal;
 mod options;
+mod outline;
 mod pool;
 mod print;
 mod scalar;
@@ -35,6 +36,7 @@ mod hostile_tests;
 #[cfg(test)]
 mod parse_tests;
 
+use crate::outline::Outline;
 use crate::{Budget, Comparison, Fault, Format, Invalid, Source};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -67,6 +69,16 @@ impl Protobuf {
             text.lines().filter(|line| line.trim_start().starts_with("message ") && !line.ends_with(';')).collect()
         };
         Some(order(&self.canonical)).filter(|canonical| *canonical != order(&self.normalized))
+    }
+
+    /// The indexes by which a record names the message `name`.
+    pub fn message_indexes(&self, name: &str) -> Option<Vec<usize>> {
+        outline::indexes(&self.pool, name)
+    }
+
+    /// The structure of the message with these indexes.
+    pub fn outline(&self, indexes: &[usize], budget: &mut Budget) -> Result<Outline, Invalid> {
+        outline::outline(&self.pool, indexes, budget)
     }
 
     fn build(text: &str, sources: &[Source<'_>], budget: &mut Budget) -> Result<Protobuf, Invalid> {

@@ -1,11 +1,12 @@
 //! [`Pool`]: the names and types of a file and of all files that it imports.
 //!
-//! Names form a tree, so a long package is stored once. The pool knows neither options nor the order of declarations. Source of
+//! Names form a tree, so a long package is stored once. The pool interprets no options. Source of
 //! the scoping rules: <https://protobuf.com/docs/language-spec#reference-resolution>.
 
 use super::text::{WORD_BYTES_MAX, is_word};
 use crate::excerpt::clipped;
 use crate::{Budget, Invalid};
+use protox::prost_reflect::prost_types::UninterpretedOption;
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -80,6 +81,8 @@ pub struct Field {
     pub label: Option<Label>,
     /// The symbol of its oneof.
     pub oneof: Option<usize>,
+    /// Its option `confluent.field_meta`, which has the precision and the scale of a decimal.
+    pub meta: Option<Box<UninterpretedOption>>,
 }
 
 impl Field {
