@@ -1,0 +1,116 @@
+//! The formats without schemas, and the checks of a statement.
+
+use super::*;
+
+#[test]
+fn json_members_match_exactly_or_by_upper_case() {
+    let topic = Topic::declared(Format::Json, "ID INT, `tag` STRING, `GRÖSSE` INT");
+    assert_eq!(topic.read(r#"{"größe":3,"x":[{}],"Id":1,"id":2,"TAG":"no"}"#).unwrap(), "[1,null,3]");
+    assert_eq!(topic.read("\u{feff} {\"id\":1,\"ID\":2,\"t\\u0061g\":\"yes\"}\r\n").unwrap(), r#"[2,"yes",null]"#);
+    assert_eq!(topic.read("null").unwrap(), "[]");
+    let twins = Topic::declared(Format::Json, "ID INT, `id` STRING");
+    assert_eq!(twins.read(r#"{"id":4}"#).unwrap(), r#"[4,"4"]"#);
+    assert_eq!(twins.read(r#"{"id":"x","ID":5}"#).unwrap(), r#"[5,"x"]"#);
+    let wide = Topic::declared(Format::Json, &(0..50).map(|at| format!("C{at} INT")).collect::<Vec<_>>().join(","));
+    assert!(wide.read(r#"{"c49":1,"C48":2}"#).unwrap().ends_with("null,2,1]"));
+}
+
+#[test]
+fn json_values_are_coerced_or_refused_with_their_column() {
+    let read = |of: &str, json: &str| Topic::declared(Format::Json, &format!("A {of}")).read(format!(r#"{{"a": {json}}}"#));
+    for (of, json, expected) in [
+        ("INT", r#""-12""#, "-12"),
+        ("INT", "7.9", "7"),
+        ("DOUBLE", r#""NaN""#, r#""NaN""#),
+        ("DOUBLE", "20000000", "2.0E7"),
+        ("DECIMAL(5, 2)", "1e2", "100.00"),
+        ("STRING", "1.50", r#""1.50""#),
+        ("STRING", r#"{"b": [1, " "]}"#, r#""{\"b\":[1,\" \"]}""#),
+        ("STRING", r#"["x",[2]]"#, r#""[x, [2]]""#),
+        ("BYTES", r#""AP\r\n8""#, r#""AP8=""#),
+        ("TIMESTAMP", r#""1970-01-01T02:00:00+01:00""#, r#""1970-01-01T01:00:00.000""#),
+        ("MAP<STRING, INT>", r#"[{"key":"k","value":1}]"#, r#"{"k":1}"#),
+    ] {
+        assert_eq!(read(of, json).unwrap(), format!("[{expected}]"), "{json} as {of}");
+    }
+    assert!(read("STRING", r#""cut \ud83d""#).unwrap().starts_with("[\"cut \u{fffd}"));
+    let numbers =
+        [("INT", "2147483648"), ("BIGINT", "9223372036854775808"), ("BIGINT", "-9223372036854775809"), ("TIME", "86400000")];
+    let others = [("BOOLEAN", "1"), ("DECIMAL(3, 1)", "1.25"), ("DECIMAL(3, 1)", "1e999999999"), ("ARRAY<INT>", "{}")];
+    numbers.into_iter().chain(others).for_each(|(of, json)| refused(read(of, json), "A: "));
+    refused(read("INT", "1} {"), "not valid JSON");
+}
+
+#[test]
+fn an_unused_column_still_makes_a_record_bad() {
+    let topic = Topic::declared(Format::Json, "A STRING, B STRING, C INT");
+    let mut reader = topic.reader().only(&[true, false, false]);
+    assert_eq!(topic.read_with(&mut reader, br#"{"a":"x","b":"y"}"#).unwrap(), r#"["x",null,null]"#);
+    refused(topic.read_with(&mut reader, br#"{"a":"x","c":"y"}"#), "C: ");
+}
+
+#[test]
+fn lines_have_the_quotes_of_ksqldb() {
+    let mut topic = Topic::declared(Format::Delimited, "A INT, B STRING, C DATE");
+    topic.pins(r#"[-3,"a,\"b\"\n","1969-12-31"]"#, "\"-3\",\"a,\"\"b\"\"\n\",-1");
+    topic.pins("[null,null,null]", ",,");
+    let mut reader = topic.reader();
+    for line in ["\u{feff}1,x,\r\n", "1,x,", "\u{feff}1,\"x\",\n"] {
+        assert_eq!(topic.read_with(&mut reader, line.as_bytes()).unwrap(), r#"[1,"x",null]"#);
+    }
+    refused(topic.read("1,x"), "needs 3 fields");
+    refused(topic.read("1,x,2,3"), "but has 4");
+    refused(topic.read("1,x,2\n3,y,4"), "more than one line");
+    topic.encoding.delimiter = Some('§');
+    topic.pins(r#"[1,"¢§",null]"#, "1§\"¢§\"§");
+}
+
+#[test]
+fn numbers_and_windows_are_big_endian() {
+    Topic::declared(Format::Kafka, "A INT").pins("[258]", [0, 0, 1, 2]);
+    Topic::declared(Format::Kafka, "A DOUBLE").pins("[-2.0]", [0xc0, 0, 0, 0, 0, 0, 0, 0]);
+    refused(Topic::declared(Format::Kafka, "A BIGINT").read("12"), "8 bytes");
+    let mut key = b"k".to_vec();
+    window::append_session(&mut key, 1, 2);
+    assert_eq!(key, b"k\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x01");
+    assert_eq!(window::split_session(&key), Ok((&b"k"[..], 1, 2)));
+    refused(window::split_session(&key[2..]), "too short");
+}
+
+#[test]
+fn a_format_refuses_columns_that_it_cannot_hold() {
+    for (format, part, text, words) in [
+        (Format::Kafka, Part::Key, "A INT, B INT", "KEY_FORMAT='JSON'"),
+        (Format::Kafka, Part::Value, "A DATE", "can't hold"),
+        (Format::Delimited, Part::Value, "A ARRAY<INT>", "can't hold"),
+        (Format::Json, Part::Key, "A STRUCT<B MAP<STRING, INT>>", "can't hold a map"),
+        (Format::Avro, Part::Value, "`a\"b` INT", "not valid"),
+        (Format::Protobuf, Part::Value, "`a = 9; int32 b` INT", "can't hold the name"),
+        (Format::Protobuf, Part::Value, "A ARRAY<ARRAY<INT>>", "arrays of arrays"),
+    ] {
+        refused(Encoding::new(format).check(part, &columns(text)), words);
+    }
+    assert_eq!(default_key_name("PAGE_VIEWS"), "io.confluent.ksql.avro_schemas.PageViewsKey");
+}
+
+#[test]
+fn an_inserted_row_names_each_column_at_most_once() {
+    let columns = columns("A INT, `b` INT");
+    assert_eq!(rest::read_row(r#"{"`b`":2,"a":1}"#, &columns), Ok(vec![1.into(), 2.into()]));
+    refused(rest::read_row(r#"{"B":2}"#, &columns), "no column");
+    refused(rest::read_row(r#"{"a":1,"A":2}"#, &columns), "twice");
+}
+
+#[test]
+fn print_guesses_the_format() {
+    let topic = Topic::declared(Format::Avro, "A INT");
+    for (bytes, format, text) in [
+        (&topic.write("[5]").unwrap()[..], "AVRO", r#"{"A":5}"#),
+        (b"[1]", "JSON", "[1]"),
+        (b"four", "KAFKA_STRING", "four"),
+        (&9_i64.to_be_bytes(), "KAFKA_BIGINT", "9"),
+        (b"\x1b[m", "BYTES", "\\x1b[m"),
+    ] {
+        assert_eq!(describe(bytes, &*topic.registry), (format, text.to_owned()));
+    }
+}
