@@ -45,7 +45,8 @@ impl Rows {
 
     fn parse(&mut self, line: &str) -> Result<Event, SqlFailure> {
         if !line.is_empty() && !*self.is_json.get_or_insert(line.starts_with('[')) {
-            return Ok(Event::Text(line.to_owned()));
+            // Only an error that ends the query is JSON.
+            return error(&serde_json::from_str(line).unwrap_or_default()).map_or_else(|| Ok(Event::Text(line.to_owned())), Err);
         }
         let element = line.trim_matches(['[', ']', ',', ' ']);
         if element.is_empty() {
@@ -55,8 +56,8 @@ impl Rows {
             return Ok(row);
         }
         let element: Value = serde_json::from_str(element).unwrap_or_default();
-        if let Some(message) = element["errorMessage"]["message"].as_str() {
-            return Err(SqlFailure { status: Some(200), message: message.to_owned() });
+        if let Some(failure) = error(&element["errorMessage"]) {
+            return Err(failure);
         }
         let columns = element["header"]["schema"].as_str().map(|schema| Event::Columns(column_names(schema)));
         let end = element["finalMessage"].as_str().map(|message| Event::End(message.to_owned()));
@@ -85,6 +86,10 @@ pub fn cell_text(json: &str) -> String {
 
 fn broken(reason: &str) -> SqlFailure {
     SqlFailure { status: None, message: format!("The query has ended: {reason}.") }
+}
+
+fn error(error: &Value) -> Option<SqlFailure> {
+    error["message"].as_str().map(|message| SqlFailure { status: Some(200), message: message.to_owned() })
 }
 
 fn row(element: &str) -> Option<Event> {
@@ -134,7 +139,8 @@ mod tests {
     }
 
     #[test]
-    fn a_printed_record_stays_text() {
+    fn a_printed_record_stays_text_and_an_error_does_not() {
+        assert_eq!(events("value: a\n{\"message\":\"No.\"}\n")[1], Err("No.".to_owned()));
         assert_eq!(events("value: a\n[{\"finalMessage\":\"\"}]\n")[1], Ok(Event::Text(r#"[{"finalMessage":""}]"#.to_owned())));
     }
 

@@ -28,6 +28,8 @@ impl Failure {
             Failure::Usage(message) => (message.clone(), 2),
             Failure::Statement(message) => (message.clone(), 1),
             Failure::Server(failure) => (format!("{}{}", failure.message, hint(failure)), 1),
+            // A shell gives this code to a program that SIGPIPE has ended.
+            Failure::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => return ExitCode::from(141),
             Failure::Output(error) => (format!("The output can't be written: {error}."), 1),
             Failure::Interrupted => return Signal::Interrupt.exit_code().into(),
         };
@@ -38,11 +40,11 @@ impl Failure {
 
 fn hint(failure: &SqlFailure) -> &'static str {
     match failure.status {
-        None if failure.message.contains("certificate") => "\nHint: Set ssl.truststore.location in the file of --config-file.",
+        None if failure.message.contains("certificate") => "\nSet ssl.truststore.location in the file of --config-file.",
         None if failure.message.contains("refused") => {
-            "\nHint: Start one with `ottla dev` or `ottla sql serve`, or name another one with --server."
+            "\nStart one with `ottla dev` or `ottla sql serve`, or name another one with --server."
         }
-        Some(401) => "\nHint: Log in with --user and the environment variable OTTLA_SQL_PASSWORD.",
+        Some(401) => "\nLog in with --user and the environment variable OTTLA_SQL_PASSWORD.",
         Some(_) | None => "",
     }
 }

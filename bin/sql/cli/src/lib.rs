@@ -2,10 +2,18 @@
 
 #![forbid(unsafe_code)]
 
+mod background;
+mod completion;
 mod connection;
+mod entity;
 mod failure;
 mod limits;
 mod options;
+mod output;
+mod script;
+mod session;
+mod shell;
+mod table;
 
 use std::process::ExitCode;
 
