@@ -1,0 +1,106 @@
+//! The last step: projects a row, keeps a table's rows for pull queries, and hands the result to the output.
+
+use std::mem::{swap, take};
+use std::sync::Arc;
+
+use ottla_sql_formats::Registry;
+use ottla_sql_language::Value;
+use ottla_sql_language::ast::SourceKind;
+
+use super::encoder::Encoder;
+use super::row::Row;
+use super::timestamp::TimestampReader;
+use super::turn::Turn;
+use crate::failure::Failure;
+use crate::plan::Plan;
+use crate::record::ResultRow;
+use crate::state::key::{Key, QUERY, Store};
+
+pub struct Sink {
+    plan: Arc<Plan>,
+    encoder: Option<Encoder>,
+    timestamp: Option<TimestampReader>,
+    /// For each expression, the column that it may take without a copy, because no later expression reads it.
+    moves: Vec<Option<usize>>,
+    /// The state has the result's rows. An aggregate needs no such copy: pull queries read its groups.
+    stores_rows: bool,
+    /// `WHERE` makes a tombstone of each row that fails it. Only those for rows of the result go out.
+    is_filtered_table: bool,
+    rows_left: Option<u64>,
+    spare: Vec<Value>,
+}
+
+impl Sink {
+    pub fn new(plan: &Arc<Plan>, registry: &Arc<dyn Registry>) -> Result<Self, Failure> {
+        let is_plain_table = plan.result().kind == SourceKind::Table && plan.aggregate().is_none();
+        let mut read_later = std::collections::BTreeSet::new();
+        let mut moves = vec![None; plan.projection().len()];
+        for (expression, moved) in plan.projection().iter().zip(&mut moves).rev() {
+            *moved = expression.as_column().filter(|column| !read_later.contains(column));
+            read_later.extend(expression.columns());
+        }
+        Ok(Self {
+            plan: plan.clone(),
+            encoder: plan.sink.as_ref().map(|sink| Encoder::new(sink, registry)).transpose()?,
+            timestamp: plan.sink.as_deref().map_or(Ok(None), TimestampReader::of)?,
+            moves,
+            stores_rows: is_plain_table && plan.is_materialized,
+            is_filtered_table: is_plain_table && plan.steps.iter().any(|step| step.operator.predicate().is_some()),
+            rows_left: plan.limit,
+            spare: Vec::new(),
+        })
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.rows_left == Some(0)
+    }
+
+    pub fn write(&mut self, mut row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        if !row.is_null {
+            self.project(&mut row.values, turn);
+        }
+        if let Some(reader) = &self.timestamp {
+            let time = reader.read(&row).map(Some);
+            let time = if self.plan.stops_at_bad_timestamp { time.map_err(Failure::Fatal)? } else { turn.or_default(time) };
+            let Some(time) = time else { return Ok(()) };
+            row.timestamp = time;
+        }
+        if self.stores_rows || self.is_filtered_table {
+            let key = row.state_key(Key::new(QUERY, Store::Result), self.plan.result().window);
+            let values = row.present().map(|values| if self.stores_rows { values } else { &[] });
+            if !turn.set_row(&key, row.timestamp, values)? && self.is_filtered_table {
+                return Ok(());
+            }
+        }
+        if let Some(encoder) = &mut self.encoder {
+            let record = encoder.encode(&row, turn.headers)?;
+            let headers = record.headers.iter().flat_map(|(key, value)| [Some(*key), *value]);
+            turn.work += headers.chain([record.key, record.value]).flatten().map(<[u8]>::len).sum::<usize>() / 1024;
+            turn.output.record(record);
+        } else if !self.plan.is_materialized {
+            self.push(row, turn);
+        }
+        Ok(())
+    }
+
+    fn project(&mut self, values: &mut Vec<Value>, turn: &mut Turn<'_>) {
+        self.spare.clear();
+        self.spare.extend(self.plan.projection().iter().zip(&self.moves).map(|(expression, moved)| match moved {
+            Some(column) => take(&mut values[*column]),
+            None => turn.evaluate(expression, values),
+        }));
+        swap(values, &mut self.spare);
+    }
+
+    fn push(&mut self, mut row: Row, turn: &mut Turn<'_>) {
+        if self.is_complete() || (row.is_null && self.plan.result().kind == SourceKind::Stream) {
+            return;
+        }
+        if row.is_null {
+            row.values = self.plan.key_fields.iter().map(|field| field.map_or(Value::Null, |field| row.field(field))).collect();
+        }
+        self.rows_left = self.rows_left.map(|rows| rows - 1);
+        turn.work += row.values.iter().map(Value::size_bytes).sum::<usize>() / 1024;
+        turn.output.row(ResultRow { values: row.values, is_tombstone: row.is_null });
+    }
+}

@@ -1,0 +1,161 @@
+//! All that an operator can touch during one call of the query.
+
+use std::fmt::Display;
+
+use ottla_sql_language::{Context, Expr, Value};
+
+use super::backlog::Job;
+use super::clock::{Clock, Clocks};
+use super::row::{Row, Side};
+use crate::failure::Failure;
+use crate::record::{Header, Output, partition_of};
+use crate::state::State;
+use crate::state::codec::{Cursor, write_key, write_list, write_number};
+use crate::state::page::{Page, Ranges};
+
+/// An operator with state. It holds only its part of the plan.
+pub trait Processor: Send {
+    /// Takes a row of an input.
+    fn accept(&self, side: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure>;
+
+    /// Does one page of a job that the operator has left.
+    fn resume(&self, _job: Job, _turn: &mut Turn<'_>) -> Result<(), Failure> {
+        Err(Failure::damaged_state())
+    }
+}
+
+/// Counts the rows that needed special treatment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counters {
+    /// Rows that came after a window of theirs had closed.
+    pub late_rows: u64,
+    /// Rows that a table, a join or `GROUP BY` dropped because their key is null.
+    pub null_keys: u64,
+    /// Records of a join that are not in the partition that Kafka's Java producer chooses. The join still finds them.
+    pub misplaced_keys: u64,
+    /// Expressions that failed and gave null.
+    pub failed_expressions: u64,
+}
+
+/// The parts of a turn that outlive it.
+pub struct Workspace {
+    pub context: Context,
+    pub counters: Counters,
+    pub clocks: Clocks,
+    pub has_one_task: bool,
+    /// The results of the running operator. They go on before its jobs.
+    pub rows: Vec<Row>,
+    /// The jobs that the running operator leaves, in their order.
+    pub jobs: Vec<Job>,
+    buffer: Vec<u8>,
+}
+
+pub struct Turn<'a> {
+    pub state: &'a mut dyn State,
+    pub output: &'a mut dyn Output,
+    pub headers: &'a [Header<'a>],
+    pub space: &'a mut Workspace,
+    /// The work so far, in the units of [`WORK_PER_CALL_MAX`](crate::limits::WORK_PER_CALL_MAX).
+    pub work: usize,
+}
+
+impl Workspace {
+    pub fn new(seed: u64) -> Self {
+        let (counters, clocks, rows, jobs, buffer) = Default::default();
+        Self { context: Context::new(0, seed), counters, clocks, has_one_task: false, rows, jobs, buffer }
+    }
+}
+
+impl Turn<'_> {
+    pub fn emit(&mut self, row: Row) {
+        self.work += 1;
+        self.space.rows.push(row);
+    }
+
+    /// Leaves a job for later, unless it has nothing more to read.
+    pub fn defer(&mut self, job: Job) {
+        if !job.ranges.is_empty() {
+            self.space.jobs.push(job);
+        }
+    }
+
+    /// The value of an expression; null if it fails.
+    pub fn evaluate(&mut self, expression: &Expr, row: &[Value]) -> Value {
+        let result = expression.evaluate(row, &mut self.space.context);
+        self.or_default(result)
+    }
+
+    pub fn holds(&mut self, predicate: &Expr, row: &[Value]) -> bool {
+        let result = predicate.holds(row, &mut self.space.context);
+        self.or_default(result)
+    }
+
+    /// Counts and reports the failure of an expression.
+    pub fn or_default<T: Default>(&mut self, result: Result<T, impl Display>) -> T {
+        result.unwrap_or_else(|failure| {
+            self.space.counters.failed_expressions += 1;
+            self.output.warning(&failure.to_string());
+            T::default()
+        })
+    }
+
+    /// The task for a key. A simple key goes where Kafka's Java producer puts it in the format `KAFKA`.
+    pub fn task_of(&mut self, key: &[Value], tasks: u32) -> u32 {
+        match key {
+            _ if tasks == 1 || self.space.has_one_task => 0,
+            [Value::String(text)] => partition_of(text.as_bytes(), tasks),
+            [Value::Integer(number)] => partition_of(&number.to_be_bytes(), tasks),
+            [Value::Bigint(number)] => partition_of(&number.to_be_bytes(), tasks),
+            _ => {
+                self.space.buffer.clear();
+                write_key(&mut self.space.buffer, key);
+                partition_of(&self.space.buffer, tasks)
+            }
+        }
+    }
+
+    pub fn clock(&mut self, operator: u8, task: u32) -> Result<&mut Clock, Failure> {
+        self.space.clocks.get(self.state, operator, task)
+    }
+
+    pub fn get(&mut self, key: &[u8]) -> Result<Option<Cursor<'_>>, Failure> {
+        Ok(self.state.get(key, &mut self.space.buffer)?.then_some(Cursor(&self.space.buffer)))
+    }
+
+    pub fn put(&mut self, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) -> Result<(), Failure> {
+        self.space.buffer.clear();
+        write(&mut self.space.buffer);
+        self.work += self.space.buffer.len() / 1024;
+        Ok(self.state.put(key, &self.space.buffer)?)
+    }
+
+    /// Deletes an entry, and returns whether it existed. A missing entry costs no record in the changelog.
+    pub fn remove(&mut self, key: &[u8]) -> Result<bool, Failure> {
+        let exists = self.get(key)?.is_some();
+        if exists {
+            self.state.delete(key)?;
+        }
+        Ok(exists)
+    }
+
+    /// The timestamp and the columns of a table's row.
+    pub fn get_row(&mut self, key: &[u8], width: usize) -> Result<Option<(i64, Vec<Value>)>, Failure> {
+        self.get(key)?.map(|mut cursor| Ok((cursor.number()?, cursor.row(width)?))).transpose()
+    }
+
+    /// Stores a table's row, or deletes it if `values` is `None`. Returns false for the deletion of a missing row.
+    pub fn set_row(&mut self, key: &[u8], timestamp: i64, values: Option<&[Value]>) -> Result<bool, Failure> {
+        let Some(values) = values else { return self.remove(key) };
+        self.put(key, |out| {
+            write_number(out, timestamp);
+            write_list(out, values);
+        })?;
+        Ok(true)
+    }
+
+    pub fn page(&mut self, ranges: &mut Ranges, entries_max: usize) -> Result<Page, Failure> {
+        let page = Page::read(self.state, ranges, entries_max)?;
+        self.work += page.len();
+        Ok(page)
+    }
+}

@@ -1,0 +1,13 @@
+//! Runs statements and records through the engine's public interface.
+
+mod catalog;
+mod fan_out;
+mod joins;
+mod limits;
+mod models;
+mod pull;
+mod refusals;
+mod rows;
+mod stored;
+mod windows;
+mod world;
