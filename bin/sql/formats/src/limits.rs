@@ -9,7 +9,8 @@ pub const VALUES_MAX: usize = 1 << 20;
 /// Bytes that the Avro library may allocate for one key or value.
 pub const AVRO_BYTES_MAX: usize = 64 << 20;
 
-/// Levels of structs, arrays and maps in a schema, and of JSON arrays that a `STRING` column reads.
+/// Levels of structs, arrays and maps in a schema, and of JSON arrays that a `STRING` column reads. At this depth, the Avro
+/// library takes about 4 MiB of stack if it is not optimised.
 pub const LEVELS_MAX: usize = 32;
 
 /// Schemas that one schema refers to, directly or not.

@@ -34,6 +34,10 @@ fn a_small_record_cannot_take_much_memory() {
 
 #[test]
 fn nesting_has_a_limit_that_fits_the_stack() {
+    std::thread::Builder::new().stack_size(6 << 20).spawn(check_nesting).unwrap().join().unwrap();
+}
+
+fn check_nesting() {
     let nested = |open: &str, inner: &str, close: &str, levels| format!("{}{inner}{}", open.repeat(levels), close.repeat(levels));
     let (text, deep) = (Topic::declared(Format::Json, "A STRING"), nested("[", "", "]", 20_000));
     refused(text.read(format!("{{\"a\":{deep}}}")), "levels");
