@@ -1,0 +1,54 @@
+//! [`Interruption`]: sorts the failures of brokers, engine and store by what a runner does next.
+
+use ottla_client_core::Failure;
+use ottla_core::protocol::ErrorCode;
+use ottla_sql_engine::{Failure as EngineFailure, StateError};
+
+/// These errors end a transaction, but a producer with a new epoch can go on.
+const ABORTING: [ErrorCode; 6] = [
+    ErrorCode::InvalidProducerEpoch,
+    ErrorCode::InvalidProducerIdMapping,
+    ErrorCode::InvalidTxnState,
+    ErrorCode::OutOfOrderSequenceNumber,
+    ErrorCode::TransactionAbortable,
+    ErrorCode::UnknownProducerId,
+];
+
+/// The reason why a query does not go on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Interruption {
+    /// The runner begins again at its last commit.
+    Retriable(String),
+    /// A person must act, or the host must give it another store.
+    Fatal(String),
+    Fenced,
+    Stopped,
+}
+
+impl From<Failure> for Interruption {
+    fn from(failure: Failure) -> Interruption {
+        if failure.is(ErrorCode::ProducerFenced) {
+            Interruption::Fenced
+        } else if failure.may_pass() || ABORTING.iter().any(|code| failure.is(*code)) {
+            Interruption::Retriable(failure.to_string())
+        } else {
+            Interruption::Fatal(failure.to_string())
+        }
+    }
+}
+
+impl From<StateError> for Interruption {
+    fn from(error: StateError) -> Interruption {
+        Interruption::Fatal(error.0)
+    }
+}
+
+impl From<EngineFailure> for Interruption {
+    fn from(failure: EngineFailure) -> Interruption {
+        match failure {
+            EngineFailure::Unavailable(why) => Interruption::Retriable(why),
+            EngineFailure::BadRecord(why) | EngineFailure::Fatal(why) => Interruption::Fatal(why),
+            EngineFailure::State(error) => error.into(),
+        }
+    }
+}
