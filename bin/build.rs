@@ -13,6 +13,7 @@ const FOLDERS: &[(&str, &str)] = &[("CONSOLE", "console")];
 
 fn main() {
     let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
     let mut code = String::new();
     for (name, folder) in FOLDERS {
         println!("cargo::rerun-if-changed={folder}");
@@ -21,15 +22,13 @@ fn main() {
         collect(&root, &mut files);
         files.sort();
         writeln!(code, "/// The files of `bin/{folder}/`.\npub const {name}: &[(&str, &[u8])] = &[").expect("a string grows");
-        for file in files {
+        for (number, file) in files.iter().enumerate() {
             let path = file.strip_prefix(&root).expect("the file is in its folder").display().to_string();
-            let from = format!("/{folder}/{path}");
-            writeln!(code, "    ({path:?}, include_bytes!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {from:?}))),")
-                .expect("a string grows");
+            fs::write(out.join(format!("{folder}-{number}")), content(file, &path)).expect("cargo's folder is writable");
+            writeln!(code, "    ({path:?}, include_bytes!(\"{folder}-{number}\")),").expect("a string grows");
         }
         code.push_str("];\n");
     }
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
     println!("cargo::rerun-if-changed=book");
     code.push_str("/// The pages of the book as HTML and as text.\npub static BOOK: &[(&str, &[u8])] = &[\n");
     for (number, (path, bytes)) in book::files(&package.join("book")).into_iter().enumerate() {
@@ -38,6 +37,18 @@ fn main() {
     }
     code.push_str("];\n");
     fs::write(out.join("embedded.rs"), code).expect("cargo's folder is writable");
+}
+
+/// The bytes that a browser gets. Our scripts lose their lines of comments, which are 6 % of the page's weight. The lines keep
+/// their numbers.
+fn content(file: &Path, path: &str) -> Vec<u8> {
+    let bytes = fs::read(file).expect("the file is readable");
+    if !path.ends_with(".js") || path.starts_with("vendor/") {
+        return bytes;
+    }
+    let is_comment = |line: &[u8]| line.trim_ascii_start().starts_with(b"// ");
+    let lines = bytes.split(|byte| *byte == b'\n').map(|line| if is_comment(line) { &line[..0] } else { line });
+    Vec::from_iter(lines).join(&b'\n')
 }
 
 /// Adds the files below a folder, except hidden ones.

@@ -41,25 +41,30 @@ async function open(address, options) {
 }
 
 // A string or a file as `body` is sent as it is.
-export async function request(method, address, body) {
-  const options = { method, signal: AbortSignal.timeout(method === 'GET' ? 10000 : 60000) };
+function optionsOf(method, body, headers, signal) {
+  const options = { method, headers, signal };
   if (method !== 'GET') {
-    options.headers = { 'Content-Type': 'application/json', 'X-Ottla': '1' };
+    options.headers = { ...headers, 'Content-Type': 'application/json', 'X-Ottla': '1' };
     options.body = typeof body === 'string' || body instanceof Blob ? body : JSON.stringify(body ?? {});
   }
+  return options;
+}
+
+export async function request(method, address, body, headers) {
+  const options = optionsOf(method, body, headers, AbortSignal.timeout(method === 'GET' ? 10000 : 60000));
   const text = await (await open(address, options)).text();
   return text ? JSON.parse(text) : {};
 }
-export const get = (address) => request('GET', address);
-export const post = (address, body) => request('POST', address, body);
+export const get = (address, headers) => request('GET', address, null, headers);
+export const post = (address, body, headers) => request('POST', address, body, headers);
 export const patch = (address, body) => request('PATCH', address, body);
 export const remove = (address, body) => request('DELETE', address, body);
 
 // Calls onEvent(name, data) for each server-sent event, until the broker ends the stream or `signal` aborts it.
 // Unlike EventSource, it reports the reason of a refusal and never starts a search again by itself.
-export async function stream(address, onEvent, signal) {
+export async function stream(address, onEvent, signal, headers, body) {
   try {
-    const response = await open(address, { headers: { Accept: 'text/event-stream' }, signal });
+    const response = await open(address, optionsOf(body ? 'POST' : 'GET', body, { ...headers, Accept: 'text/event-stream' }, signal));
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     let rest = '', name = 'message', data = '';
     for (;;) {
@@ -85,7 +90,7 @@ export async function stream(address, onEvent, signal) {
 
 // Gets `address` now, and again `every` ms after each answer (0: once). It rests while the tab is hidden; a null address asks nothing.
 // The last data stays during an error and while only the query changes, so a table does not blink.
-export function usePoll(address, every = 2000) {
+export function usePoll(address, every = 2000, headers) {
   const [state, setState] = useState({});
   const again = useRef();
   const path = address?.split('?')[0];
@@ -95,7 +100,7 @@ export function usePoll(address, every = 2000) {
     const ask = async () => {
       clearTimeout(timer);
       const mine = ++turn;
-      const answer = await get(address).then((data) => ({ data }), (error) => ({ error }));
+      const answer = await get(address, headers).then((data) => ({ data }), (error) => ({ error }));
       if (mine !== turn) return;
       const isGone = [403, 404].includes(answer.error?.status);
       setState((old) => ({ path, data: old.path === path && !isGone ? old.data : undefined, ...answer }));
