@@ -124,9 +124,24 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "ottla-sql-tester",
+        &[
+            "ottla-regex",
+            "ottla-sql-engine",
+            "ottla-sql-formats",
+            "ottla-sql-language",
+            "ottla-formats",
+            "ottla-client-core",
+            "ottla-system",
+            "ottla-core",
+            "ottla-protocol",
+        ],
+    ),
+    (
         "ottla-sql-cli",
         &[
             "ottla-regex",
+            "ottla-sql-tester",
             "ottla-sql-server",
             "ottla-sql-flink",
             "ottla-sql-runtime",
@@ -147,6 +162,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         &[
             "ottla-regex",
             "ottla-sql-cli",
+            "ottla-sql-tester",
             "ottla-sql-server",
             "ottla-sql-flink",
             "ottla-sql-runtime",
@@ -203,10 +219,11 @@ pub const RUNTIMES: &[(&str, &[&str])] = &[
             "ottla-sql-flink",
             "ottla-sql-server",
             "ottla-sql-cli",
+            "ottla-sql-tester",
         ],
     ),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-tools", "ottla-sql-cli", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-tools", "ottla-sql-cli", "ottla-sql-tester", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.
