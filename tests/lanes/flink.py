@@ -14,51 +14,40 @@ import io
 import json
 import os
 import re
-import shutil
 import site
 import struct
 import subprocess
 import sys
 import threading
 import time
-import urllib.request
 
 from book_page import Page
-from brokers import Cluster, LaneFailed, LaneSkipped, binary, free_ports, main, say, wait_registered, with_parent
+from brokers import ROOT, Cluster, LaneFailed, LaneSkipped, binary, free_ports, main, say, wait_registered, with_parent
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients"))
-from catalogue import BUILD, Missing, need_command, run
+sys.path.insert(0, os.path.join(ROOT, "bin", "deploy"))
+import local_flink
+from catalogue import BUILD, Missing, need_command
+from local_flink import FlinkError, LocalFlink, http
 
-FLINK = "2.2.0"
-PACKAGES = ["apache-flink==" + FLINK, "apache-flink-libraries==" + FLINK, "confluent-kafka==2.16.1", "fastavro==1.12.1"]
-JARS = ["flink-sql-connector-kafka:5.0.0-2.2", "flink-sql-avro-confluent-registry:" + FLINK, "flink-sql-gateway:" + FLINK]
+FLINK = local_flink.VERSION
+PACKAGES = ["confluent-kafka==2.16.1", "fastavro==1.12.1"]
 OUTPUT = "paid_orders"
 ORDERS_PER_SECOND = 20
 # The payment of an order follows so many orders later. So each checkpoint has orders that wait in the join's state.
 PAYMENT_LAG = 50
 WAIT_SECONDS_MAX = 300
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def install():
     """Returns Flink's folder. Afterwards, this program can import the packages."""
-    venv = os.path.join(BUILD, "venv-flink-%d.%d" % sys.version_info[:2])
-    packages = os.path.join(venv, "lib", "python%d.%d" % sys.version_info[:2], "site-packages")
-    done, wanted = os.path.join(venv, "installed"), "\n".join(PACKAGES + JARS)
     try:
         need_command("mvn", "maven")
-        if not os.path.exists(done) or open(done).read() != wanted:
-            run("a virtual environment", [sys.executable, "-m", "venv", "--clear", venv])
-            run("pip install", [os.path.join(venv, "bin", "pip"), "install", "-q", "--no-deps", *PACKAGES])
-            for jar in JARS:
-                run("mvn", ["mvn", "-q", "-B", "dependency:copy", "-Dartifact=org.apache.flink:" + jar,
-                            "-DoutputDirectory=%s/pyflink/lib" % packages])
-            with open(done, "w") as out:
-                out.write(wanted)
-    except Missing as error:
+        home = local_flink.install(BUILD, PACKAGES)
+    except (Missing, FlinkError) as error:
         raise LaneSkipped(error)
-    site.addsitedir(packages)
-    return os.path.join(packages, "pyflink")
+    site.addsitedir(os.path.dirname(home))
+    return home
 
 
 def wait_for(what, attempt):
@@ -72,12 +61,6 @@ def wait_for(what, attempt):
             last = "; the last error: %s" % error
         time.sleep(0.3)
     raise LaneFailed("the test waited %d s for %s%s" % (WAIT_SECONDS_MAX, what, last))
-
-
-def http(url, body=None):
-    request = urllib.request.Request(url, body and json.dumps(body).encode(), {"Content-Type": "application/json"})
-    with HTTP.open(request, timeout=30) as answer:
-        return json.load(answer)
 
 
 def ottla(cluster, *words, feed=""):
@@ -149,29 +132,17 @@ class Input:
         return [row(number) for number in range(self.count) if row(number)]
 
 
-class Flink:
+class Flink(LocalFlink):
     """A job manager and a task manager on free loopback ports. Their logs go to the cluster's folder."""
 
     def __init__(self, home, folder):
-        self.home, self.folder, self.processes, self.job = home, os.path.join(folder, "flink"), [], None
-        shutil.copytree(os.path.join(home, "conf"), self.folder)
-        rest, rpc = free_ports(2)
-        self.url = "http://127.0.0.1:%d" % rest
+        self.job = None
         settings = {
-            "rest.bind-address": "127.0.0.1", "rest.port": rest, "jobmanager.rpc.port": rpc, "io.tmp.dirs": self.folder,
-            "execution.checkpointing.dir": "file://%s/checkpoints" % self.folder, "parallelism.default": 2, "taskmanager.numberOfTaskSlots": 2,
+            "parallelism.default": 2, "taskmanager.numberOfTaskSlots": 2,
             # The job manager notices a killed task manager soon, and the JVMs spend little time in their compilers.
             "heartbeat.interval": "1s", "env.java.default-opts.all": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
         }
-        with open(os.path.join(self.folder, "config.yaml"), "a") as config:
-            config.write("".join("%s: %s\n" % setting for setting in settings.items()))
-
-    def start(self, script, *words):
-        environment = dict(os.environ, FLINK_HOME=self.home, FLINK_CONF_DIR=self.folder, FLINK_LOG_DIR=self.folder, HOME=self.folder)
-        with open(os.path.join(self.folder, script + ".out"), "a") as log:
-            self.processes.append(subprocess.Popen([os.path.join(self.home, "bin", script + ".sh"), *words], env=environment, cwd=self.folder,
-                                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=with_parent()))
-        return self.processes[-1]
+        super().__init__(home, os.path.join(folder, "flink"), free_ports(3), settings, with_parent())
 
     def submit(self, bootstrap, registries, guarantee):
         for step in (step for step in Page("flink.md").steps if step.file):
@@ -213,11 +184,6 @@ class Flink:
         """The last cause of each failure of the job."""
         entries = http(self.job + "/exceptions")["exceptionHistory"]["entries"]
         return [re.findall(r"(?m)^\S.*", entry["stacktrace"])[-1][:200] for entry in reversed(entries)]
-
-    def close(self):
-        for process in self.processes:
-            process.kill()
-            process.wait()
 
 
 def read(cluster, registry, isolation):
