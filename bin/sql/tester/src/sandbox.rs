@@ -8,7 +8,7 @@ use crate::running::{Options, Running, Stored};
 use ottla_sql_engine::{Catalog, Change, Facts, Failure, PersistentQuery, Planned, Properties, Source, TopicFacts};
 use ottla_sql_formats::{MemoryRegistry, Registry};
 use ottla_sql_language::Error;
-use ottla_sql_language::ast::{CreateSource, Statement, StatementKind};
+use ottla_sql_language::ast::{Assertion, CreateSource, Statement, StatementKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -136,6 +136,9 @@ impl Sandbox {
         if let StatementKind::CreateSource(create) = &statement.kind {
             self.cluster.provide_topic(create);
         }
+        if let Some(reason) = misplaced(&statement.kind) {
+            return Err(Error::at(statement.position, reason).into());
+        }
         match self
             .catalog
             .plan(statement, &self.properties, &mut self.cluster)
@@ -216,6 +219,14 @@ impl Sandbox {
     pub fn mismatch(&self, reason: String) -> Fault {
         Fault::Mismatch(self.warning.iter().fold(reason, |reason, warning| reason + "\n" + warning))
     }
+}
+
+/// A server refuses these statements too, so they are mistakes and no missing features.
+fn misplaced(kind: &StatementKind) -> Option<&'static str> {
+    if matches!(kind, StatementKind::Assert(Assertion::Values(_) | Assertion::Tombstone(_) | Assertion::Source(_))) {
+        return Some("This ASSERT belongs in a file with --@test: lines.");
+    }
+    matches!(kind, StatementKind::RunScript(_)).then_some("RUN SCRIPT is a command of the shell. Put the statements here.")
 }
 
 fn is_set(properties: &Properties, name: &str, wanted: &str) -> bool {

@@ -1,6 +1,7 @@
 //! The tests in the folder `cases` pass, and each change to what they expect makes one fail.
 
 use crate::limits::{LEVELS_MAX, LOG_BYTES_MAX};
+use crate::node::{Fractions, Node};
 use crate::running::Stored;
 use crate::sandbox::Cluster;
 use crate::{Arguments, run};
@@ -78,6 +79,17 @@ fn each_difference_fails_a_case() {
         (r#"nowhere;"], "fails": "statement""#, r#"IF EXISTS nowhere;"]"#, "checks nothing"),
     ];
     each_fails("--cases @a", CASES, &schemas);
+}
+
+#[test]
+fn whole_numbers_and_nulls_match_in_other_spellings() {
+    let node = |json| Node::parse(json, Fractions::Decimals).unwrap();
+    for (expected, same, other) in
+        [("8.0", "8", "9"), ("20000000", "2.0E7", "20000000.0"), (r#"{"a":null}"#, r#"{"B":null}"#, r#"{"B":1}"#)]
+    {
+        assert!(node(expected).matches(&node(same)) && !node(expected).matches(&node(other)), "{expected}");
+    }
+    assert!(!node("8.5").matches(&node("8")));
 }
 
 #[test]
