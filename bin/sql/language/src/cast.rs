@@ -33,6 +33,7 @@ pub fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Result<Value, Failur
         // ksqlDB drops the milliseconds here.
         (Value::Time(ms), SqlType::String) => time::format_time(ms - ms % 1000).into(),
         (_, SqlType::String) => {
+            check_bytes(value.name_bytes(from))?;
             let text = value.to_text(from);
             check_bytes(text.len())?;
             text.into()

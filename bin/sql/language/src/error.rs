@@ -119,18 +119,33 @@ impl std::error::Error for Error {}
 /// The reason why an expression has no value for a row, as a sentence.
 // The box keeps a `Result<Value, Failure>` as small as a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure(Box<Cow<'static, str>>);
+pub struct Failure(Box<Reason>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Reason {
+    message: Cow<'static, str>,
+    is_fatal: bool,
+}
 
 impl Failure {
     /// A failure with this reason.
     #[cold]
     pub fn new(message: impl Into<String>) -> Self {
-        Self(Box::new(Cow::Owned(message.into())))
+        Self(Box::new(Reason { message: Cow::Owned(message.into()), is_fatal: false }))
+    }
+
+    /// Whether the query must stop, because an aggregate has no correct result.
+    pub fn is_fatal(&self) -> bool {
+        self.0.is_fatal
+    }
+
+    pub(crate) fn fatal(message: String) -> Self {
+        Self(Box::new(Reason { message: message.into(), is_fatal: true }))
     }
 
     #[cold]
     pub(crate) fn null_operand() -> Self {
-        Self(Box::new(Cow::Borrowed("An operand is null.")))
+        Self(Box::new(Reason { message: Cow::Borrowed("An operand is null."), is_fatal: false }))
     }
 
     /// `expected` has its article, as in "a date".
@@ -141,7 +156,7 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.0.message)
     }
 }
 
@@ -149,6 +164,6 @@ impl std::error::Error for Failure {}
 
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
-        Self::new(*failure.0)
+        Self::new(failure.0.message)
     }
 }

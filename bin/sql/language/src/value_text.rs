@@ -9,6 +9,20 @@ use crate::value::sorted;
 use crate::{SqlType, Value, double_to_text, time};
 
 impl Value {
+    /// The bytes of the field names in the value's text. Each element of an array repeats them, so they can far exceed the value.
+    pub(crate) fn name_bytes(&self, sql_type: &SqlType) -> usize {
+        match (self, sql_type) {
+            (Self::Array(values), SqlType::Array(element)) => values.iter().map(|value| value.name_bytes(element)).sum(),
+            (Self::Map(entries), SqlType::Map(keys, values)) => {
+                entries.iter().map(|(key, value)| key.name_bytes(keys) + value.name_bytes(values)).sum()
+            }
+            (Self::Struct(values), SqlType::Struct(fields)) => {
+                fields.iter().zip(values.iter()).map(|(field, value)| field.name.len() + value.name_bytes(&field.sql_type)).sum()
+            }
+            _ => 0,
+        }
+    }
+
     /// The text, with the field names of `sql_type`. Null is `null`, and bytes are base64.
     pub fn to_text(&self, sql_type: &SqlType) -> String {
         match (self, sql_type) {

@@ -101,6 +101,7 @@ fn series(call: &mut Call) -> Outcome {
     if step == 0 || first != last && (last < first) != (step < 0) {
         return Err(Failure::new(format!("Steps of {step} do not lead from {first} to {last}.")));
     }
+    check_bytes(((first.abs_diff(last) / step.unsigned_abs()) as usize).saturating_mul(size_of::<Value>()))?;
     let range = first.min(last)..=first.max(last);
     let numbers = std::iter::successors(Some(first), |number| number.checked_add(step).filter(|next| range.contains(next)));
     let is_narrow = call.arguments[0].sql_type == SqlType::Integer;

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use super::{Call, Function, Outcome, lenient, strict};
 use crate::limits::DEPTH_MAX;
-use crate::value::bounded_array;
+use crate::value::{bounded_array, check_bytes};
 use crate::value_text::in_java_order;
 use crate::{Failure, SqlType, Value, parse_decimal};
 
@@ -40,6 +40,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
         Ok(members(call.text(0)).map(|all| Value::map(all.into_iter().map(|(name, json)| (name.into(), content(json))))).into())
     }),
     lenient("TO_JSON_STRING", "value ANY -> STRING", "Writes a value as JSON. Null gives 'null'.", |call| {
+        check_bytes(call.value(0).name_bytes(&call.arguments[0].sql_type))?;
         Ok(to_json(call.value(0), &call.arguments[0].sql_type).into())
     }),
 ];

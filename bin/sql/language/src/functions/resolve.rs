@@ -1,5 +1,7 @@
 //! Finds the function and the signature of a call, and converts its arguments.
 
+use std::collections::BTreeSet;
+
 use super::signature::{Bindings, is_text_literal};
 use super::{Callable, Function, FunctionKind, Parameter};
 use crate::ast::{Expression, ExpressionKind};
@@ -55,6 +57,9 @@ impl Binder<'_> {
             Some((fit(&parameters, written, &operands)?, parameters, signature.returns))
         });
         let (mut bindings, parameters, returns) = fitting.ok_or_else(|| no_signature(function, written, &operands))?;
+        if matches!(function.name, "GREATEST" | "LEAST") {
+            check_one_kind(function, &operands)?;
+        }
         let mut arguments = Vec::new();
         for ((parameter, argument), operand) in parameters.iter().zip(written).zip(operands) {
             arguments.push(match (&argument.node, bindings.resolve(parameter.type_name)) {
@@ -80,10 +85,12 @@ impl Binder<'_> {
         }
         let bound = match bindings.resolve(output) {
             // A sum of decimals has one digit more than its operands, so it would never have the type of the state.
-            Some(state @ SqlType::Decimal { .. }) => match self.bind(body)? {
-                exact if exact.sql_type.digits().is_some() => convert(exact, &state)?,
+            Some(state @ SqlType::Decimal { scale, .. }) => match self.bind(body)? {
+                exact if exact.sql_type.digits().is_some_and(|digits| digits.1 <= scale) => convert(exact, &state)?,
                 other => {
-                    return Err(body.error(format!("The lambda gives {}, not {state}.", other.sql_type)).with_hint("Use CAST."));
+                    return Err(body
+                        .error(format!("The lambda gives {}, not {state}.", other.sql_type))
+                        .with_hint("CAST the start."));
                 }
             },
             Some(wanted) => self.expect(body, &wanted)?,
@@ -124,6 +131,18 @@ fn fit(parameters: &[Parameter], written: &[Expression], operands: &[Operand]) -
     let mut bindings = Bindings::default();
     (has_forms && others.into_iter().chain(texts).all(|(pattern, argument)| bindings.admit(pattern, argument)))
         .then_some(bindings)
+}
+
+/// ksqlDB refuses exact numbers of different kinds as ambiguous, unless a `DOUBLE` decides. A literal may still widen.
+fn check_one_kind(function: &Function, operands: &[Operand]) -> Result<(), Error> {
+    let typed = operands.iter().flat_map(|operand| &operand.node);
+    let deciding = typed.filter(|argument| argument.as_literal().is_none() || argument.sql_type == SqlType::Double);
+    let kinds = BTreeSet::from_iter(deciding.map(|argument| argument.sql_type.base_name()));
+    if kinds.len() < 2 || kinds.contains("DOUBLE") {
+        return Ok(());
+    }
+    Err(Error::new(format!("The arguments of {} mix the types {}.", function.name, listed(kinds)))
+        .with_hint("CAST them to one type."))
 }
 
 fn lambda_arity(argument: &Expression) -> Option<usize> {

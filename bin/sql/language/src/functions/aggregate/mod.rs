@@ -84,11 +84,6 @@ impl Aggregate {
         self.accumulator.can_undo()
     }
 
-    /// Whether the state is an array, a map or a struct.
-    pub fn has_compound_state(&self) -> bool {
-        matches!(self.initial(), Value::Array(_) | Value::Map(_) | Value::Struct(_))
-    }
-
     /// The state of a group without rows.
     pub fn initial(&self) -> Value {
         self.accumulator.initial()

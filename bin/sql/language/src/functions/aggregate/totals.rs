@@ -55,10 +55,12 @@ impl Sum {
         }
     }
 
-    /// A sum that outgrows its decimal type stays exact, because later rows can bring it back.
+    /// A sum that outgrows its decimal type stops the query, as in ksqlDB. After `undo`, the next row may still bring it back.
     fn check(&self, state: &Value) -> Result<(), Failure> {
         match (state, &self.0) {
-            (Value::Decimal(sum), SqlType::Decimal { precision, scale }) => fit_decimal(sum, *precision, *scale).map(drop),
+            (Value::Decimal(sum), SqlType::Decimal { precision, scale }) => fit_decimal(sum, *precision, *scale)
+                .map(drop)
+                .map_err(|failure| Failure::fatal(format!("{failure} CAST the argument of SUM to a wider DECIMAL."))),
             _ => Ok(()),
         }
     }
@@ -74,7 +76,7 @@ impl Accumulator for Sum {
     }
 
     fn merge(&self, state: &mut Value, later: &Value) -> Result<(), Failure> {
-        self.change(state, Add, later)
+        self.add(state, later, 0)
     }
 
     fn can_undo(&self) -> bool {
