@@ -1,0 +1,66 @@
+//! Keeps the server in its service's consumer group. The member that owns the command topic's partition takes over.
+//!
+//! The `range` assignor gives the partition to the lowest member id, which begins with the client id. The client id has the time
+//! at which the server joined. So a server that joins later does not displace the active one.
+
+use super::{CommandWriter, Entry};
+use crate::error::ApiError;
+use crate::queries;
+use crate::service::Service;
+use crate::threads::Flag;
+use ottla_client::{ClassicMember, Client, Member, Standing};
+use ottla_system::datetime::now_ms;
+use slog::info;
+use std::sync::Arc;
+use std::time::Duration;
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Runs until the server stops or `ended` is set.
+pub fn campaign(service: &Service, ended: &Flag) {
+    let topic = service.settings.command_topic();
+    while !ended.is_set() && !service.stopping.is_set() {
+        let mut member = ClassicMember::new(&topic).with_session_timeout(service.settings.session_timeout);
+        member.subscribe([topic.as_str().into()].into());
+        let mut client = service.own.client().named(&format!("ottla-sql-{:015}", now_ms()));
+        service.update(|view| view.is_in_group = true);
+        let problem = take_part(service, &mut member, &mut client, ended).err().map(|error| error.message);
+        client.finish();
+        // The session timeout removes a member that can't leave.
+        let _ = member.leave(&mut client);
+        service.update(|view| (view.is_in_group, view.election_problem) = (false, problem));
+        ended.wait(RETRY_PAUSE);
+    }
+}
+
+/// Returns when the server must leave the group.
+fn take_part(service: &Service, member: &mut ClassicMember, client: &mut Client, ended: &Flag) -> Result<(), ApiError> {
+    let (mut is_chosen, mut must_join, mut term) = (false, true, None);
+    loop {
+        // A server that was frozen finds another one active. It joins again as the youngest member.
+        if ended.is_set() || term.as_ref().is_some_and(|term| *term != service.metastore().term) {
+            return Ok(());
+        }
+        if must_join {
+            is_chosen = member.join(client)?.values().any(|partitions| partitions.contains(&0));
+        }
+        if is_chosen {
+            term = Some(service.view().active_writer().map_or_else(|| take_over(service), Ok)?.term.clone());
+        }
+        service.update(|view| view.election_problem = None);
+        if service.stopping.wait(LOOK_EVERY) {
+            return Ok(());
+        }
+        must_join = member.standing(client)? == Standing::Rebalance;
+    }
+}
+
+fn take_over(service: &Service) -> Result<Arc<CommandWriter>, ApiError> {
+    let writer = Arc::new(CommandWriter::start(service.own.client(), &service.settings.command_topic())?);
+    service.update(|view| view.writer = Some(writer.clone()));
+    service.commit(&writer, &Entry::Takeover { term: writer.term.clone(), url: service.advertised.to_string() })?;
+    info!(service.log, "this server is active");
+    queries::delete_leftovers(service);
+    Ok(writer)
+}

@@ -1,0 +1,58 @@
+//! [`Entry`]: a record of the command topic.
+//!
+//! The key is the text `ottla-sql/` and the version of the form, which is 1. The value is a JSON object with one member:
+//!
+//! ```text
+//! {"takeover":  {"term": RANDOM, "url": URL}}
+//! {"statement": {"command": the engine's form, "user": NAME | null, "deployment": null |
+//!                {"name": NAME, "start_offsets": {TOPIC: [OFFSET of partition 0, ...]}, "dead_letter_topic": TOPIC | null}}}
+//! {"submitted": {"name": NAME}}
+//! {"replayed":  {"offsets": {"NAME/ID OF THE DEAD-LETTER TOPIC/PARTITION": NEXT OFFSET}}}
+//! ```
+
+use ottla_sql_engine::Command;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub const KEY: &[u8] = b"ottla-sql/1";
+const KEY_PREFIX: &[u8] = b"ottla-sql/";
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Entry {
+    /// A server becomes active.
+    Takeover { term: String, url: String },
+    /// A statement changes the catalog. It has a deployment if it starts a query.
+    Statement { command: Box<Command>, user: Option<String>, deployment: Option<Deployment> },
+    /// Flink has accepted the job of this name.
+    Submitted { name: String },
+    /// The same transaction has sent the dead letters before these offsets again.
+    Replayed { offsets: BTreeMap<String, i64> },
+}
+
+/// The server's choices for a persistent query.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Deployment {
+    /// The query's group and transactional id. No other query ever has it.
+    pub name: String,
+    /// The query reads other topics from their beginning.
+    pub start_offsets: BTreeMap<String, Vec<i64>>,
+    pub dead_letter_topic: Option<String>,
+}
+
+impl Entry {
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("all maps of an entry have text as their keys")
+    }
+
+    /// `None` for a record that no SQL server wrote.
+    pub fn read(key: &[u8], value: &[u8]) -> Result<Option<Entry>, String> {
+        if key == KEY {
+            serde_json::from_slice(value).map(Some).map_err(|error| error.to_string())
+        } else if key.starts_with(KEY_PREFIX) {
+            Err("a newer version of Ottla wrote it, so upgrade this server".to_owned())
+        } else {
+            Ok(None)
+        }
+    }
+}

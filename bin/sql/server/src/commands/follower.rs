@@ -1,0 +1,114 @@
+//! Reads the command topic for as long as the server runs, and starts and stops queries to match it.
+
+use super::{Entry, Metastore, election};
+use crate::service::{Service, View};
+use crate::threads::{self, Flag};
+use ottla_client::{Client, Committed, Failure, Flow, Found, OutOfRange, Reader, TopicPartition};
+use slog::{error, info, warn};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Pause before the server looks for the command topic again.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The server counts as unhealthy when it can't read the topic for so long.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Runs until the process ends, or until the topic has an entry that this server can't apply.
+pub fn follow(service: &Arc<Service>) {
+    let mut client = service.own.client();
+    client.set_patience(PATIENCE);
+    loop {
+        let topic_id = await_topic(service, &mut client);
+        let ended = Flag::default();
+        let outcome = read(service, &mut client, &topic_id, &ended);
+        ended.set();
+        service.queries.stop_all();
+        let reading_problem = outcome.clone().err();
+        service.update(|view| (view.metastore, view.writer, view.reading_problem) = (Arc::default(), None, reading_problem));
+        match outcome {
+            Ok(()) => warn!(service.log, "the command topic was deleted, with all streams, tables and queries"),
+            Err(_) => return error!(service.log, "this server runs no query until you restart it"),
+        }
+    }
+}
+
+/// Returns the id of the command topic as soon as it exists.
+fn await_topic(service: &Service, client: &mut Client) -> String {
+    loop {
+        service.topic_found.clear();
+        let found = look(service, client);
+        let problem = found.as_ref().err().map(Failure::to_string);
+        service.update(|view| (view.is_unused, view.reading_problem) = (matches!(found, Ok(None)), problem));
+        if let Ok(Some(id)) = found {
+            return id;
+        }
+        service.topic_found.wait(LOOK_EVERY);
+    }
+}
+
+fn look(service: &Service, client: &mut Client) -> Result<Option<String>, Failure> {
+    let name = service.settings.command_topic();
+    let metadata = client.metadata(Some(&[&name]))?;
+    service.update(|view| view.cluster_id = metadata.cluster_id.as_deref().unwrap_or_default().to_owned());
+    let topic = metadata.topics.first().ok_or_else(|| Failure::unmentioned(&name))?;
+    match Failure::check(topic.error_code, None, || format!("topic {name}")) {
+        Err(failure) if failure.is_unknown_topic() => Ok(None),
+        checked => checked.map(|()| Some(topic.topic_id.to_string())),
+    }
+}
+
+/// Returns when the topic with this id is gone.
+fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Flag) -> Result<(), String> {
+    let mut metastore = Arc::new(Metastore::new(topic_id.to_owned()));
+    let mut reader = Reader::new(OutOfRange::Fail).committed_only();
+    reader.assign(
+        [(TopicPartition { topic: service.settings.command_topic().as_str().into(), partition: 0 }, Committed::at(0))].into(),
+    );
+    let (mut has_caught_up, mut is_candidate) = (false, false);
+    loop {
+        let (before, mut applied) = (metastore.offset_end, Ok(()));
+        let polled = reader.poll(client, &mut |found| {
+            applied = apply(service, Arc::make_mut(&mut metastore), found);
+            if applied.is_ok() { Flow::More } else { Flow::Enough }
+        });
+        applied?;
+        service.update(|view| view.reading_problem = polled.as_ref().err().map(Failure::to_string));
+        if polled.is_err() {
+            if look(service, client).is_ok_and(|found| found.as_deref() != Some(topic_id)) {
+                return Ok(());
+            }
+            std::thread::sleep(LOOK_EVERY);
+            continue;
+        }
+        has_caught_up |= reader.is_at_end();
+        // A server that can't apply the entries must not take over. A predecessor's open transaction hides the end until then.
+        if !is_candidate && (has_caught_up || metastore.offset_end == before) {
+            let (service, ended) = (service.clone(), ended.clone());
+            is_candidate = threads::spawn("sql-election", move || election::campaign(&service, &ended)).is_ok();
+        }
+        if has_caught_up {
+            publish(service, &metastore);
+        }
+    }
+}
+
+fn apply(service: &Service, metastore: &mut Metastore, found: &Found<'_>) -> Result<(), String> {
+    let failed = |why| format!("The server can't apply the record at offset {} of topic {}: {why}", found.offset, found.at.topic);
+    match Entry::read(found.record.key.unwrap_or_default(), found.record.value.unwrap_or_default()).map_err(failed)? {
+        Some(entry) => metastore.apply(found.offset, entry).map_err(failed)?,
+        None => warn!(service.log, "the server skips a foreign record in the command topic"; "offset" => found.offset),
+    }
+    Ok(())
+}
+
+/// The queries change first: `DROP` deletes a topic as soon as it sees its entry, and nothing may write there any more.
+fn publish(service: &Arc<Service>, metastore: &Arc<Metastore>) {
+    let before = service.view();
+    let is_takeover = before.metastore.term != metastore.term;
+    let writer = View { metastore: metastore.clone(), ..before }.active_writer();
+    service.queries.reconcile(service, metastore, writer.as_ref());
+    service.update(|view| view.metastore = metastore.clone());
+    if let Some(active) = metastore.active.as_ref().filter(|active| is_takeover && **active != service.advertised) {
+        info!(service.log, "this server stands by"; "active" => %active);
+    }
+}

@@ -1,0 +1,78 @@
+//! [`CommandWriter`]: the transactional producer of the command topic, for one term of one server.
+
+use super::entry::{Entry, KEY};
+use crate::error::{ApiError, Code};
+use crate::threads::lock;
+use ottla_client::producer::{Producer, Settings, Transactional};
+use ottla_client::{Client, Committed, Committer, Draft, Failure, TopicPartition};
+use ottla_system::entropy::random_hex;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
+
+pub struct CommandWriter {
+    /// A random text that tells this writer's takeover from all others.
+    pub term: String,
+    at: TopicPartition,
+    producer: Mutex<Producer>,
+    has_failed: AtomicBool,
+}
+
+impl CommandWriter {
+    /// Fences all earlier writers.
+    pub fn start(client: Client, topic: &str) -> Result<CommandWriter, Failure> {
+        let transactional = Some(Transactional { id: topic.into(), timeout_ms: TRANSACTION_TIMEOUT_MS });
+        Ok(CommandWriter {
+            term: random_hex::<16>().map_err(Failure::Nonsense)?,
+            at: TopicPartition { topic: topic.into(), partition: 0 },
+            producer: Mutex::new(Producer::start(client, Settings { transactional, ..Settings::default() }, &[topic])?),
+            has_failed: AtomicBool::new(false),
+        })
+    }
+
+    /// Commits an entry together with records for other topics. Returns the entry's offset.
+    pub fn write(&self, entry: &Entry, others: &[(&TopicPartition, Draft<'_>)]) -> Result<i64, ApiError> {
+        self.transact(|producer| {
+            let offset_last = |producer: &Producer| producer.written().get(&self.at).and_then(|written| written.offset_last);
+            let before = offset_last(producer);
+            others.iter().try_for_each(|(at, record)| producer.add(&at.topic, Some(at.partition), record))?;
+            producer.add_now(
+                &self.at.topic,
+                Some(0),
+                &Draft { key: Some(KEY), value: Some(&entry.to_bytes()), ..Draft::default() },
+            )?;
+            producer.flush()?;
+            offset_last(producer)
+                .filter(|offset| Some(*offset) > before)
+                .ok_or_else(|| Failure::unmentioned("the offset of a command"))
+        })
+    }
+
+    /// Whether no other server has taken over. The proof is a transaction with only an offset, so the topic does not grow.
+    pub fn is_current(&self) -> bool {
+        let (group, offsets) = (format!("{}-check", self.at.topic), [(self.at.clone(), Committed::at(0))].into());
+        self.transact(|producer| producer.add_offsets(&group, Committer::OUTSIDE, &offsets)).is_ok()
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::SeqCst)
+    }
+
+    /// Ends the term.
+    pub fn give_up(&self) {
+        self.has_failed.store(true, Ordering::SeqCst);
+    }
+
+    /// Only a new takeover tells whether a failed transaction has committed. So each failure ends the term.
+    fn transact<T>(&self, fill: impl FnOnce(&mut Producer) -> Result<T, Failure>) -> Result<T, ApiError> {
+        let mut producer = lock(&self.producer);
+        if self.has_failed() {
+            return Err(Code::Unavailable.error("This server is no longer active. Send the statement again."));
+        }
+        fill(&mut producer).and_then(|value| producer.commit().map(|()| value)).map_err(|failure| {
+            self.give_up();
+            Code::Unavailable.error(format!("The change may or may not have reached the command topic: {failure}"))
+        })
+    }
+}

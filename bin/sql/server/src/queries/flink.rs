@@ -1,0 +1,83 @@
+//! Submits queries to Flink, and watches their jobs.
+//!
+//! The command topic notes each job that Flink has accepted. The server never submits such a query again, because a second job
+//! would write all rows twice.
+
+use super::Deployed;
+use crate::commands::{CommandWriter, Entry};
+use crate::error::{ApiError, Code};
+use crate::service::Service;
+use crate::threads::lock;
+use ottla_sql_flink::{Gateway, Job, JobStatus, Request, translate};
+use slog::{info, warn};
+
+pub fn gateway(service: &Service) -> Result<Gateway, ApiError> {
+    Gateway::new(&service.settings.flink).map_err(|error| Code::BadStatement.error(error))
+}
+
+pub fn job_for(service: &Service, request: &Request<'_>) -> Result<Job, ApiError> {
+    translate(request, &service.settings.flink).map_err(|refusal| Code::BadStatement.error(refusal))
+}
+
+pub fn job(service: &Service, deployed: &Deployed) -> Result<Job, ApiError> {
+    let Deployed { query, deployment } = deployed;
+    let offsets: Vec<_> =
+        deployed.inputs().map(|topic| deployment.start_offsets.get(topic).cloned().unwrap_or_default()).collect();
+    job_for(service, &Request { name: &deployment.name, plan: &query.plan, offsets: &offsets, properties: &query.properties })
+}
+
+/// The caller holds [`Service::changing`], so that `TERMINATE` can't miss a job that is just starting.
+pub fn submit(service: &Service, writer: &CommandWriter, deployed: &Deployed) -> Result<(), ApiError> {
+    let name = &deployed.deployment.name;
+    let submitted = job(service, deployed).and_then(|job| {
+        let id = gateway(service)?.submit(&job)?;
+        info!(service.log, "Flink runs the query"; "query" => &deployed.query.id, "job" => id);
+        service.commit(writer, &Entry::Submitted { name: name.clone() }).map(drop)
+    });
+    note(service, deployed, submitted.as_ref().err().map(ApiError::to_string));
+    submitted
+}
+
+/// Submits the queries that still wait, and notes the state of the others.
+pub(super) fn watch(service: &Service, writer: &CommandWriter) {
+    let is_submitted = |deployed: &Deployed| service.metastore().submitted.contains(&deployed.deployment.name);
+    let (running, waiting): (Vec<_>, Vec<_>) =
+        service.metastore().queries().filter(Deployed::is_on_flink).partition(is_submitted);
+    for Deployed { query, .. } in waiting {
+        let _changing = lock(&service.changing);
+        let deployed = service.metastore().query(&query.id).filter(|deployed| deployed.is_on_flink() && !is_submitted(deployed));
+        if let Some(deployed) = deployed.filter(|_| writer.is_current()) {
+            // The query's report has the error.
+            let _ = submit(service, writer, &deployed);
+        }
+    }
+    if running.is_empty() {
+        return;
+    }
+    let jobs = gateway(service).and_then(|gateway| Ok(gateway.jobs()?));
+    for deployed in running.iter().filter(|deployed| is_submitted(deployed)) {
+        note(service, deployed, jobs.as_ref().map_or_else(|error| Some(error.to_string()), |jobs| trouble(deployed, jobs)));
+    }
+}
+
+fn trouble(deployed: &Deployed, jobs: &[JobStatus]) -> Option<String> {
+    const REMEDY: &str = "Terminate the query, and create it again.";
+    match jobs.iter().filter(|job| job.name == deployed.deployment.name).min_by_key(|job| job.has_ended()) {
+        None => Some(format!("Flink has lost the job. {REMEDY}")),
+        Some(job) if job.has_ended() => Some(format!("Flink's job {} is {}. {REMEDY}", job.id, job.state)),
+        Some(job) => (!job.is_healthy()).then(|| format!("Flink's job {} is {}. Flink's log has the reason.", job.id, job.state)),
+    }
+}
+
+fn note(service: &Service, deployed: &Deployed, trouble: Option<String>) {
+    let report = service.queries.report_of(&deployed.deployment.name);
+    let mut report = lock(&report);
+    let Some(reason) = trouble else {
+        report.error = None;
+        return;
+    };
+    if report.error.is_none() {
+        warn!(service.log, "a query on Flink does not run"; "query" => &deployed.query.id, "reason" => &reason);
+    }
+    report.fail(&reason);
+}

@@ -1,0 +1,33 @@
+//! [`Visibility`]: the part of the metastore that a user may see, which follows from the user's rights on the topics.
+
+use crate::commands::Metastore;
+use crate::error::ApiError;
+use crate::queries::Deployed;
+use crate::service::Service;
+use crate::user::User;
+use ottla_core::security::Operation;
+use ottla_sql_engine::{Source, SourceKind};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub struct Visibility {
+    pub metastore: Arc<Metastore>,
+    /// The topics that the user may describe.
+    topics: BTreeSet<String>,
+}
+
+impl Visibility {
+    pub fn of(service: &Service, user: &User) -> Result<Visibility, ApiError> {
+        let metastore = service.metastore();
+        let all: Vec<&str> = metastore.catalog.sources().map(|source| source.topic.as_str()).collect();
+        Ok(Visibility { topics: user.allowed(Operation::Describe, &all)?, metastore })
+    }
+
+    pub fn sources(&self, kind: SourceKind) -> impl Iterator<Item = &Arc<Source>> {
+        self.metastore.catalog.sources().filter(move |source| source.kind == kind && self.topics.contains(&source.topic))
+    }
+
+    pub fn queries(&self) -> impl Iterator<Item = Deployed> {
+        self.metastore.queries().filter(|deployed| deployed.topics().all(|topic| self.topics.contains(topic)))
+    }
+}

@@ -1,0 +1,87 @@
+//! `PRINT`: shows the committed records of a topic as text, in formats that it guesses.
+
+use super::rows::Rows;
+use super::{Framing, Outlet};
+use crate::error::ApiError;
+use crate::statements::Session;
+use crate::topics;
+use ottla_client::{Committed, EARLIEST, Flow, Found, LATEST, OutOfRange, Reader, printable};
+use ottla_core::security::Operation;
+use ottla_sql_engine::{Output, ResultRow};
+use ottla_sql_formats::{Registry, describe};
+use ottla_sql_language::ast::{Name, Print};
+use ottla_sql_language::{Column, SqlType};
+use ottla_system::datetime;
+use std::time::{Duration, UNIX_EPOCH};
+
+/// Bytes of one response of a broker. A stalled reader keeps them in memory.
+const FETCH_BYTES: i32 = 1024 * 1024;
+
+pub fn print(session: &Session, text: &str, print: &Print, outlet: &mut Outlet) -> Result<(), ApiError> {
+    check_topic(session, &print.topic)?;
+    let open = session.service.transients.open(session, text, None, outlet)?;
+    let starts = topics::offsets(&session.user, &print.topic, if print.from_beginning { EARLIEST } else { LATEST })?;
+    let mut reader = Reader::new(OutOfRange::ContinueAt(EARLIEST)).committed_only().response_bytes(FETCH_BYTES);
+    reader.assign(starts.into_iter().map(|(at, offset)| (at, Committed::at(offset))).collect());
+    if outlet.framing == Framing::Wrapped {
+        outlet.framing = Framing::Text;
+        outlet.begin();
+    }
+    let columns = [Column::new("RECORD", SqlType::String)];
+    let rows = Rows { outlet, query_id: Some(&open.id), columns: &columns, key_columns: &[], warning: None };
+    let mut printer = Printer { rows, registry: &*session.registry, formats: [""; 2] };
+    printer.rows.begin();
+    let (mut client, mut seen, mut left) = (session.user.client(), 0_u64, print.limit.unwrap_or(u64::MAX));
+    while left > 0 && !printer.rows.outlet.is_over() {
+        reader.poll(&mut client, &mut |found| {
+            if seen.is_multiple_of(print.interval.unwrap_or(1)) {
+                printer.print(found);
+                left -= 1;
+            }
+            seen += 1;
+            if left > 0 && !printer.rows.outlet.is_over() { Flow::More } else { Flow::Enough }
+        })?;
+        printer.rows.outlet.keep_alive();
+    }
+    Ok(())
+}
+
+fn check_topic(session: &Session, topic: &Name) -> Result<(), ApiError> {
+    session.user.require(Operation::Read, [&topic.node])?;
+    if session.user.topic(topic)?.is_some() {
+        return Ok(());
+    }
+    let known = session.user.topics(None)?.into_iter().map(|known| known.name.to_string());
+    let error = topic.error(format!("There is no topic {topic}.")).suggest(topic, known);
+    Err(error.or_hint("SHOW TOPICS lists them. Capital and small letters differ.").into())
+}
+
+struct Printer<'a> {
+    rows: Rows<'a>,
+    registry: &'a dyn Registry,
+    /// The formats of the last key and the last value.
+    formats: [&'static str; 2],
+}
+
+impl Printer<'_> {
+    fn print(&mut self, found: &Found<'_>) {
+        let (key, value) = (self.decode(0, found.record.key), self.decode(1, found.record.value));
+        let time = u64::try_from(found.timestamp).ok().and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms)));
+        let time = time.map_or_else(|| "N/A".to_owned(), |time| datetime::format(time, "yyyy/MM/dd HH:mm:ss.SSS Z"));
+        let line = format!("rowtime: {time}, key: {key}, value: {value}, partition: {}", found.at.partition);
+        if self.rows.outlet.framing == Framing::Text {
+            self.rows.outlet.send([printable(&line).as_bytes()]);
+        } else {
+            self.rows.row(ResultRow { values: vec![line.into()], is_tombstone: false });
+        }
+    }
+
+    /// As text, the answer also names each new format.
+    fn decode(&mut self, part: usize, bytes: Option<&[u8]>) -> String {
+        let Some((format, text)) = bytes.map(|bytes| describe(bytes, self.registry)) else { return "<null>".to_owned() };
+        if std::mem::replace(&mut self.formats[part], format) != format && self.rows.outlet.framing == Framing::Text {
+            self.rows.outlet.send([format!("{} format: {format}", ["Key", "Value"][part])]);
+        }
+        text
+    }
+}

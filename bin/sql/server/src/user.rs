@@ -1,0 +1,91 @@
+//! [`User`]: the identity with which the server asks the brokers, for one HTTP user or for itself.
+//!
+//! The server has no copy of the ACLs. It asks the brokers, with the user's own login, for the *authorized operations* of each
+//! topic (KIP-430). So the answer is right for any authorizer, also on Apache Kafka.
+
+use crate::error::{ApiError, Code};
+use crate::limits::SQL_IDLE_CLIENTS_MAX;
+use crate::threads::lock;
+use ottla_client::topics::Topic;
+use ottla_client::{Client, Failure, Security};
+use ottla_core::security::Operation;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::time::Duration;
+
+/// A client retries so long.
+pub const PATIENCE: Duration = Duration::from_secs(30);
+/// One attempt waits so long, so that a frozen broker leaves time to ask another.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct User {
+    /// `None` for the server itself, which also acts for clients without a login.
+    pub name: Option<String>,
+    bootstrap: Vec<String>,
+    security: Security,
+    idle: Mutex<Vec<Client>>,
+}
+
+impl User {
+    pub fn new(name: Option<String>, bootstrap: &[String], security: Security) -> User {
+        User { name, bootstrap: bootstrap.to_vec(), security, idle: Mutex::default() }
+    }
+
+    /// A new client, for long work.
+    pub fn client(&self) -> Client {
+        Client::new(self.bootstrap.clone(), self.security.clone(), PATIENCE)
+            .named("ottla-sql")
+            .with_request_timeout(REQUEST_TIMEOUT)
+    }
+
+    /// Does short work with a client that may be connected already.
+    pub fn ask<T>(&self, work: impl FnOnce(&mut Client) -> Result<T, Failure>) -> Result<T, Failure> {
+        let idle = lock(&self.idle).pop();
+        let mut client = idle.unwrap_or_else(|| self.client());
+        let answer = work(&mut client)?;
+        let mut idle = lock(&self.idle);
+        if idle.len() < SQL_IDLE_CLIENTS_MAX {
+            idle.push(client);
+        }
+        Ok(answer)
+    }
+
+    /// These topics, or all that the user may describe.
+    pub fn topics(&self, names: Option<&[&str]>) -> Result<Vec<Topic>, Failure> {
+        self.ask(|client| Ok(client.persist(|client| client.topics(names))?.0))
+    }
+
+    /// `None` if the topic does not exist.
+    pub fn topic(&self, name: &str) -> Result<Option<Topic>, Failure> {
+        self.ask(|client| {
+            client.persist(|client| {
+                let mut topic = client.topics(Some(&[name]))?.0.pop().ok_or_else(|| Failure::unmentioned(name))?;
+                match topic.failure.take() {
+                    None => Ok(Some(topic)),
+                    Some(failure) if failure.is_unknown_topic() => Ok(None),
+                    Some(failure) => Err(failure),
+                }
+            })
+        })
+    }
+
+    /// The topics among these on which the user may do this. They need not exist.
+    pub fn allowed(&self, operation: Operation, topics: &[&str]) -> Result<BTreeSet<String>, Failure> {
+        let topics: BTreeSet<&str> = topics.iter().copied().collect();
+        if self.name.is_none() || topics.is_empty() {
+            return Ok(topics.into_iter().map(str::to_owned).collect());
+        }
+        let described = self.topics(Some(&Vec::from_iter(topics)))?.into_iter();
+        Ok(described.filter(|topic| topic.operations.contains(&operation)).map(|topic| topic.name.to_string()).collect())
+    }
+
+    /// Fails unless the user may do this on all these topics.
+    pub fn require<'a>(&self, operation: Operation, topics: impl IntoIterator<Item = &'a String>) -> Result<(), ApiError> {
+        let topics: Vec<&str> = topics.into_iter().map(String::as_str).collect();
+        let allowed = self.allowed(operation, &topics)?;
+        let Some(denied) = topics.into_iter().find(|topic| !allowed.contains(*topic)) else { return Ok(()) };
+        let user = self.name.as_deref().unwrap_or_default();
+        Err(Code::TopicDenied
+            .error(format!("Authorization denied to {operation:?} on topic {denied}: user {user} needs an ACL for it.")))
+    }
+}
