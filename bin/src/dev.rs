@@ -9,13 +9,15 @@
 mod effects;
 mod http_ports;
 mod player;
+mod sql;
 
 use self::player::Player;
+use self::sql::SqlServer;
 use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAULT, for_clients};
 use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security};
 use crate::configuration::{
-    CONSOLE_LISTENER, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, REGISTRY_LISTENER, SECRET_FILE, belongs_to_kafka, parse_pairs,
-    property, read_properties,
+    CONSOLE_LISTENER, CONSOLE_SQL_URL, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, REGISTRY_LISTENER, SECRET_FILE, belongs_to_kafka,
+    parse_pairs, property, read_properties,
 };
 use crate::entropy::random_hex;
 use crate::private_file;
@@ -78,6 +80,13 @@ pub struct Dev {
     /// change --port, or if 8081 is taken, the default is the value of --port plus 400.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     registry: Option<u16>,
+    /// Port of the SQL server. The default is 8088. If you change --port, or if the port is taken, the server uses the value of
+    /// --port plus 500, or any free port.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    sql_port: Option<u16>,
+    /// Start no SQL server.
+    #[arg(long, conflicts_with = "sql_port")]
+    no_sql: bool,
     /// Turn on TLS, SCRAM logins and ACLs. `ottla dev` creates the certificates and a super user, as `ottla security init` does,
     /// and prints how to connect.
     #[arg(long)]
@@ -138,9 +147,10 @@ impl Dev {
         let data = absolute(&self.data).map_err(|error| format!("{} is no usable path: {error}.", self.data.display()))?;
         self.check_ports()?;
         let http = self.http_ports()?;
+        let sql_port = self.sql_port(&http);
         let stops = signals::watch()?;
         let folder = SecurityFolder::at(&data.join("security"))?;
-        let configs = self.write_configs(&data, &folder, &http)?;
+        let configs = self.write_configs(&data, &folder, &http, sql_port)?;
         if self.secure {
             name_registries(&folder.admin(), &http)?;
         }
@@ -158,10 +168,11 @@ impl Dev {
             if let Some(plan) = plan {
                 Player::new(plan, &mut brokers, &admin.security).create_topics()?;
             }
-            self.explain(&data, &folder, &brokers, &http);
+            let mut sql = sql_port.and_then(|port| self.start_sql(port, &data, &folder.admin(), &http));
+            self.explain(&data, &folder, &brokers, &http, sql.as_ref());
             let play = |plan| Player::new(plan, &mut brokers, &admin.security).play(self.repeat, &stops);
             if plan.map_or(Ok(true), play)? {
-                watch(&mut brokers, &stops);
+                watch(&mut brokers, &mut sql, &stops);
             }
             say("\nStopping the brokers.");
             Ok(())
@@ -183,7 +194,13 @@ impl Dev {
     }
 
     /// Writes one configuration file per broker. The number of brokers of an existing cluster can't change.
-    fn write_configs(&self, data: &Path, security: &SecurityFolder, http: &[HttpPorts]) -> Result<Vec<PathBuf>, String> {
+    fn write_configs(
+        &self,
+        data: &Path,
+        security: &SecurityFolder,
+        http: &[HttpPorts],
+        sql_port: Option<u16>,
+    ) -> Result<Vec<PathBuf>, String> {
         let failed = |error: io::Error| format!("{} can't be prepared: {error}.", data.display());
         fs::create_dir_all(data).map_err(failed)?;
         let config = |id: u16| data.join(format!("broker-{id}.properties"));
@@ -204,6 +221,7 @@ impl Dev {
         let mut configs = Vec::new();
         for (id, http) in (1..).zip(http) {
             let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","), *http);
+            let text = format!("{text}{CONSOLE_SQL_URL}={}\n", sql_port.map(sql::url).unwrap_or_default());
             let keys =
                 if self.secure { security.key_settings(id.into()) } else { format!("{SECRET_FILE}={}\n", secret.display()) };
             let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared))?;
@@ -290,7 +308,7 @@ impl Dev {
         }
     }
 
-    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running], http: &[HttpPorts]) {
+    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running], http: &[HttpPorts], sql: Option<&SqlServer>) {
         let program = program();
         // The first user's properties name the ports of the first run.
         let first_run = ClientFile::read(&security.admin()).unwrap_or_default();
@@ -308,7 +326,9 @@ impl Dev {
         }
         say(&format!("The cluster is ready. Its data is in {}.\n", data.display()));
         say(&format!("bootstrap servers:  {}", bootstrap.join(",")));
-        say(&format!("schema registry:    {}\n", registry_urls(http)));
+        say(&format!("schema registry:    {}", registry_urls(http)));
+        sql.into_iter().for_each(SqlServer::explain);
+        say("");
         for (broker, http) in brokers.iter().zip(http) {
             let (port, pid, metrics) = (broker.port, broker.child.id(), broker.port + METRICS_PORTS);
             say(&format!("broker {}   127.0.0.1:{port}   pid {pid}   log {}", broker.id, broker.log.display()));
@@ -437,9 +457,10 @@ fn tail(log: &Path) -> String {
     lines[lines.len().saturating_sub(5)..].join("\n")
 }
 
-/// Reports each broker that ends, until Ctrl-C.
-fn watch(brokers: &mut [Running], stops: &Receiver<Signal>) {
+/// Reports each process that ends, until Ctrl-C.
+fn watch(brokers: &mut [Running], sql: &mut Option<SqlServer>, stops: &Receiver<Signal>) {
     while stops.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
+        sql.iter_mut().for_each(SqlServer::watch);
         for broker in brokers.iter_mut() {
             if let Some(status) = broker.poll() {
                 say(&format!("\nBroker {} {}. Restart it in another terminal:", broker.id, describe(status)));

@@ -57,6 +57,9 @@ enum Command {
     Serve(serve::Serve),
     /// Run a cluster of three brokers on this machine, to try Ottla or to test your applications.
     Dev(dev::Dev),
+    /// Query topics with SQL, and run streaming applications. Without a command, it opens a shell.
+    #[command(after_help = ottla_sql_cli::EXAMPLES)]
+    Sql(ottla_sql_cli::Sql),
     /// Open the book in a browser, or print one of its pages. It needs no network.
     Docs(docs::Docs),
     /// Tools.
@@ -94,6 +97,12 @@ fn main() -> ExitCode {
     match ottla.command {
         Command::Serve(serve) => serve.run(),
         Command::Dev(dev) => dev.run(),
+        Command::Sql(sql) => {
+            // The SQL server keeps its memory limit only if freed pages go back. Without the thread, it still works.
+            platform::disable_huge_pages();
+            let _ = allocator::start_returning_memory();
+            sql.run()
+        }
         Command::Docs(docs) => docs.run(),
         Command::Tool(tool) => tool.run(),
         Command::InstallLinks(links) => links.run(),

@@ -95,6 +95,9 @@ const ELSEWHERE: &[&str] = &[
 const FOR_PEOPLE: &[&str] = &[
     "serve",
     "dev",
+    "sql serve",
+    "sql replay",
+    "sql test",
     "install-links",
     "security init",
     "completions",

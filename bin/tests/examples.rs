@@ -21,6 +21,8 @@ const PORT_FIRST: u16 = 30_000;
 const PORTS: u16 = 220;
 /// The first registry's port is this much above the first port.
 const REGISTRY_PORT: u16 = 50;
+/// The same for the SQL server.
+const SQL_PORT: u16 = 60;
 
 /// The files that the examples of `ottla schema` name.
 const SCHEMAS: [(&str, &str); 3] = [
@@ -33,12 +35,13 @@ const SCHEMAS: [(&str, &str); 3] = [
 const SIDE_BY_SIDE: usize = 6;
 
 /// Examples that run until a signal stops them. The test waits until they say that they are ready, and then stops them.
-const SERVERS: [&str; 4] = ["ottla dev", "ottla serve", "ottla bench null", "ottla kafka-server-start server"];
+const SERVERS: [&str; 5] = ["ottla dev", "ottla sql serve", "ottla serve", "ottla bench null", "ottla kafka-server-start server"];
 
 /// Examples that start brokers in the background, or stop all brokers of this program: also those of other tests. `kafka_commands_server.rs`
 /// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker, and `log_dirs.rs` the one
-/// that needs a lost disk.
-const APART: [&str; 6] = [
+/// that needs a lost disk. `sql/bad_records.rs` runs the one that needs dead letters.
+const APART: [&str; 7] = [
+    "ottla sql replay",
     "-daemon",
     "ottla kafka-server-stop",
     "ottla cluster drain",
@@ -139,8 +142,9 @@ impl Place {
         let old = self.registry() + "/contexts/.old";
         text = text.replace("http://127.0.0.1:8081", &self.registry()).replace("http://old-registry:8081", &old);
         let path = commands.iter().map(|command| (format!("ottla {}", command.path), command));
-        let path =
-            path.filter(|(path, command)| !command.is_group && text.contains(path.as_str())).max_by_key(|(path, _)| path.len());
+        let path = path
+            .filter(|(path, command)| (!command.is_group || command.path == "sql") && text.contains(path.as_str()))
+            .max_by_key(|(path, _)| path.len());
         let (path, command) = path.unwrap_or_else(|| panic!("{example:?} runs no command"));
         if command.help.contains("[default: 127.0.0.1:9092]") && !text.contains("--bootstrap-server") {
             text = text.replacen(&path, &format!("{path} --bootstrap-server {}", address(0)), 1);
@@ -161,6 +165,7 @@ impl Place {
         shell.args(["-o", "pipefail", "-c", text]).current_dir(&self.folder).env("HOME", &self.folder).stdin(Stdio::null());
         shell.env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default()));
         shell.env("BROWSER", "true").env("OTTLA_REGISTRY", self.registry());
+        shell.env("OTTLA_SQL_SERVER", format!("http://127.0.0.1:{}", self.port + SQL_PORT));
         if SECURE.iter().any(|words| text.contains(words)) {
             shell.env("OTTLA_CLIENT_CONFIG", "secure/security/admin.properties");
         }
@@ -195,10 +200,16 @@ impl Place {
         let (clients, controller) = (free_port(), free_port());
         let text = match example.strip_prefix("ottla dev") {
             Some(options) if !options.contains("--port") => {
-                format!("ottla dev --port {} --registry {}{options}", self.port, self.port + REGISTRY_PORT)
+                format!(
+                    "ottla dev --port {} --registry {} --sql-port {}{options}",
+                    self.port,
+                    self.port + REGISTRY_PORT,
+                    self.port + SQL_PORT
+                )
             }
             Some(_) | None => example.replace("19092", &(self.port + 10).to_string()).replace("9999", &clients.to_string()),
         };
+        let text = text.replace("--bootstrap-server 127.0.0.1:9092", &format!("--bootstrap-server 127.0.0.1:{}", self.port));
         let mut shell = self.shell(&text.replacen("ottla", "exec ottla", 1));
         shell.env("KAFKA_LOG_DIRS", self.folder.join(format!("data-{clients}")));
         shell.env("KAFKA_LISTENERS", format!("PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{controller}"));
@@ -207,7 +218,7 @@ impl Place {
         let log = File::create(self.folder.join("server.log")).expect("the temporary folder is writable");
         let mut child = shell.stdout(Stdio::piped()).stderr(log).spawn().expect("there is a bash");
         let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
-        let is_ready = lines.map_while(Result::ok).any(|line| line.contains("is ready"));
+        let is_ready = lines.map_while(Result::ok).any(|line| line.contains("is ready") || line.contains("SQL server listens"));
         (Process(child), is_ready)
     }
 }

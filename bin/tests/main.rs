@@ -56,6 +56,7 @@ mod schema_tool;
 mod secure_client;
 mod secured;
 mod security_init;
+mod sql;
 mod stop;
 #[cfg(target_os = "linux")]
 mod systemd;

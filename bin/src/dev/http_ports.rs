@@ -78,6 +78,6 @@ pub(super) fn name_registries(properties: &Path, http: &[HttpPorts]) -> Result<(
     write().map_err(|error| format!("{} can't be updated: {error}.", properties.display()))
 }
 
-fn is_free(port: u16, taken: &[u16]) -> bool {
+pub(super) fn is_free(port: u16, taken: &[u16]) -> bool {
     !taken.contains(&port) && TcpListener::bind(("127.0.0.1", port)).is_ok()
 }

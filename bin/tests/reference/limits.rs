@@ -25,6 +25,7 @@ fn the_book_lists_the_limits() {
         "bin/web/src",
         "bin/tools/src",
         "bin/registry/src",
+        "bin/sql",
     ]
     .map(sources)
     .concat();

@@ -10,7 +10,9 @@ mod failure;
 mod limits;
 mod options;
 mod output;
+mod replay;
 mod script;
+mod serve;
 mod session;
 mod shell;
 mod table;
@@ -34,7 +36,12 @@ pub struct Sql {
 }
 
 #[derive(Debug, clap::Subcommand)]
-enum Command {}
+enum Command {
+    /// Run a SQL server.
+    Serve(serve::Serve),
+    /// Send a query's dead letters again.
+    Replay(replay::Replay),
+}
 
 impl Sql {
     /// Runs the command.
@@ -42,6 +49,9 @@ impl Sql {
         let Some(command) = self.command else {
             return self.shell.run().map_or_else(|failure| failure.report(), |()| ExitCode::SUCCESS);
         };
-        match command {}
+        match command {
+            Command::Serve(serve) => serve.run(),
+            Command::Replay(replay) => replay.run(),
+        }
     }
 }

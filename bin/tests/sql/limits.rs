@@ -1,0 +1,74 @@
+//! The server at its limits.
+
+use super::{TAPS, TOTALS, eventually, from_start, refused, start};
+use ottla_sql_server::limits::*;
+use serde_json::json;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+/// Sends the beginning of a request. Returns the status line, and the connection.
+fn begin(address: &str, text: &str) -> (String, TcpStream) {
+    let (mut socket, mut line) = (TcpStream::connect(address).expect("it listens"), String::new());
+    socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+    let _ = socket.write_all(text.as_bytes());
+    let _ = BufReader::new(&socket).read_line(&mut line);
+    (line.trim().to_owned(), socket)
+}
+
+#[test]
+fn too_much_gets_a_refusal_that_names_the_limit() {
+    let (_broker, server) = start("sql-limits", &["--set=ksql.query.persistent.active.limit=1", "--set=ksql.max.push.queries=1"]);
+    let api = &server.api;
+    api.run(&format!("{TAPS}{TOTALS}"));
+    refused(&api.ksql("CREATE STREAM copy AS SELECT * FROM taps;"), 40001, "limit of 1 persistent queries");
+    let open = api.push(&from_start("SELECT * FROM taps EMIT CHANGES;"));
+    refused(&api.select("PRINT taps;"), 40003, "limit of 1 push queries");
+    drop(open);
+    eventually(Some(0), || api.metric("ottla_sql_push_queries"));
+
+    api.run(&"SHOW TYPES;".repeat(SQL_STATEMENTS_MAX));
+    refused(&api.ksql(&"SHOW TYPES;".repeat(SQL_STATEMENTS_MAX + 1)), 41300, "statements");
+    let large =
+        json!({ "ksql": "SHOW VARIABLES;".repeat(33), "sessionVariables": { "a": "x".repeat(SQL_ANSWER_BYTES_MAX / 32) } });
+    refused(&api.0.post("/ksql", &large), 41300, "The answers have over");
+    refused(&api.select(&format!("SELECT {}1 FROM taps;", "(".repeat(10_000))), 40001, "line 1:");
+    refused(&api.ksql(&format!("ASSERT TOPIC a TIMEOUT {} SECONDS;", SQL_ASSERT_MAX.as_secs() + 1)), 40001, "at most");
+    let row = format!("{{\"target\":\"taps\"}}\n{}", "x".repeat(SQL_BODY_BYTES_MAX + 1));
+    assert_eq!(api.0.send("POST", "/inserts-stream", row.as_bytes()).ok()["error_code"], 41300);
+
+    let send = |text: &str| begin(&api.0.address, text);
+    assert!(send(&format!("POST /ksql HTTP/1.1\r\nContent-Length: {}\r\n\r\n", SQL_BODY_BYTES_MAX + 1)).0.contains(" 413 "));
+    assert!(send(&format!("GET /info HTTP/1.1\r\nA: {}", "a".repeat(SQL_HEAD_BYTES_MAX as usize))).0.contains(" 431 "));
+    let insert = "POST /inserts-stream HTTP/1.1\r\nContent-Length: 99\r\n\r\n{\"target\":\"taps\"}\n";
+    for (request, limit, refusal) in [
+        (insert, SQL_INSERT_STREAMS_MAX, "HTTP/1.1 429 Too Many Requests"),
+        ("GET /info HTTP/1.1\r\n\r\n", SQL_CONNECTIONS_MAX, ""),
+    ] {
+        // The server may still count the connections of the step before.
+        eventually(Some((limit, refusal.to_owned())), || {
+            let open: Vec<_> = (0..=limit).map(|_| send(request)).collect();
+            open.into_iter().map(|(line, _)| line).enumerate().find(|(_, line)| !line.contains(" 200 "))
+        });
+        eventually(true, || send(request).0.contains(" 200 "));
+    }
+}
+
+#[test]
+fn a_reader_that_stalls_delays_no_other() {
+    const ROWS: usize = 1000;
+    let (_broker, server) = start("sql-stall", &[]);
+    let api = &server.api;
+    api.run(&format!("{TAPS}{TOTALS}"));
+    // 100 MB are more than all buffers of a connection hold.
+    let (id, mut stalled) = api.push(&from_start(&format!("SELECT '{}' FROM taps EMIT CHANGES;", "x".repeat(100_000))));
+    let rows = "{\"target\":\"taps\"}\n".to_owned() + &"{\"gate\":\"a\",\"fare\":1}\n".repeat(ROWS);
+    assert_eq!(api.0.send("POST", "/inserts-stream", rows.as_bytes()).text().matches("\"ok\"").count(), ROWS);
+    assert!(stalled.next().is_some());
+    api.await_rows("SELECT fares FROM totals;", json!([[ROWS]]));
+    assert_eq!(api.push(&from_start(&format!("SELECT * FROM taps EMIT CHANGES LIMIT {ROWS};"))).1.count(), ROWS);
+    api.run("DROP TABLE totals;");
+    assert_eq!(api.0.post("/close-query", &json!({ "queryId": id })).status, 200);
+    eventually(Some(0), || api.metric("ottla_sql_push_queries"));
+    assert!(stalled.count() < ROWS / 2);
+}

@@ -1,0 +1,35 @@
+//! Two servers with one service id.
+
+use super::{Server, TAPS, TOTALS, eventually, start};
+use rustix::process::Signal;
+use serde_json::json;
+
+#[test]
+fn a_standby_forwards_requests_and_takes_over_from_a_frozen_or_killed_server() {
+    const SESSION: &[&str] = &["--set", "ottla.session.timeout.ms=3000"];
+    let (broker, first) = start("sql-standby", SESSION);
+    first.api.run(TAPS);
+    let second = Server::start(&broker, "second", SESSION);
+    second.api.run(TOTALS);
+    let (_, mut rows) = second.api.push(&json!({ "sql": "SELECT fares FROM totals EMIT CHANGES;" }));
+    assert_eq!(
+        second.api.0.send("POST", "/inserts-stream", b"{\"target\":\"taps\"}\n{\"gate\":\"a\",\"fare\":1}").ok()["status"],
+        "ok"
+    );
+    assert_eq!(rows.next(), Some(json!([1])));
+    eventually(true, || broker.print(&["group", "describe", super::COMMAND_TOPIC]).contains("Stable"));
+    assert_eq!([first.api.role(), second.api.role()], ["active", "standby"]);
+
+    first.api.tap("a", 10);
+    first.signal(Signal::STOP);
+    eventually("active", || second.api.role());
+    second.api.tap("a", 100);
+    first.signal(Signal::CONT);
+    eventually("standby", || first.api.role());
+    first.api.tap("a", 1000);
+    first.api.await_rows("SELECT fares FROM totals;", json!([[1111]]));
+
+    drop(second);
+    first.api.tap("a", 10_000);
+    assert_eq!(first.api.rows("SELECT fares FROM totals EMIT CHANGES LIMIT 5;"), json!([[1], [11], [111], [1111], [11_111]]));
+}
