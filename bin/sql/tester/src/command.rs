@@ -1,15 +1,13 @@
 //! The command line of `ottla sql test`: reads the files, and prints the verdicts with the words of ksqlDB's two runners.
 
 use crate::case::Case;
-use crate::record::Record;
+use crate::json_file;
 use crate::running::Options;
 use crate::script::scripts;
 use crate::tally::{Count, Tally};
 use clap::{ArgAction, ArgGroup, Args};
 use ottla_client_core::printable_lines;
 use ottla_system::text_file;
-use serde::Deserialize;
-use serde_json::value::RawValue;
 use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -83,24 +81,12 @@ struct Run<'a> {
     out: &'a mut dyn Write,
 }
 
-#[derive(Deserialize)]
-#[serde(expecting = "an object with \"inputs\"")]
-struct InputFile {
-    inputs: Vec<Record>,
-}
-
-#[derive(Deserialize)]
-#[serde(expecting = "an object with \"outputs\"")]
-struct OutputFile {
-    outputs: Vec<Record>,
-}
-
 impl Run<'_> {
     fn single(&mut self, statements: &Path, inputs: Option<&Path>, outputs: &Path) -> Result<Count, String> {
         let mut case = Case { statements: vec![read(statements)?], ..Case::default() };
-        case.outputs = serde_json::from_str::<OutputFile>(&read(outputs)?).map_err(in_file(outputs))?.outputs;
+        case.outputs = json_file::outputs(&read(outputs)?).map_err(in_file(outputs))?;
         if let Some(path) = inputs {
-            case.inputs = serde_json::from_str::<InputFile>(&read(path)?).map_err(in_file(path))?.inputs;
+            case.inputs = json_file::inputs(&read(path)?).map_err(in_file(path))?;
         }
         let (verdict, mut count) = (case.judge(self.options), Count::default());
         count.add(&verdict);
@@ -123,13 +109,18 @@ impl Run<'_> {
         let mut tally = Tally::default();
         for path in paths {
             let (text, mut with_outputs, mut must_fail) = (read(path)?, Count::default(), Count::default());
-            let texts = serde_json::Deserializer::from_str(&text).into_iter::<&RawValue>();
-            for (case, json) in serde_json::Deserializer::from_str(&text).into_iter::<Case>().zip(texts) {
-                let (case, json) = (case.map_err(in_file(path))?, json.map_err(in_file(path))?);
-                if !case.id.contains(self.filter) {
-                    continue;
-                }
-                let verdict = self.in_each_format(&case, json.get());
+            for (number, json) in (1..).zip(json_file::cases(&text).map_err(in_file(path))?) {
+                // A case with a wrong field fails alone.
+                let (case, verdict) = match json_file::parse::<Case>(json.get()) {
+                    Ok(case) if !case.id.contains(self.filter) => continue,
+                    Ok(case) => {
+                        let verdict = self.in_each_format(&case, json.get());
+                        (case, verdict)
+                    }
+                    Err(reason) => {
+                        (Case { id: format!("case {number}"), ..Case::default() }, Err(format!("{reason} of the case.")))
+                    }
+                };
                 if case.fails.is_some() { &mut must_fail } else { &mut with_outputs }.add(&verdict);
                 if verdict.is_err() {
                     self.report(&format!("{}: {}", name_of(path), case.id), &verdict)?;
@@ -145,7 +136,7 @@ impl Run<'_> {
             return case.judge(self.options);
         }
         case.format.iter().try_for_each(|format| {
-            let variant = serde_json::from_str::<Case>(&json.replace("{FORMAT}", format)).map_err(|error| error.to_string());
+            let variant = json_file::parse::<Case>(&json.replace("{FORMAT}", format));
             variant.and_then(|variant| variant.judge(self.options)).map_err(|reason| format!("With {format}: {reason}"))
         })
     }
@@ -153,13 +144,18 @@ impl Run<'_> {
     fn report(&mut self, name: &str, verdict: &Result<(), String>) -> Result<(), String> {
         match verdict {
             Ok(()) => self.print(&format!(">>> Test passed! {name}")),
-            Err(reason) => self.print(&format!(">>>>> Test failed: {name}\n{reason}").replace('\n', "\n    ")),
+            Err(reason) => self.print(&format!(">>>>> Test failed: {name}\n{}", distinct(reason)).replace('\n', "\n    ")),
         }
     }
 
     fn print(&mut self, text: &str) -> Result<(), String> {
         writeln!(self.out, "{}", printable_lines(text)).map_err(|error| format!("The results can't be written: {error}."))
     }
+}
+
+/// Escapes combining accents and invisible characters, with which different values would look the same.
+fn distinct(text: &str) -> String {
+    text.chars().map(|letter| if letter.is_ascii() { letter.to_string() } else { letter.escape_debug().to_string() }).collect()
 }
 
 /// The file itself, or the `.sql` files in and below a folder, by name. Links to folders and hidden files are left out.

@@ -9,6 +9,7 @@ mod assertion;
 mod case;
 mod command;
 mod fault;
+mod json_file;
 mod limits;
 mod node;
 mod outcome;

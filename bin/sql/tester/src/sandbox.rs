@@ -57,7 +57,7 @@ impl Cluster {
     pub fn source_of(&self, topic: &str) -> Result<&Arc<Source>, Fault> {
         self.topics.get(topic).and_then(|topic| topic.source.as_ref()).ok_or_else(|| {
             let known: Vec<&str> = self.topics.keys().map(String::as_str).collect();
-            Fault::Unusable(format!("No stream or table has the topic '{topic}'. The topics are: {}.", known.join(", ")))
+            Fault::Unusable(format!("No stream or table has the topic '{topic}'. The test has the topics {known:?}."))
         })
     }
 

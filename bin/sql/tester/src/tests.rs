@@ -69,6 +69,8 @@ fn each_difference_fails_a_case() {
     each_fails("--filter session --cases @a", CASES, &sessions);
     let schemas = [
         ("31.5000001", "31.50001", "differs"),
+        ("31.5000001", "“3”", "the text \"“3”"),
+        ("ANGRY;", "ANGRY\u{301};", "ANGRY\\u{301}"),
         (r#""MESSAGES", "value""#, r#""LINES", "value""#, "is missing"),
         (r#""LINES""#, r#""lines\u001b""#, "No stream or table has the topic 'lines\\"),
         (r#""partitions": 2"#, r#""partitions": 1"#, "count of partitions"),

@@ -62,8 +62,13 @@ impl TopicEntry {
             let mut references = Vec::new();
             for ReferenceEntry { name, schema } in others {
                 let subject = format!("{subject}/{name}");
-                registry
-                    .register(&subject, &Schema { schema_type, text: text_of(schema_type, schema), references: Vec::new() })?;
+                // These ids count downwards, so that a statement can count those of the topics' own schemas.
+                let unused = (1..=i32::MAX).rev().find(|id| registry.by_id(*id) == Ok(None)).unwrap_or_default();
+                registry.import(
+                    &subject,
+                    unused,
+                    &Schema { schema_type, text: text_of(schema_type, schema), references: Vec::new() },
+                );
                 references.push(Reference { name: name.clone(), subject, version: 1 });
             }
             let schema = Schema { schema_type, text: text_of(schema_type, json), references };
