@@ -24,8 +24,11 @@ pub const PAGE_ENTRIES_MAX: usize = 256;
 /// Bytes after which an operator stops adding entries to a page.
 pub const PAGE_BYTES_MAX: usize = 1 << 20;
 
-/// Entries read, rows made and KiB written, after which a query returns to its caller, so that the caller can commit.
+/// Entries, rows and KiB handled, after which a query returns to its caller, so that the caller can commit.
 pub const WORK_PER_CALL_MAX: usize = 4_096;
 
 /// Keys that a pull query looks up. With more keys, it scans the table.
 pub const LOOKUP_KEYS_MAX: usize = 10_000;
+
+/// Bytes that a projection computes or copies for one row. Further columns fail, and so are null.
+pub const ROW_BYTES_MAX: usize = 16 << 20;

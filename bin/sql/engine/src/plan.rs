@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use ottla_sql_language::ast::{JoinKind, SourceKind};
-use ottla_sql_language::{Aggregate as AggregateCall, Column, Expr, TableFunction};
+use ottla_sql_language::{Aggregate as AggregateCall, Column, Expr, ExprKind, TableFunction};
 
 use crate::source::{KeyWindow, Source, SourceField, WindowKind, listed};
 
@@ -332,4 +332,9 @@ impl Window {
     pub(crate) fn first_retained(&self, stream_time: i64) -> i64 {
         (self.last_start(stream_time) - self.retention_ms).max(0)
     }
+}
+
+/// Whether an expression is sure to give the same value again. A function may read the clock or draw a random number.
+pub(crate) fn is_repeatable(expression: &Expr) -> bool {
+    !matches!(expression.kind, ExprKind::Call { .. }) && expression.children().into_iter().all(is_repeatable)
 }

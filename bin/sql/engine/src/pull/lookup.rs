@@ -11,6 +11,7 @@ use ottla_sql_language::ast::Comparison;
 use ottla_sql_language::{Context, Expr, ExprKind, SqlType, Value};
 
 use crate::limits::LOOKUP_KEYS_MAX;
+use crate::plan::is_repeatable;
 use crate::source::{Source, SourceField};
 
 const ALL: (i64, i64) = (i64::MIN, i64::MAX);
@@ -91,10 +92,6 @@ fn bounds(condition: &Expr, column: usize) -> (i64, i64) {
 }
 
 fn constant(expression: &Expr) -> Option<Value> {
-    is_constant(expression).then(|| expression.evaluate(&[], &mut Context::new(0, 0)).ok())?
-}
-
-/// A function may read the clock or draw a random number.
-fn is_constant(expression: &Expr) -> bool {
-    !matches!(expression.kind, ExprKind::Column(_) | ExprKind::Call { .. }) && expression.children().into_iter().all(is_constant)
+    (expression.columns().is_empty() && is_repeatable(expression))
+        .then(|| expression.evaluate(&[], &mut Context::new(0, 0)).ok())?
 }

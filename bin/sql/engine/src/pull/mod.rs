@@ -3,6 +3,7 @@
 mod lookup;
 mod scan;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use ottla_sql_language::{Column, Context, Error, Value, quote_name};
@@ -10,8 +11,9 @@ use ottla_sql_language::{Column, Context, Error, Value, quote_name};
 use crate::catalog::Catalog;
 use crate::command::{Properties, flag};
 use crate::failure::Failure;
+use crate::limits::PAGE_BYTES_MAX;
 use crate::plan::Plan;
-use crate::run::Row;
+use crate::run::{Projection, Row};
 use crate::source::{Source, SourceField};
 use crate::state::StateRead;
 use lookup::Lookup;
@@ -29,7 +31,10 @@ pub struct Pull {
     /// The indexes of the columns that are parts of the table's key or window.
     pub key_columns: Vec<usize>,
     plan: Plan,
+    projection: Projection,
     scan: Scan,
+    /// Rows of the scan for which the last page had no room.
+    unread: VecDeque<Row>,
     rows_left: usize,
     context: Option<Context>,
 }
@@ -62,6 +67,8 @@ impl Pull {
             scan: Scan::new(writer, lookup).map_err(|failure| Error::new(failure.to_string()))?,
             rows_left: plan.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX),
             context: None,
+            projection: Projection::new(&plan),
+            unread: VecDeque::new(),
             table,
             plan,
         })
@@ -73,18 +80,31 @@ impl Pull {
             return Ok(None);
         }
         let context = self.context.get_or_insert_with(|| Context::new(now_ms, now_ms.cast_unsigned()));
-        let Some(rows) = self.scan.next_page(state, context)? else { return Ok(None) };
-        let results: Vec<_> =
-            rows.iter().filter_map(|row| select(&self.plan, &self.table, row, context)).take(self.rows_left).collect();
+        if self.unread.is_empty() {
+            let Some(rows) = self.scan.next_page(state)? else { return Ok(None) };
+            self.unread = rows.into();
+        }
+        let (mut results, mut bytes) = (Vec::new(), 0);
+        while results.len() < self.rows_left
+            && bytes < PAGE_BYTES_MAX
+            && let Some(row) = self.unread.pop_front()
+        {
+            let row = self.scan.complete(row, context);
+            let Some(mut values) = row.and_then(|row| filter(&self.plan, &self.table, &row, context)) else { continue };
+            self.projection.apply(&mut values, context);
+            bytes += values.iter().map(Value::size_bytes).sum::<usize>();
+            results.push(values);
+        }
         self.rows_left -= results.len();
         Ok(Some(results))
     }
 }
 
-fn select(plan: &Plan, table: &Source, row: &Row, context: &mut Context) -> Option<Vec<Value>> {
+/// The columns that the query reads, if the row passes `WHERE`.
+fn filter(plan: &Plan, table: &Source, row: &Row, context: &mut Context) -> Option<Vec<Value>> {
     // A source table stores its header columns after its value columns.
     let stored = |field| if let SourceField::Header(at) = field { SourceField::Value(table.value.len() + at) } else { field };
     let values: Vec<_> = plan.steps[0].operator.fields().iter().map(|field| row.field(stored(*field))).collect();
     let matches = plan.steps[1].operator.predicate().is_none_or(|predicate| predicate.holds(&values, context).unwrap_or(false));
-    matches.then(|| scan::project(plan, &values, context))
+    matches.then_some(values)
 }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use ottla_sql_language::{Context, Value};
+use ottla_sql_language::Context;
 
 use super::lookup::Lookup;
 use crate::failure::Failure;
 use crate::limits::PAGE_ENTRIES_MAX;
 use crate::plan::{Aggregate, Plan};
-use crate::run::{Bounds, Clock, Group, Row, TimestampReader};
+use crate::run::{Bounds, Clock, Group, Projection, Row, TimestampReader};
 use crate::source::WindowKind;
 use crate::state::StateRead;
 use crate::state::codec::Cursor;
@@ -19,6 +19,7 @@ use crate::state::page::{Page, Ranges};
 pub struct Scan {
     writer: Arc<Plan>,
     operator: u8,
+    projection: Projection,
     timestamp: Option<TimestampReader>,
     lookup: Lookup,
     ranges: Ranges,
@@ -38,13 +39,21 @@ impl Scan {
         };
         let next_window = stores.is_empty().then(|| Key::new(operator, Store::Windows));
         let timestamp = writer.sink.as_deref().map_or(Ok(None), TimestampReader::of)?;
-        let mut scan = Self { writer, operator, timestamp, lookup, ranges: Ranges::new(), next_window };
+        let mut scan = Self {
+            projection: Projection::new(&writer),
+            writer,
+            operator,
+            timestamp,
+            lookup,
+            ranges: Ranges::new(),
+            next_window,
+        };
         stores.iter().for_each(|store| scan.add_ranges(Key::new(operator, *store)));
         Ok(scan)
     }
 
-    /// The next rows, with the table's value columns.
-    pub fn next_page(&mut self, state: &mut dyn StateRead, context: &mut Context) -> Result<Option<Vec<Row>>, Failure> {
+    /// The next rows as the state has them.
+    pub fn next_page(&mut self, state: &mut dyn StateRead) -> Result<Option<Vec<Row>>, Failure> {
         if self.ranges.is_empty() && self.next_window.is_none() {
             return Ok(None);
         }
@@ -55,12 +64,21 @@ impl Scan {
         let mut rows = Vec::new();
         for (key, value) in Page::read(state, &mut self.ranges, PAGE_ENTRIES_MAX)?.entries() {
             match self.writer.aggregate() {
-                Some((_, aggregate)) => rows.extend(self.group_row(aggregate, key, Cursor(value), context)?),
+                Some((_, aggregate)) => rows.extend(self.group_row(aggregate, key, Cursor(value))?),
                 None => rows.push(self.stored_row(Key::fields(key), Cursor(value))?),
             }
         }
         rows.sort_by(|a, b| (&a.key, a.window.start).cmp(&(&b.key, b.window.start)));
         Ok(Some(rows))
+    }
+
+    /// Gives a row of a page the table's value columns and time. A row without a valid time is not in the table.
+    pub fn complete(&mut self, mut row: Row, context: &mut Context) -> Option<Row> {
+        if self.writer.aggregate().is_some() {
+            self.projection.apply(&mut row.values, context);
+            row.timestamp = self.timestamp.as_ref().map_or(Ok(row.timestamp), |reader| reader.read(&row)).ok()?;
+        }
+        Some(row)
     }
 
     fn add_ranges(&mut self, prefix: Key) {
@@ -103,13 +121,7 @@ impl Scan {
         Ok(Row { key, window, timestamp: value.number()?, values: value.list()?, ..Row::default() })
     }
 
-    fn group_row(
-        &self,
-        aggregate: &Aggregate,
-        key: &[u8],
-        value: Cursor<'_>,
-        context: &mut Context,
-    ) -> Result<Option<Row>, Failure> {
+    fn group_row(&self, aggregate: &Aggregate, key: &[u8], value: Cursor<'_>) -> Result<Option<Row>, Failure> {
         let group = Group::read(value, aggregate)?;
         if !group.is_visible {
             return Ok(None);
@@ -126,14 +138,6 @@ impl Scan {
                 (key, Bounds::of_size(start, window.size_ms))
             }
         };
-        let mut row = group.result(aggregate, Row { key, window, ..Row::default() });
-        row.values = project(&self.writer, &row.values, context);
-        let timestamp = self.timestamp.as_ref().map_or(Ok(row.timestamp), |reader| reader.read(&row));
-        Ok(timestamp.ok().map(|timestamp| Row { timestamp, ..row }))
+        Ok(Some(group.result(aggregate, Row { key, window, ..Row::default() })))
     }
-}
-
-/// Evaluates the projection of a plan. An expression that fails gives null.
-pub fn project(plan: &Plan, values: &[Value], context: &mut Context) -> Vec<Value> {
-    plan.projection().iter().map(|expression| expression.evaluate(values, context).unwrap_or_default()).collect()
 }

@@ -120,7 +120,9 @@ fn processor(plan: &Plan, step: usize) -> Option<(Box<dyn Processor>, usize)> {
             let joiner = Joiner::new(plan, step, join);
             let (tasks, key) = (plan.steps[step].partitions, plan.steps[step].key.clone());
             match join.method {
-                JoinMethod::StreamStream(within) => Box::new(StreamJoin::new(joiner, within, tasks)),
+                JoinMethod::StreamStream(within) => {
+                    Box::new(StreamJoin::new(joiner, within, tasks, plan.steps[step + 1].operator.predicate()))
+                }
                 JoinMethod::StreamTable => Box::new(StreamTableJoin(joiner)),
                 JoinMethod::TableTable => Box::new(TableTableJoin(joiner)),
                 JoinMethod::ForeignKey => Box::new(ForeignKeyJoin { joiner, foreign_key: join.left_key.clone(), key }),

@@ -1,6 +1,5 @@
 //! The last step: projects a row, keeps a table's rows for pull queries, and hands the result to the output.
 
-use std::mem::{swap, take};
 use std::sync::Arc;
 
 use ottla_sql_formats::Registry;
@@ -8,6 +7,7 @@ use ottla_sql_language::Value;
 use ottla_sql_language::ast::SourceKind;
 
 use super::encoder::Encoder;
+use super::projection::Projection;
 use super::row::Row;
 use super::timestamp::TimestampReader;
 use super::turn::Turn;
@@ -20,34 +20,25 @@ pub struct Sink {
     plan: Arc<Plan>,
     encoder: Option<Encoder>,
     timestamp: Option<TimestampReader>,
-    /// For each expression, the column that it may take without a copy, because no later expression reads it.
-    moves: Vec<Option<usize>>,
+    projection: Projection,
     /// The state has the result's rows. An aggregate needs no such copy: pull queries read its groups.
     stores_rows: bool,
     /// `WHERE` makes a tombstone of each row that fails it. Only those for rows of the result go out.
     is_filtered_table: bool,
     rows_left: Option<u64>,
-    spare: Vec<Value>,
 }
 
 impl Sink {
     pub fn new(plan: &Arc<Plan>, registry: &Arc<dyn Registry>) -> Result<Self, Failure> {
         let is_plain_table = plan.result().kind == SourceKind::Table && plan.aggregate().is_none();
-        let mut read_later = std::collections::BTreeSet::new();
-        let mut moves = vec![None; plan.projection().len()];
-        for (expression, moved) in plan.projection().iter().zip(&mut moves).rev() {
-            *moved = expression.as_column().filter(|column| !read_later.contains(column));
-            read_later.extend(expression.columns());
-        }
         Ok(Self {
             plan: plan.clone(),
             encoder: plan.sink.as_ref().map(|sink| Encoder::new(sink, registry)).transpose()?,
             timestamp: plan.sink.as_deref().map_or(Ok(None), TimestampReader::of)?,
-            moves,
+            projection: Projection::new(plan),
             stores_rows: is_plain_table && plan.is_materialized,
             is_filtered_table: is_plain_table && plan.steps.iter().any(|step| step.operator.predicate().is_some()),
             rows_left: plan.limit,
-            spare: Vec::new(),
         })
     }
 
@@ -57,7 +48,9 @@ impl Sink {
 
     pub fn write(&mut self, mut row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         if !row.is_null {
-            self.project(&mut row.values, turn);
+            for failure in self.projection.apply(&mut row.values, &mut turn.space.context) {
+                turn.report(failure);
+            }
         }
         if let Some(reader) = &self.timestamp {
             let time = reader.read(&row).map(Some);
@@ -81,15 +74,6 @@ impl Sink {
             self.push(row, turn);
         }
         Ok(())
-    }
-
-    fn project(&mut self, values: &mut Vec<Value>, turn: &mut Turn<'_>) {
-        self.spare.clear();
-        self.spare.extend(self.plan.projection().iter().zip(&self.moves).map(|(expression, moved)| match moved {
-            Some(column) => take(&mut values[*column]),
-            None => turn.evaluate(expression, values),
-        }));
-        swap(values, &mut self.spare);
     }
 
     fn push(&mut self, mut row: Row, turn: &mut Turn<'_>) {

@@ -3,6 +3,9 @@
 //! Each side keeps its rows until its own stream time is more than `before + after + grace` ahead of them. The rows lie in segments of
 //! time that are at least as long as the span. So a row looks for partners in at most two ranges, and expiry needs no index.
 
+use ottla_sql_language::ast::JoinKind;
+use ottla_sql_language::{Expr, ExprKind};
+
 use super::backlog::{Action, Job};
 use super::clock::Clock;
 use super::row::{Row, Side, copies_per_page};
@@ -10,7 +13,7 @@ use super::table_join::Joiner;
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
 use crate::limits::PAGE_ENTRIES_MAX;
-use crate::plan::Within;
+use crate::plan::{Within, is_repeatable};
 use crate::state::codec::{Cursor, write_list};
 use crate::state::key::{Key, Store};
 use crate::state::page::{Page, Ranges};
@@ -24,6 +27,8 @@ pub struct StreamJoin {
     tasks: u32,
     retention_ms: i64,
     segment_ms: i64,
+    /// For each side of an inner join, the parts of `WHERE` that read only that side. A row that fails one needs no state.
+    conditions: [Vec<Expr>; 2],
 }
 
 impl Processor for StreamJoin {
@@ -38,6 +43,9 @@ impl Processor for StreamJoin {
             // Older unmatched rows go out first. The row then enters again, and finds that the time has not moved.
             let closed = Key::new(operator, Store::Unmatched).number(row.task).span(before.time()..now.time());
             turn.space.jobs.extend([Job::over(operator, Action::Close, closed), Job { operator, side, row, ..Job::default() }]);
+            return Ok(());
+        }
+        if self.conditions[side as usize].iter().any(|part| part.holds(&row.values, &mut turn.space.context) == Ok(false)) {
             return Ok(());
         }
         if row.timestamp >= self.oldest(side, now) {
@@ -70,10 +78,15 @@ impl Processor for StreamJoin {
 }
 
 impl StreamJoin {
-    pub fn new(joiner: Joiner, within: Within, tasks: u32) -> Self {
+    /// `filter` is the condition of the next step, which still tests each result.
+    pub fn new(joiner: Joiner, within: Within, tasks: u32, filter: Option<&Expr>) -> Self {
+        let filter = filter.filter(|_| joiner.kind == JoinKind::Inner);
+        let (left, right) = (joiner.width(Side::Left), joiner.width(Side::Right));
+        let conditions =
+            [0..left, left..left + right].map(|columns| filter.map(|all| parts_over(all, &columns)).unwrap_or_default());
         let span_ms = within.before_ms + within.after_ms;
         let retention_ms = span_ms + within.grace_ms;
-        Self { joiner, within, tasks, retention_ms, segment_ms: span_ms.max(retention_ms / 4).max(SEGMENT_MS_MIN) }
+        Self { joiner, within, tasks, retention_ms, segment_ms: span_ms.max(retention_ms / 4).max(SEGMENT_MS_MIN), conditions }
     }
 
     fn expire(&self, side: Side, task: u32, clocks: [Clock; 2], turn: &mut Turn<'_>) {
@@ -149,4 +162,17 @@ impl StreamJoin {
     fn unmatched_key(&self, task: u32, closing_time: i64, sequence: i64) -> Key {
         Key::new(self.joiner.operator, Store::Unmatched).number(task).number(closing_time).number(sequence)
     }
+}
+
+/// The parts of a conjunction that read only `columns`, rewritten for a row of just those columns.
+fn parts_over(condition: &Expr, columns: &std::ops::Range<usize>) -> Vec<Expr> {
+    if let ExprKind::And(parts) = &condition.kind {
+        return parts.iter().flat_map(|part| parts_over(part, columns)).collect();
+    }
+    if !is_repeatable(condition) || !condition.columns().iter().all(|at| columns.contains(at)) {
+        return Vec::new();
+    }
+    let mut part = condition.clone();
+    part.map_columns(&|at| at - columns.start);
+    vec![part]
 }

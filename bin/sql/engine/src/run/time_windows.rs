@@ -10,7 +10,7 @@ use super::group::{Group, Grouper};
 use super::row::{Bounds, Row, Side};
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
-use crate::limits::PAGE_ENTRIES_MAX;
+use crate::limits::{PAGE_ENTRIES_MAX, WORK_PER_CALL_MAX};
 use crate::plan::Window;
 use crate::state::codec::Cursor;
 use crate::state::key::{Key, Store};
@@ -25,30 +25,44 @@ impl Processor for TimeWindows {
         let Self { grouper, window } = self;
         let Some(mut row) = grouper.assign(row, turn) else { return Ok(()) };
         let (before, now) = turn.clock(grouper.operator, row.task)?.advance(side, row.timestamp);
-        let (first, last, first_open) =
-            (window.first_start(row.timestamp), window.last_start(row.timestamp), window.first_open(now.time()));
+        let (task, first, first_open) = (row.task, window.first_start(row.timestamp), window.first_open(now.time()));
         turn.space.counters.late_rows += u64::from(first < first_open);
-        let starts = std::iter::successors(Some(first.max(first_open)), |start| start.checked_add(window.advance_ms));
+        row.window.start = first.max(first_open);
+        self.add(row, turn)?;
+        if before.time() < now.time() {
+            self.pass_time(task, before.time(), now.time(), turn);
+        }
+        Ok(())
+    }
+
+    fn resume(&self, job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        if job.action == Action::Expand { self.add(job.row, turn) } else { self.close(job, turn) }
+    }
+}
+
+impl TimeWindows {
+    /// Adds a row to its windows, from the one at `row.window.start` on.
+    fn add(&self, mut row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        let Self { grouper, window } = self;
+        let (first, last) = (row.window.start, window.last_start(row.timestamp));
+        let starts = std::iter::successors(Some(first), |start| start.checked_add(window.advance_ms));
         for start in starts.take_while(|start| *start <= last) {
+            row.window = Bounds::of_size(start, window.size_ms);
+            if start > first && turn.work >= WORK_PER_CALL_MAX {
+                turn.space.jobs.push(Job { operator: grouper.operator, action: Action::Expand, row, ..Job::default() });
+                break;
+            }
             let stored = self.prefix(row.task).number(start).columns(&row.key);
             let mut group = grouper.load(&stored, turn)?;
             grouper.add(&mut group, &row, 0, turn);
             let key = if start == last { take(&mut row.key) } else { row.key.clone() };
-            grouper.save(
-                &stored,
-                group,
-                Row { key, window: Bounds::of_size(start, window.size_ms), values: Vec::new(), ..row },
-                turn,
-            )?;
-        }
-        if before.time() < now.time() {
-            self.pass_time(row.task, before.time(), now.time(), turn);
+            grouper.save(&stored, group, Row { key, values: Vec::new(), ..row }, turn)?;
         }
         Ok(())
     }
 
     /// Gives the final rows of windows that have closed.
-    fn resume(&self, mut job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn close(&self, mut job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Self { grouper, window } = self;
         for (stored, value) in turn.page(&mut job.ranges, PAGE_ENTRIES_MAX)?.entries() {
             let mut fields = Key::fields(stored);
@@ -73,9 +87,7 @@ impl Processor for TimeWindows {
         turn.defer(job);
         Ok(())
     }
-}
 
-impl TimeWindows {
     fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) {
         let Self { grouper, window } = self;
         let closed = window.first_open(before)..window.first_open(now);

@@ -90,13 +90,15 @@ impl Turn<'_> {
         self.or_default(result)
     }
 
-    /// Counts and reports the failure of an expression.
     pub fn or_default<T: Default>(&mut self, result: Result<T, impl Display>) -> T {
-        result.unwrap_or_else(|failure| {
-            self.space.counters.failed_expressions += 1;
-            self.output.warning(&failure.to_string());
-            T::default()
-        })
+        result.map_err(|failure| self.report(failure)).unwrap_or_default()
+    }
+
+    /// Counts and logs the failure of an expression.
+    #[cold]
+    pub fn report(&mut self, failure: impl Display) {
+        self.space.counters.failed_expressions += 1;
+        self.output.warning(&failure.to_string());
     }
 
     /// The task for a key. A simple key goes where Kafka's Java producer puts it in the format `KAFKA`.
@@ -125,7 +127,7 @@ impl Turn<'_> {
     pub fn put(&mut self, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) -> Result<(), Failure> {
         self.space.buffer.clear();
         write(&mut self.space.buffer);
-        self.work += self.space.buffer.len() / 1024;
+        self.work += (key.len() + self.space.buffer.len()) / 1024;
         Ok(self.state.put(key, &self.space.buffer)?)
     }
 
@@ -155,7 +157,7 @@ impl Turn<'_> {
 
     pub fn page(&mut self, ranges: &mut Ranges, entries_max: usize) -> Result<Page, Failure> {
         let page = Page::read(self.state, ranges, entries_max)?;
-        self.work += page.len();
+        self.work += page.len() + page.size_bytes() / 1024;
         Ok(page)
     }
 }

@@ -153,12 +153,15 @@ fn within(clause: &Located<ast::Join>) -> Result<Within, Error> {
 }
 
 fn check_inputs(left: &Step, right: &Step, method: JoinMethod) -> Result<(), Error> {
-    let windows = |step: &Step| step.window.map_or("no", |window| if window.size_ms.is_some() { "fixed" } else { "session" });
+    let windows = |step: &Step| match step.window.map(|window| window.size_ms) {
+        None => "no windows".into(),
+        Some(None) => "session windows".into(),
+        Some(Some(size_ms)) => format!("windows of {}", duration_to_text(size_ms)),
+    };
     let name = &right.detail;
     if windows(left) != windows(right) {
-        let message =
-            format!("The keys on the left have {} windows, but those of {name} have {} windows.", windows(left), windows(right));
-        return Err(Error::new(message).with_hint("Join sources with the same kind of window."));
+        let message = format!("The keys on the left have {}, but those of {name} have {}.", windows(left), windows(right));
+        return Err(Error::new(message).with_hint("Join sources with the same windows."));
     }
     if method == JoinMethod::ForeignKey && right.window.is_some() {
         return Err(Error::new("A foreign key can't refer to a windowed table.").with_hint("Join on both primary keys."));

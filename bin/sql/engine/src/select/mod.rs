@@ -60,7 +60,9 @@ pub fn plan(
     clauses::check(query, &sources, purpose)?;
     let environment = Environment { catalog, properties };
     let is_bounded = !purpose.is_persistent() && query.emit.is_none();
-    let inputs = inputs(&sources, |source| is_bounded || (source.kind == SourceKind::Table && !query.joins.is_empty()));
+    let asks_for_latest = properties.get("auto.offset.reset").is_some_and(|reset| reset.eq_ignore_ascii_case("latest"));
+    let reads_whole_tables = purpose.is_persistent() || !query.joins.is_empty() || !asks_for_latest;
+    let inputs = inputs(&sources, |source| is_bounded || (source.kind == SourceKind::Table && reads_whole_tables));
     let mut names = Names::new(relations(query)?.zip(sources))?;
     let conditions = join::conditions(query, &mut names)?;
     let query = names.resolve_clauses(query)?;

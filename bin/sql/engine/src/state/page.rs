@@ -44,6 +44,10 @@ impl Page {
         self.bounds.len()
     }
 
+    pub fn size_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.bounds.is_empty()
     }

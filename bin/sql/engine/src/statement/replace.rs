@@ -62,7 +62,8 @@ fn fixed_steps(plan: &Plan) -> Vec<&Step> {
 fn stored_columns<'a>(plan: &'a Plan, step: &Step) -> Vec<&'a [Column]> {
     let keeps = |input: &&Step| match &step.operator {
         Operator::Join(join) => join.method != JoinMethod::StreamTable || input.kind == SourceKind::Table,
-        Operator::Aggregate(_) => input.kind == SourceKind::Table,
+        // A row can wait in the backlog between two of its hopping windows.
+        Operator::Aggregate(it) => input.kind == SourceKind::Table || it.window.is_some_and(|it| it.advance_ms < it.size_ms),
         Operator::FlatMap { .. } => true,
         Operator::Source { .. } | Operator::Filter { .. } | Operator::Rekey { .. } | Operator::Project { .. } => false,
     };

@@ -87,3 +87,17 @@ fn the_examples_in_the_book_are_valid() {
     }
     assert_eq!(world.catalog.queries().len(), 3);
 }
+
+#[test]
+fn a_query_reads_the_old_rows_of_a_table() {
+    let from_start = |reset: Option<&str>, statement: &str| {
+        let mut world = World::new("");
+        world.properties.extend(reset.map(|reset| ("auto.offset.reset".into(), reset.into())));
+        world.run(statement);
+        world.running.unwrap().inputs.iter().map(|input| input.from_start).collect::<Vec<_>>()
+    };
+    assert_eq!(from_start(Some("latest"), "CREATE TABLE o AS SELECT * FROM docks"), [true]);
+    assert_eq!(from_start(Some("latest"), "SELECT * FROM rides JOIN docks ON dock = id EMIT CHANGES"), [true, false]);
+    assert_eq!(from_start(Some("latest"), "SELECT * FROM docks EMIT CHANGES"), [false]);
+    assert_eq!(from_start(None, "SELECT * FROM docks EMIT CHANGES"), [true]);
+}

@@ -46,3 +46,8 @@ fn many_rows_refer_to_one_key_and_enter_an_aggregate() {
 fn a_table_function_gives_many_rows() {
     check("CREATE STREAM o AS SELECT bike, EXPLODE(GENERATE_SERIES(1, km)) FROM rides", None, &format!("rides b x,{ROWS} @1"));
 }
+
+#[test]
+fn a_record_is_in_many_hopping_windows() {
+    check(&counting(&format!("HOPPING (SIZE {ROWS} SECONDS, ADVANCE BY 1 SECOND)"), ""), None, "rides b x,1 @90000000");
+}

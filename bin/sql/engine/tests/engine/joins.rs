@@ -101,3 +101,23 @@ fn windowed_streams_match_on_key_and_window() {
          fares k\0\0\0\0\0\0\0\x01 3 @3 => k[1..1001] 1,3 @3",
     );
 }
+
+#[test]
+fn windows_of_different_sizes_do_not_join() {
+    World::new(
+        "CREATE STREAM l (k STRING KEY, a INT) WITH (KAFKA_TOPIC='rides', WINDOW_TYPE='TUMBLING', WINDOW_SIZE='1 HOUR');
+         CREATE STREAM r (k STRING KEY, b INT) WITH (KAFKA_TOPIC='fares', WINDOW_TYPE='TUMBLING', WINDOW_SIZE='1 DAY')",
+    )
+    .refuses("SELECT a, b FROM l JOIN r WITHIN 1 DAY ON l.k = r.k EMIT CHANGES", "same windows");
+}
+
+#[test]
+fn only_an_inner_join_forgets_the_rows_that_where_refuses() {
+    let join = "JOIN fares f WITHIN 1 DAY ON r.bike = f.bike";
+    let mut world =
+        World::new(&format!("SELECT km, cents FROM rides r {join} WHERE km > 1 AND cents < 9 AND km < cents EMIT CHANGES"));
+    assert_eq!(world.check("rides a x,1 @1\n fares a 9 @2").state.len(), 1, "only the stream time");
+    world.check("rides a x,2 @3\n rides a x,7 @4\n fares a 5 @5 => 2,5");
+    World::new(&format!("SELECT km FROM rides r LEFT {join} WHERE cents IS NULL EMIT CHANGES"))
+        .check("fares a 5 @1\n rides a x,1 @2\n rides b x,2 @3 => 2");
+}

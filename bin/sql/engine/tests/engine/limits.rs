@@ -49,3 +49,13 @@ fn too_many_keys_make_a_scan() {
     assert_eq!(world.check("docks pier Oslo @1 => pier Oslo @1").pull(&statement(LOOKUP_KEYS_MAX)), "pier,Oslo");
     world.refuses(&statement(LOOKUP_KEYS_MAX + 1), "would scan");
 }
+
+#[test]
+fn columns_beyond_the_size_of_a_row_are_null() {
+    let mut world =
+        World::new("CREATE SOURCE TABLE o (k INT PRIMARY KEY, v STRING) WITH (KAFKA_TOPIC='docks', VALUE_FORMAT='KAFKA')");
+    world.send_all([1, 2].map(|key| format!("docks {key} {} @1", "x".repeat(ROW_BYTES_MAX / 64)))).unwrap();
+    let pages = world.pages(&format!("SELECT {} k + 1 FROM o", repeated(64, "AS_VALUE(v),")));
+    let first_nulls: Vec<_> = pages.iter().map(|page| page[0].iter().position(|value| value.is_null())).collect();
+    assert_eq!(first_nulls, [Some(64); 2]);
+}

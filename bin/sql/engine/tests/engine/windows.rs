@@ -44,6 +44,7 @@ fn a_retention_keeps_the_final_row_across_a_jump_of_time() {
     World::new(&counting("TUMBLING (SIZE 1 SECOND, RETENTION 1 DAY, GRACE PERIOD 1 SECOND)", "EMIT FINAL"))
         .check("rides a x,1 @100\n rides a x,1 @60000 => a[0..1000] 1 @100");
     let mut world = World::new(&counting("TUMBLING (SIZE 1 SECOND, GRACE PERIOD 1 SECOND)", "EMIT FINAL"));
+    assert!(world.changes.last().unwrap().applied.message.contains("RETENTION"));
     let results = world.check("rides a x,1 @100").send("rides a x,1 @60000");
     assert!(results.lines.is_empty() && results.warnings[0].contains("RETENTION"));
 }

@@ -1,0 +1,44 @@
+//! Evaluates the expressions after `SELECT`. A column that only passes through moves without a copy.
+
+use std::collections::BTreeSet;
+use std::mem::{swap, take};
+
+use ottla_sql_language::{Context, Expr, Failure, Value};
+
+use crate::limits::ROW_BYTES_MAX;
+use crate::plan::Plan;
+
+#[derive(Debug)]
+pub struct Projection {
+    /// Each expression, and the column that it may take because no later expression reads it.
+    columns: Vec<(Expr, Option<usize>)>,
+    spare: Vec<Value>,
+}
+
+impl Projection {
+    pub fn new(plan: &Plan) -> Self {
+        let (mut columns, mut read_later) = (Vec::new(), BTreeSet::new());
+        for expression in plan.projection().iter().rev() {
+            columns.push((expression.clone(), expression.as_column().filter(|column| !read_later.contains(column))));
+            read_later.extend(expression.columns());
+        }
+        columns.reverse();
+        Self { columns, spare: Vec::new() }
+    }
+
+    /// Replaces `values` by the results. Returns the failures, each of which has left a null.
+    pub fn apply(&mut self, values: &mut Vec<Value>, context: &mut Context) -> Vec<Failure> {
+        let (mut failures, mut bytes) = (Vec::new(), 0);
+        self.spare.clear();
+        self.spare.extend(self.columns.iter().map(|(expression, moved)| {
+            let result = match moved {
+                Some(column) => return take(&mut values[*column]),
+                None if bytes >= ROW_BYTES_MAX => Err(Failure::new(format!("The row has more than {ROW_BYTES_MAX} bytes."))),
+                None => expression.evaluate(values, context),
+            };
+            result.inspect(|value| bytes += value.size_bytes()).map_err(|failure| failures.push(failure)).unwrap_or_default()
+        }));
+        swap(values, &mut self.spare);
+        failures
+    }
+}
