@@ -91,12 +91,13 @@ impl Grouper {
     }
 
     /// `order` is the row's place in its task. Only sessions need it, to merge.
-    pub fn add(&self, group: &mut Group, row: &Row, order: i64, turn: &mut Turn<'_>) {
+    pub fn add(&self, group: &mut Group, row: &Row, order: i64, turn: &mut Turn<'_>) -> Result<(), Failure> {
         group.timestamp = group.timestamp.max(row.timestamp);
         for (call, state) in self.aggregate.calls.iter().zip(&mut group.states) {
             let result = call.add(state, &row.values, order, &mut turn.space.context);
-            turn.or_default(result);
+            turn.check(result)?;
         }
+        Ok(())
     }
 
     /// Stores a changed group, and emits the change unless the query has `EMIT FINAL`. `row` has the group's key and window.

@@ -29,17 +29,17 @@ impl Processor for RunningAggregate {
             group.timestamp = group.timestamp.max(old.timestamp);
             for (call, state) in self.grouper.aggregate.calls.iter().zip(&mut group.states) {
                 let result = call.undo(state, &old.values, &mut turn.space.context);
-                turn.or_default(result);
+                turn.check(result)?;
             }
             if let Some(new) = new.take_if(|new| new.key == old.key) {
-                self.grouper.add(&mut group, &new, 0, turn);
+                self.grouper.add(&mut group, &new, 0, turn)?;
             }
             self.grouper.save(&key, group, old, turn)?;
         }
         let Some(new) = new else { return Ok(()) };
         let key = self.group_key(&new);
         let mut group = self.grouper.load(&key, turn)?;
-        self.grouper.add(&mut group, &new, 0, turn);
+        self.grouper.add(&mut group, &new, 0, turn)?;
         self.grouper.save(&key, group, new, turn)
     }
 }

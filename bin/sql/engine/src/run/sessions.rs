@@ -41,7 +41,7 @@ impl Processor for Sessions {
             self.pass_time(row.task, before.time(), now.time(), turn);
         }
         let mut group = self.merge(&row, touched, turn)?;
-        self.grouper.add(&mut group, &row, now.sequence, turn);
+        self.grouper.add(&mut group, &row, now.sequence, turn)?;
         self.grouper.save(&self.open_key(&row, row.window.start), group, row, turn)
     }
 
@@ -106,7 +106,7 @@ impl Sessions {
             };
             earlier.timestamp = group.timestamp;
             for ((call, state), later) in aggregate.calls.iter().zip(&mut earlier.states).zip(&group.states) {
-                turn.or_default(call.merge(state, later));
+                turn.check(call.merge(state, later))?;
             }
         }
         Ok(merged.unwrap_or_else(|| self.grouper.empty()))

@@ -54,7 +54,7 @@ impl TimeWindows {
             }
             let stored = self.prefix(row.task).number(start).columns(&row.key);
             let mut group = grouper.load(&stored, turn)?;
-            grouper.add(&mut group, &row, 0, turn);
+            grouper.add(&mut group, &row, 0, turn)?;
             let key = if start == last { take(&mut row.key) } else { row.key.clone() };
             grouper.save(&stored, group, Row { key, values: Vec::new(), ..row }, turn)?;
         }

@@ -94,6 +94,16 @@ impl Turn<'_> {
         result.map_err(|failure| self.report(failure)).unwrap_or_default()
     }
 
+    /// Stops the query if an aggregate function would give wrong results from now on.
+    pub fn check(&mut self, result: Result<(), ottla_sql_language::Failure>) -> Result<(), Failure> {
+        match result {
+            Err(failure) if failure.is_fatal() => return Err(Failure::Fatal(failure.to_string())),
+            Err(failure) => self.report(failure),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
     /// Counts and logs the failure of an expression.
     #[cold]
     pub fn report(&mut self, failure: impl Display) {

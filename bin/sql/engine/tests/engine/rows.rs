@@ -123,3 +123,10 @@ fn insert_writes_the_named_columns() {
     world.run("INSERT INTO fares SELECT bike, km * 30 AS cents FROM rides");
     world.check("rides b zoo,2 @1 => b 60 @1");
 }
+
+#[test]
+fn a_sum_beyond_its_type_stops_the_query_and_a_failed_argument_does_not() {
+    let mut world = World::new("CREATE TABLE o AS SELECT bike, SUM(CAST(8 / km AS DECIMAL(2, 1))) FROM rides GROUP BY bike");
+    world.check("rides b x,1 @1 => b 8.0 @1\n rides b x,0 @2 => b 8.0 @2");
+    assert!(matches!(world.send_all(["rides b x,2 @3"]), Err(Failure::Fatal(_))));
+}
