@@ -101,3 +101,12 @@ fn a_query_reads_the_old_rows_of_a_table() {
     assert_eq!(from_start(Some("latest"), "SELECT * FROM docks EMIT CHANGES"), [false]);
     assert_eq!(from_start(None, "SELECT * FROM docks EMIT CHANGES"), [true]);
 }
+
+#[test]
+fn a_replaced_join_keeps_the_columns_that_it_stores() {
+    let statement = "CREATE OR REPLACE STREAM o AS SELECT r.bike, home # FROM rides r JOIN bikes b ON r.bike = b.bike";
+    let mut world = World::new(&statement.replace('#', ""));
+    world.check("bikes a pier,3 @1").refuses(&statement.replace('#', ", gears"), "stored columns");
+    world.run(&statement.replace('#', ", km"));
+    world.check("rides a zoo,5 @2 => a pier,5 @2");
+}
