@@ -24,8 +24,9 @@ const REGISTRY_PORT: u16 = 50;
 /// The same for the SQL server.
 const SQL_PORT: u16 = 60;
 
-/// The files that the examples of `ottla schema` name.
-const SCHEMAS: [(&str, &str); 3] = [
+/// The files that the examples of `ottla schema` and `ottla sql test` name.
+const FILES: [(&str, &str); 4] = [
+    ("tests.sql", include_str!("../sql/tester/cases/assertions.sql")),
     ("orders-value.avsc", r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#),
     ("customer.proto", r#"syntax = "proto3"; message Customer { string name = 1; }"#),
     ("payment.proto", r#"syntax = "proto3"; import "customer.proto"; message Payment { Customer payer = 1; }"#),
@@ -258,7 +259,7 @@ fn every_example_works_as_typed() {
     let (place, cluster) = Place::start();
     let mut cluster = Some(cluster);
     std::fs::write(place.folder.join("server.properties"), include_str!("fixtures/server.properties")).expect("writable");
-    SCHEMAS.iter().for_each(|(name, text)| std::fs::write(place.folder.join(name), text).expect("writable"));
+    FILES.iter().for_each(|(name, text)| std::fs::write(place.folder.join(name), text).expect("writable"));
     std::fs::create_dir_all(place.folder.join(".config/fish/completions")).expect("writable");
     // Examples that neither begin nor end something run side by side, after the ones that others need.
     let is_server = |example: &&str| *example == "ottla docs" || SERVERS.iter().any(|server| example.contains(server));

@@ -41,6 +41,9 @@ enum Command {
     Serve(serve::Serve),
     /// Send a query's dead letters again.
     Replay(replay::Replay),
+    /// Test statements without a broker.
+    #[command(after_help = "Examples:\n  ottla sql test tests.sql")]
+    Test(ottla_sql_tester::Arguments),
 }
 
 impl Sql {
@@ -52,6 +55,11 @@ impl Sql {
         match command {
             Command::Serve(serve) => serve.run(),
             Command::Replay(replay) => replay.run(),
+            Command::Test(arguments) => match ottla_sql_tester::run(&arguments, &mut std::io::stdout()) {
+                Ok(true) => ExitCode::SUCCESS,
+                Ok(false) => ExitCode::FAILURE,
+                Err(reason) => failure::Failure::Usage(reason).report(),
+            },
         }
     }
 }

@@ -13,41 +13,41 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-/// Test SQL statements without a broker
+/// The command line of `ottla sql test`.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("tests").required(true)))]
 pub struct Arguments {
-    /// SQL files with --@test: lines and ASSERT statements, or folders of them
+    /// SQL files with --@test: lines and ASSERT statements, or folders of them.
     #[arg(value_name = "PATH", group = "tests")]
     paths: Vec<PathBuf>,
-    /// A folder of such files; also -td, as for run-ksql-test
+    /// A folder of such files; also -td, as for run-ksql-test.
     #[arg(short = 'd', long, value_name = "FOLDER", group = "tests")]
     test_directory: Option<PathBuf>,
-    /// The statements of one test, as for ksql-test-runner
+    /// The statements of one test, as for ksql-test-runner.
     #[arg(short, long, value_name = "FILE", group = "tests", requires = "output_file")]
     sql_file: Option<PathBuf>,
-    /// Its input records: {"inputs": [...]}
+    /// Its input records: {"inputs": [...]}.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["paths", "test_directory", "cases"])]
     input_file: Option<PathBuf>,
-    /// Its expected records: {"outputs": [...]}
+    /// Its expected records: {"outputs": [...]}.
     #[arg(short, long, value_name = "FILE", conflicts_with_all = ["paths", "test_directory", "cases"])]
     output_file: Option<PathBuf>,
-    /// Files with one JSON object for each test: its statements, inputs and outputs
+    /// Files with one JSON object for each test: its statements, inputs and outputs.
     #[arg(long, value_name = "FILE", num_args = 1.., group = "tests")]
     cases: Vec<PathBuf>,
-    /// Run only the tests whose name or id contains this text
+    /// Run only the tests whose name or id contains this text.
     #[arg(long, value_name = "TEXT", conflicts_with = "sql_file")]
     filter: Option<String>,
-    /// Restart each query from its changelog after each record
+    /// Restart each query from its changelog after each record.
     #[arg(long)]
     rebuild_state: bool,
-    /// Not needed: the tests write no files
+    /// Not needed: the tests write no files.
     #[arg(short = 'f', long = "temp-folder", hide = true)]
     _temp_folder: Option<PathBuf>,
-    /// The first letter of -td and -tf
+    /// The first letter of -td and -tf.
     #[arg(short = 't', action = ArgAction::Count, hide = true)]
     _prefix: u8,
-    /// Not supported: functions in Java
+    /// Not supported: functions in Java.
     #[arg(short, long, hide = true)]
     extension_dir: Option<PathBuf>,
 }
