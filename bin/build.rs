@@ -39,15 +39,18 @@ fn main() {
     fs::write(out.join("embedded.rs"), code).expect("cargo's folder is writable");
 }
 
-/// The bytes that a browser gets. Our scripts lose their lines of comments, which are 6 % of the page's weight. The lines keep
-/// their numbers.
+/// The bytes that a browser gets. Our scripts and styles lose their indentation and their lines of comments, which are 6 % of the
+/// page's weight. The lines keep their numbers.
 fn content(file: &Path, path: &str) -> Vec<u8> {
     let bytes = fs::read(file).expect("the file is readable");
-    if !path.ends_with(".js") || path.starts_with("vendor/") {
+    if !(path.ends_with(".js") || path.ends_with(".css")) || path.starts_with("vendor/") {
         return bytes;
     }
-    let is_comment = |line: &[u8]| line.trim_ascii_start().starts_with(b"// ");
-    let lines = bytes.split(|byte| *byte == b'\n').map(|line| if is_comment(line) { &line[..0] } else { line });
+    let is_comment = |line: &[u8]| line.starts_with(b"// ") || (line.starts_with(b"/* ") && line.ends_with(b" */"));
+    let lines = bytes
+        .split(|byte| *byte == b'\n')
+        .map(<[u8]>::trim_ascii_start)
+        .map(|line| if is_comment(line) { &line[..0] } else { line });
     Vec::from_iter(lines).join(&b'\n')
 }
 

@@ -23,6 +23,7 @@ import sys
 import tempfile
 
 from brokers import ROOT, Cluster, LaneFailed, LaneSkipped, binary, free_ports, main, say, wait_registered, with_parent
+from sql_server import SqlServer
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "clients"))
@@ -124,7 +125,12 @@ def drive_with_brokers(plan):
         broker.set("ottla.console.listener=127.0.0.1:%d" % port, "ottla.metrics.listener=off")
     # A setting with markup in its value, for the part `hostile`.
     cluster.brokers[2].set("log.dirs=%s<img id=evil>" % cluster.brokers[2].data)
-    with cluster:
+    # A read-only console with a SQL server, for the part `sql`.
+    read_port, sql_port = free_ports(2)
+    read_only = Cluster(1, [f"ottla.console.listener=127.0.0.1:{read_port}", f"ottla.console.sql.url=http://127.0.0.1:{sql_port}",
+                            "ottla.console.anonymous=read", "ottla.metrics.listener=off", "ottla.registry.listener=off", *assets])
+    with cluster, read_only, SqlServer(read_only, sql_port) as sql:
+        plan["readOnly"] = {"base": f"http://127.0.0.1:{read_port}/", "sqlServer": sql.url}
         wait_registered(cluster.bootstrap)
         brokers = [{"id": b.node, "pid": b.process.pid, "console": "http://127.0.0.1:%d/" % port} for b, port in zip(cluster.brokers, consoles)]
         drive(dict(plan, ottla=binary(), folder=cluster.folder, bootstrap=cluster.bootstrap, brokers=brokers))

@@ -39,12 +39,13 @@ const Step = ({ nodes, node }) => html`<li>
   ${node.inputs.length > 0 && html`<ul>${node.inputs.map((id) => html`<${Step} nodes=${nodes} node=${nodes.find((input) => input.id === id)} />`)}</ul>`}
   <p class="note"><strong>${node.kind}</strong> <code>${node.label}</code></p></li>`;
 
-const Query = ({ statementText, fields, queryErrors, metrics, engine, executionPlan, graph }) => html`
+const Query = ({ statementText, fields, queryErrors, metrics, engine, executionPlan, graph, sinks }) => html`
   ${queryErrors?.map((error) => html`<${Problem} error=${error.errorMessage} />`)}
   ${metrics && html`<${Facts} items=${[['Engine', engine], ['Lag in records', count(metrics.lag)], ['Records in', count(metrics.recordsIn)],
     ['Records out', count(metrics.recordsOut)], ['Bad records', count(metrics.badRecords)]]} />`}
   <pre>${statementText}</pre>
-  ${graph?.nodes.length > 0 && html`<ul class="graph table" aria-label="Graph" tabindex="0"><${Step} nodes=${graph.nodes} node=${graph.nodes.at(-1)} /></ul>`}
+  ${graph?.nodes.length > 0 && html`<ul class="graph table" aria-label="Graph" tabindex="0">
+    <${Step} nodes=${graph.nodes} node=${{ kind: 'SINK', label: sinks[0] ?? 'the client', inputs: [graph.nodes.at(-1).id] }} /></ul>`}
   ${engine === 'flink' && html`<pre>${executionPlan}</pre>`}<${Columns} fields=${fields} />`;
 
 const Source = (source) => html`<${Sources} rows=${[source]} /><pre>${source.statement}</pre><${Columns} fields=${source.fields} />
@@ -81,7 +82,7 @@ function Password({ onDone }) {
 
 function QueryActions({ id, state, queryType, action, reload }) {
   const send = (verb) => post(url(['sql', 'statements']), { sql: `${verb} ${quoted(id)};` }, session.headers);
-  const verb = state === 'RUNNING' ? 'Pause' : 'Resume';
+  const verb = state === 'PAUSED' ? 'Resume' : 'Pause';
   return html`${queryType === 'PERSISTENT' && html`<button aria-busy=${action.busy} onClick=${() => action.run(() => send(verb).then(reload))}>${verb}</button>`}
     <${Opener} class="danger" dialog=${(close) => html`<${Confirm} title="Terminate the query" name=${id} submit="Terminate" onClose=${close}
       onSubmit=${() => send('Terminate').then(() => go(['sql']))}><p>You can't resume it. Its topic stays.</p><//>`}>Terminate<//>`;

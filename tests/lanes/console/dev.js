@@ -12,11 +12,11 @@ const isFree = (port) => new Promise((resolve) => {
   const server = net.createServer().on('error', () => resolve(false)).listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
 });
 
-// `ottla dev` takes three ports each from PORT, PORT + 100 and PORT + 200 on. The consoles get those from PORT + 300 on.
+// `ottla dev` takes three ports each from PORT, PORT + 100 and PORT + 200 on. The consoles get those from PORT + 300 on, and SQL gets PORT + 500.
 async function freePort() {
   for (;;) {
     const port = 12000 + Math.floor(Math.random() * 19000);
-    if ((await Promise.all([0, 100, 200, 300].flatMap((step) => [0, 1, 2].map((n) => isFree(port + step + n))))).every(Boolean)) return port;
+    if ((await Promise.all([0, 100, 200, 300, 500].flatMap((step) => [0, 1, 2].map((n) => isFree(port + step + n))))).every(Boolean)) return port;
   }
 }
 
@@ -180,4 +180,4 @@ const secure = () => withDev(['--secure'], async ({ base, data }) => {
   await asReader(tab);
 });
 
-module.exports = { start, secure };
+module.exports = { start, secure, logIn, withDev };
