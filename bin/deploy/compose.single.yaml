@@ -1,9 +1,10 @@
-# One broker for a developer's machine. There is no published image, so the first start builds it.
+# One broker and a SQL server for a developer's machine. There is no published image, so the first start builds it.
 #
 #   docker compose --file bin/deploy/compose.single.yaml up --wait
 #
 # Clients on this machine connect to localhost:9092, and other containers to ottla:19092. The console is at http://localhost:8080.
 # The schema registry is at http://localhost:8081, and for other containers at http://ottla:8081.
+# The SQL server is at http://localhost:8088, and for other containers at http://sql:8088.
 name: ottla-single
 
 services:
@@ -20,6 +21,7 @@ services:
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
       # Every program that reaches the console or the registry may make changes. So the ports are published on loopback only.
       KAFKA_OTTLA_CONSOLE_ANONYMOUS: write
+      KAFKA_OTTLA_CONSOLE_SQL_URL: http://sql:8088
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:8080:8080
@@ -33,5 +35,26 @@ services:
     stop_grace_period: 30s
     restart: unless-stopped
 
+  sql:
+    image: ottla
+    pull_policy: never
+    command: [/usr/lib/ottla/sql]
+    depends_on: [ottla]
+    environment:
+      KSQL_BOOTSTRAP_SERVERS: ottla:19092
+      KSQL_KSQL_SCHEMA_REGISTRY_URL: http://ottla:8081
+      KSQL_OTTLA_ALLOW_ANONYMOUS: "true"
+    ports:
+      - 127.0.0.1:8088:8088
+    volumes:
+      - sql:/var/lib/ottla
+    read_only: true
+    tmpfs: [/tmp]
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    stop_grace_period: 30s
+    restart: unless-stopped
+
 volumes:
   data:
+  sql:

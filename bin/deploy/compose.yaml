@@ -1,10 +1,11 @@
-# Three brokers, Prometheus and Grafana for a developer's machine. There is no published image, so the first start builds it.
+# Three brokers, a SQL server, Prometheus and Grafana for a developer's machine. There is no published image, so the first start builds it.
 #
 #   docker compose --file bin/deploy/compose.yaml up --wait
 #
 # Clients on this machine connect to localhost:9092, and other containers to ottla-1:19092. The console is at http://localhost:8080,
 # the schema registry at http://localhost:8081, Grafana at http://localhost:3000 and Prometheus at http://localhost:9090. None of them
 # asks for a login, so the ports are published on loopback only. The brokers have the same ports as those of `ottla dev`.
+# The SQL server is at http://localhost:8088, and for other containers at http://sql:8088.
 name: ottla
 
 x-broker: &broker
@@ -26,6 +27,7 @@ x-settings: &settings
   KAFKA_OTTLA_CLUSTER_SECRET: ${OTTLA_CLUSTER_SECRET:-only-for-a-developers-machine}
   KAFKA_OTTLA_METRICS_LISTENER: 0.0.0.0:9404
   KAFKA_OTTLA_CONSOLE_ANONYMOUS: write
+  KAFKA_OTTLA_CONSOLE_SQL_URL: http://sql:8088
 
 services:
   ottla-1:
@@ -76,6 +78,19 @@ services:
     volumes:
       - ottla-3:/var/lib/ottla
 
+  sql:
+    <<: *broker
+    command: [/usr/lib/ottla/sql]
+    depends_on: [ottla-1, ottla-2, ottla-3]
+    environment:
+      KSQL_BOOTSTRAP_SERVERS: ottla-1:19092,ottla-2:19092,ottla-3:19092
+      KSQL_KSQL_SCHEMA_REGISTRY_URL: http://ottla-1:8081,http://ottla-2:8081,http://ottla-3:8081
+      KSQL_OTTLA_ALLOW_ANONYMOUS: "true"
+    ports:
+      - 127.0.0.1:8088:8088
+    volumes:
+      - sql:/var/lib/ottla
+
   prometheus:
     image: docker.io/prom/prometheus:v3.5.0
     ports:
@@ -104,3 +119,4 @@ volumes:
   ottla-2:
   ottla-3:
   prometheus:
+  sql:

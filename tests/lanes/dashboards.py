@@ -27,6 +27,7 @@ import dashboards_page
 from brokers import ROOT, Cluster, LaneFailed, LaneSkipped, binary, free_ports, main, say, wait_registered, with_parent
 from dashboards_load import GROUPS, TOPICS, Load
 from secured import Authority, keystore, protocols, until
+from sql_server import SqlServer
 from unpacked import Missing, unpack
 
 FILES = os.path.join(ROOT, "bin", "deploy", "monitoring")
@@ -58,9 +59,10 @@ class Prometheus:
     """A server with our configuration, but with the lane's addresses and a scrape every second. A context."""
 
     def __init__(self, programs, folder, ports):
-        self.port, = free_ports(1)
+        self.port, self.sql_port = free_ports(2)
         config = re.sub(r"(_interval): \w+", r"\1: 1s", read(FILES, "prometheus.yml"))
         config = re.sub(r"ottla-(\d):9404", lambda name: "127.0.0.1:%d" % ports[int(name[1]) - 1], config)
+        config = config.replace("sql:8088", "127.0.0.1:%d" % self.sql_port)
         config += "    relabel_configs:\n"
         for node, port in enumerate(ports, 1):
             config += "      - {source_labels: [__address__], regex: '.*:%d', target_label: instance, replacement: ottla-%d}\n" % (port, node)
@@ -202,6 +204,20 @@ def check_lag(prometheus, load, begin, end):
         say("lag of %-9s up to %4.1f s: %3d values, at most %.2f s off" % (group, greatest, len(found), max(found)))
 
 
+def check_sql(promtool: str, prometheus: Prometheus, cluster: Cluster) -> None:
+    """A bad record stops a query. The alert lasts until the user terminates the query."""
+    alert = 'ALERTS{alertname="OttlaSqlQueryStopped", query=~"CSAS_COPIED.*"}'
+    with SqlServer(cluster, prometheus.sql_port) as server:
+        server.run("CREATE STREAM numbers (n INT) WITH (kafka_topic='numbers', value_format='JSON', partitions=1);"
+                   "SET 'ottla.bad.records' = 'stop'; CREATE STREAM copied AS SELECT * FROM numbers;")
+        must(binary(), "produce", "numbers", "--bootstrap-server", cluster.bootstrap, stdin="no JSON\n")
+        prometheus.expect(alert)
+        check_metrics(promtool, prometheus.sql_port)
+        server.run("TERMINATE ALL;")
+        prometheus.expect(f"absent({alert})")
+    say("a SQL query that a bad record has stopped raises its alert")
+
+
 def check_damage(prometheus, cluster):
     """Damages the only replica of a partition below a running broker. The alert lasts until the operator gives the record up."""
     broker, to = cluster.brokers[2], ("--bootstrap-server", cluster.bootstrap)
@@ -273,6 +289,7 @@ def lane():
             dashboards_page.draw(boards, named, begin, end)
         if not dashboards_page.is_current(boards):
             raise LaneFailed("the book's page dashboards.md has other panels than the dashboards: run this lane with --draw")
+        check_sql(promtool, prometheus, cluster)
         check_damage(prometheus, cluster)
 
 

@@ -123,6 +123,8 @@ class Pod:
         user = self.spec["securityContext"]["runAsUser"]
         expect(user == engine.image.user and self.own["securityContext"]["readOnlyRootFilesystem"], "the pod has other rights than the lane gives it")
         aliases = [f"{self.name}.{self.spec['subdomain']}.{NAMESPACE}.svc.cluster.local"] if "subdomain" in self.spec else []
+        # The name of a service without an address leads to its newest pod.
+        aliases += [alias.split(".", 1)[1] for alias in aliases]
         self.container = Container(engine, self.name, self.environment(), self.own["command"], self.mounts(), aliases)
         for service in cluster.api("GET", f"{CORE}/services")["items"]:
             if service["spec"]["selector"] == {"statefulset.kubernetes.io/pod-name": self.name}:
@@ -174,6 +176,9 @@ class Pod:
         def get(wish):
             port = next(port["containerPort"] for port in self.own["ports"] if port["name"] == wish["port"])
             connection = http.client.HTTPConnection(self.container.address, port, timeout=10)
+            if wish["scheme"] == "HTTPS":
+                # The kubelet checks no certificate either.
+                connection = http.client.HTTPSConnection(self.container.address, port, timeout=10, context=ssl._create_unverified_context())
             connection.request("GET", wish["path"])
             return connection.getresponse()
         return probe not in self.own or answers(get, self.own[probe]["httpGet"])

@@ -11,14 +11,17 @@ from brokers import ROOT, binary, say
 from containers import DEPLOY, Engine, call, expect, read, wait_for, write
 from kubernetes import CORE, NAMESPACE, Kubernetes
 from networks import BRIDGE
+from sql_server import check_count
 
 CHART = f"{DEPLOY}/chart"
+SQL_HOST = f"ottla-sql.{NAMESPACE}.svc.cluster.local"
+SQL_PODS = [f"ottla-sql-{number}.{SQL_HOST}" for number in range(2)]
 IMAGE = "--set=image.repository=registry.example.com/ottla"
 
 
 def run(folder, files):
     os.environ.update({f"HELM_{name}_HOME": f"{folder}/helm" for name in ("CACHE", "CONFIG", "DATA")})
-    cluster = Kubernetes(Engine(folder, files, 16))
+    cluster = Kubernetes(Engine(folder, files, 18))
     os.environ["KUBECONFIG"] = cluster.config
     check_files()
     check_jobs()
@@ -33,6 +36,7 @@ def run(folder, files):
     expect(len(stopped) == 5 and all(pod.exits[-1] == 0 for pod in stopped), f"pods ended with {[(pod.name, pod.exits) for pod in stopped]}")
     expect("604800001" in inside(cluster, "ottla config get --broker 0 log.retention.ms"), "the new setting has no effect")
     say(f"chart: after a rolling restart, all {producer.check()} records are there once, and no write has failed")
+    check_sql(cluster)
 
 
 def helm(verb, *options, **how):
@@ -54,6 +58,7 @@ def check_files():
         ("console.expose=true,users.enabled=true,tls.secret=x", "passwords without TLS"),
         ("registry.expose=true", "opens the registry"),
         ("registry.expose=true,users.enabled=true,tls.secret=x", "registry.expose would send passwords without TLS"),
+        ("sql.enabled=true", "opens the SQL server"),
         ("controllers=2", "must be 1, 3 or 5"),
         ("settings.listeners=x", "sets listeners itself"),
     ]:
@@ -96,16 +101,32 @@ def check_ipv6(cluster: Kubernetes) -> None:
     pod.run("set -e; wget -q -O - 'http://[::1]:9404/health/ready'; for port in 9092 9093 9094 8080 8081; do : > /dev/tcp/::1/$port; done")
 
 
+def check_sql(cluster: Kubernetes) -> None:
+    cluster.wait_rollout("ottla-sql")
+    pod = cluster.pod("ottla-sql-0").container
+    admin = "OTTLA_SQL_PASSWORD=$OTTLA_ADMIN_PASSWORD ottla sql --user admin --output json"
+    check_count(lambda text: pod.run(admin, feed=text), "JSON")
+    for host in SQL_PODS:
+        expect("COUNTS" in pod.run(f"{admin} https://{host}:8088", feed="SHOW TABLES;"), f"{host} does not know the table")
+    expect("Log in" in pod.run("ottla sql", feed="SHOW TABLES;", fails=True), "the SQL server needs no login")
+    topics = pod.run("ottla sql --user alice --password secret-of-alice", feed="SHOW TOPICS;")
+    expect("orders" in topics and "COUNTS" not in topics, f"alice sees these topics:\n{topics}")
+    expect("COUNTS" in inside(cluster, "wget -q -O - http://admin:$OTTLA_ADMIN_PASSWORD@127.0.0.1:8080/api/sql"), "the console lacks SQL")
+    expect(pod.is_healthy(), "the image's health check fails for a SQL server with TLS")
+    say("chart: a SQL server and its standby serve the shell and the console, with TLS and each user's ACLs")
+
+
 def install(cluster, folder):
     """Returns the options of a client outside of the cluster."""
     # The other branches of the templates, with one broker and no protection.
     call("helm", "install", "plain", CHART, IMAGE, "--set=replicas=1,console.expose=true,console.anonymous=read,storage.className=fast",
          "--set=registry.expose=true,external.enabled=true,external.anonymous=true", "--set-string=external.host=kafka-\\{id\\}.example.com")
     names = [f"ottla-{number}.ottla-brokers.{NAMESPACE}.svc.cluster.local" for number in range(4)]
-    call(binary(), "security", "init", "--dir", f"{folder}/keys", "--broker", ",".join(names + [BRIDGE]))
+    call(binary(), "security", "init", "--dir", f"{folder}/keys", "--broker", ",".join(names + [BRIDGE, SQL_HOST, *SQL_PODS]))
     keys = {"tls-combined.pem": read(f"{folder}/keys/broker-1/broker.pem"), "ca.crt": read(f"{folder}/keys/ca.pem")}
     cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "ottla-tls"}, "stringData": keys})
-    helm("install", IMAGE, "--set=tls.secret=ottla-tls,users.enabled=true,external.enabled=true,external.type=NodePort,minReadySeconds=0")
+    helm("install", IMAGE, "--set=tls.secret=ottla-tls,users.enabled=true,external.enabled=true,external.type=NodePort,minReadySeconds=0",
+         "--set=sql.enabled=true,sql.replicas=2")
     cluster.wait_rollout("plain-ottla")
     cluster.pod("plain-ottla-0").container.run("ottla topic create orders")
     cluster.wait_rollout("ottla")

@@ -9,19 +9,22 @@ import urllib.request
 
 from brokers import binary, say
 from containers import DEPLOY, Container, Engine, call, expect, read, wait_for
+from sql_server import check_count
 
 # The published ports of the brokers, as the book lists them.
 CONSOLES, REGISTRIES = [8080, 9393, 9394], [8081, 8082, 8083]
 
 
 def run(folder, files):
-    engine = Engine(folder, files, 4)
-    single = up(engine, "compose.single.yaml")
+    engine = Engine(folder, files, 7)
+    single, sql = up(engine, "compose.single.yaml")
     use(single, "ottla:19092", "ReplicationFactor: 1")
+    use_sql(sql, single[0])
     expect(single[0].stop() == 0, "the broker does not stop gracefully")
 
-    three = up(engine, "compose.yaml")
+    three, sql = up(engine, "compose.yaml")
     use(three, "ottla-1:19092", "ReplicationFactor: 3")
+    use_sql(sql, three[0])
     targets = sorted(set(re.findall(r"ottla-\d:\d+", read(f"{DEPLOY}/monitoring/prometheus.yml"))))
     expect(len(targets) == 3, f"Prometheus scrapes {targets}")
     for target in targets:
@@ -30,11 +33,12 @@ def run(folder, files):
     call(binary(), "produce", "orders", "--bootstrap-server", "localhost:9093", feed="while one is away\n")
     three[0].start()
     wait_for("the restarted broker", three[0].is_healthy)
-    say("compose: both files are valid; their brokers serve the machine, each other, the console, the registry and Prometheus's targets")
+    Container(engine, "unprotected", {}, sql.command).wait_log("ottla.allow.anonymous")
+    say("compose: both files are valid; their brokers serve the machine, each other, the console, the registry, SQL and Prometheus's targets")
 
 
 def up(engine, file):
-    """Starts the brokers of the file, and checks the other services."""
+    """Starts the brokers and the SQL server of the file, and checks the other services."""
     project = json.loads(call("docker-compose", "--file", f"{DEPLOY}/{file}", "config", "--format", "json"))
     brokers = []
     for name, service in project["services"].items():
@@ -44,14 +48,15 @@ def up(engine, file):
         expect(all(map(os.path.exists, paths)), f"{name} needs {paths}")
         if service["image"] == "ottla":
             expect(service["read_only"] and service["cap_drop"] == ["ALL"], f"{name} has more rights than the lane gives it")
-            mounts = {volume["target"]: engine.volume(volume["source"], volume["target"]) for volume in service["volumes"]}
+            mounts = {volume["target"]: engine.volume(f"{file}-{volume['source']}", volume["target"]) for volume in service["volumes"]}
             brokers.append(Container(engine, name, service["environment"], service.get("command"), mounts))
             for port in service["ports"]:
                 engine.publish(int(port["published"]), brokers[-1], port["target"])
+    sql = brokers.pop([container.name for container in brokers].index("sql"))
     for broker in brokers:
         broker.wait_log()
         expect(broker.is_healthy() and "unknown setting" not in broker.log(), f"{broker.name}:\n{broker.log()}")
-    return brokers
+    return brokers, sql
 
 
 def use(brokers, inner_address, replicas):
@@ -68,6 +73,15 @@ def use(brokers, inner_address, replicas):
         expect(http(port, schema)["schema"] == '"string"', f"the registry at port {port} has another schema")
     got = brokers[-1].run(f"wget -q -O - http://{brokers[0].name}:8081/subjects")
     expect(got == '["orders-value"]', f"another container finds the subjects {got!r}")
+
+
+def use_sql(server: Container, other: Container) -> None:
+    wait_for(lambda: f"the SQL server:\n{server.log()}", server.is_healthy)
+    check_count(lambda text: other.run("ksql http://sql:8088 --output json", feed=text), "AVRO")
+    expect("COUNTS" in call(binary(), "sql", "-e", "SHOW TABLES;"), "the machine does not reach the SQL server")
+    expect([table["name"] for table in http(CONSOLES[0], "/api/sql")["tables"]] == ["COUNTS"], "the console lacks the SQL server")
+    expect("ottla_sql_" in other.run("wget -q -O - http://sql:8088/metrics"), "the SQL server has no metrics")
+    expect(server.stop() == 0 and "ignores" not in server.log(), f"the SQL server:\n{server.log()}")
 
 
 def http(port, path, body=None):

@@ -6,18 +6,22 @@ unit's user under strace, and compares its system calls, address families and wr
 import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import socket
 import subprocess
+from collections.abc import Callable
 
 from brokers import ROOT, binary, say
-from containers import CONFINE, DEPLOY, bind, call, children, expect, overlay, read, write
+from containers import CONFINE, DEPLOY, bind, call, children, expect, overlay, read, wait_for, write
 from installed import try_dev
+from sql_server import check_count
 
 EXPOSURE_MAX = 2.0
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 UNIT = "/lib/systemd/system/ottla.service"
+SQL_UNIT = "/lib/systemd/system/ottla-sql.service"
 SETTINGS = "/etc/ottla/server.properties"
 
 
@@ -41,10 +45,11 @@ def run(folder, _image):
     expect(system("stat -c '%U:%G %a' /etc/ottla /var/lib/ottla").split() == "root:ottla 750 ottla:ottla 750".split(), "others can read settings or data")
     system(f"ottla config check {SETTINGS}; /usr/lib/ottla/bin/kafka-topics.sh --version; bash -n /usr/share/bash-completion/completions/ottla")
     expect("ottla cluster drain" in system("MANWIDTH=200 man -l /usr/share/man/man1/ottla.1.gz"), "the manual page lacks commands")
-    warnings = system(f"systemd-analyze verify --man=no {UNIT} 2>&1")
-    expect("ottla" not in warnings, warnings)
-    exposure = float(re.search(r"exposure level.*: (\d+\.\d)", system(f"systemd-analyze security --offline=true {UNIT}"))[1])
-    expect(exposure <= EXPOSURE_MAX, f"systemd rates the unit's exposure with {exposure}")
+    for unit in (SQL_UNIT, UNIT):
+        warnings = system(f"systemd-analyze verify --man=no {unit} 2>&1")
+        expect("ottla" not in warnings, warnings)
+        exposure = float(re.search(r"exposure level.*: (\d+\.\d)", system(f"systemd-analyze security --offline=true {unit}"))[1])
+        expect(exposure <= EXPOSURE_MAX, f"systemd rates the unit's exposure with {exposure}")
 
     serve(root, system)
     # An empty folder hides the checkout.
@@ -56,31 +61,50 @@ def run(folder, _image):
     expect("num.partitions=2" in read(root + SETTINGS) and not os.path.exists(f"{root}/usr/bin/ottla"), "an upgrade or a removal loses settings")
     system("dpkg --no-triggers --purge ottla")
     expect(os.path.exists(f"{root}/var/lib/ottla/identity.properties") and not os.path.exists(root + SETTINGS), "a purge deletes data or keeps settings")
-    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves within the limits of its unit (exposure {exposure}), keeps data when purged")
+    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves records and SQL within the limits of its units (exposure {exposure}), keeps data when purged")
 
 
 def listening():
     return [line.split()[3] for line in call("ss", "-H", "-l", "-t", "-n").splitlines()]
 
 
-def serve(root, system):
-    lines = [line.split("=", 1) for line in read(root + UNIT).splitlines() if re.match(r"\w+=", line)]
-    unit = dict(lines)
+def unit_lines(path: str) -> list[list[str]]:
+    return [line.split("=", 1) for line in read(path).splitlines() if re.match(r"\w+=", line)]
+
+
+def start_traced(root: str, system: Callable[[str], str], path: str, *more: str) -> subprocess.Popen[bytes]:
+    """Runs a unit's command. Its log and its trace are in /tmp, under the name of its folder."""
+    unit = dict(unit_lines(root + path))
     user, group = map(int, system(f"id -u {unit['User']}; id -g {unit['User']}").split())
+    name = unit["StateDirectory"]
+    system(f"install -d -o {user} -g {group} -m {unit['StateDirectoryMode']} /var/lib/{name}")
+    wish = {"root": root, "hostname": None, "user": user, "group": group, "folder": "/",
+            "environment": {"PATH": PATH, **({"NOTIFY_SOCKET": "@systemd"} if unit["Type"] == "notify" else {})},
+            "command": ["strace", "-f", "-q", "-A", "-o", f"/tmp/{name}.trace", *unit["ExecStart"].split(), *more]}
+    with open(f"{root}/tmp/{name}.log", "w") as log:
+        return subprocess.Popen(CONFINE + [json.dumps(wish)], stdout=log, stderr=log)
+
+
+def serve_sql(root: str, system: Callable[[str], str]) -> None:
+    strace = start_traced(root, system, SQL_UNIT)
+    wait_for(lambda: "the SQL server:\n" + read(f"{root}/tmp/ottla-sql.log"), lambda: "127.0.0.1:8088" in listening())
+    check_count(lambda text: system(f"ottla sql --output json -e {shlex.quote(text)}"), "AVRO")
+    os.kill(children(strace.pid)[0], signal.SIGTERM)
+    expect(strace.wait(60) == 0, "SIGTERM does not stop the SQL server gracefully")
+    check_trace(root, SQL_UNIT)
+
+
+def serve(root, system):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind("\0systemd")
         systemd.settimeout(60)
 
         def traced(work, *more):
-            wish = {"root": root, "hostname": None, "user": user, "group": group, "folder": "/",
-                    "environment": {"PATH": PATH, "NOTIFY_SOCKET": "@systemd"},
-                    "command": ["strace", "-f", "-q", "-A", "-o", "/tmp/trace", *unit["ExecStart"].split(), *more]}
-            with open(f"{root}/tmp/log", "w") as log:
-                strace = subprocess.Popen(CONFINE + [json.dumps(wish)], stdout=log, stderr=log)
+            strace = start_traced(root, system, UNIT, *more)
             try:
                 expect(systemd.recv(64) == b"READY=1\n", "the broker sends another message to systemd")
             except TimeoutError:
-                expect(False, "the broker does not notify systemd:\n" + read(f"{root}/tmp/log"))
+                expect(False, "the broker does not notify systemd:\n" + read(f"{root}/tmp/ottla.log"))
             work()
             os.kill(children(strace.pid)[0], signal.SIGTERM)
             expect(strace.wait(60) == 0, "SIGTERM does not stop the broker gracefully")
@@ -89,6 +113,7 @@ def serve(root, system):
             expect(all(at.startswith("127.0.0.1:") for at in listening()), f"the broker listens on {listening()}")
             system("ottla topic create t --config cleanup.policy=compact --config segment.ms=1; echo k:v | ottla produce t --key-separator :;"
                    " ottla consume t --from-beginning --max-messages 1; ottla topic create gone; ottla topic delete gone")
+            serve_sql(root, system)
 
         def with_tls():
             system("ottla consume t --from-beginning --max-messages 1 --bootstrap-server localhost:9092 --command-config /tmp/client")
@@ -99,17 +124,23 @@ def serve(root, system):
         system("ottla security init --dir /etc/ottla/keys --broker localhost; chown -R ottla /etc/ottla/keys")
         write(f"{root}/tmp/client", "security.protocol=SSL\nssl.truststore.location=/etc/ottla/keys/ca.pem\n")
         traced(with_tls, "--set=listeners=SSL://localhost:9092", "--set=ssl.keystore.location=/etc/ottla/keys/broker-1/broker.pem")
+    check_trace(root, UNIT)
 
-    trace, allowed = read(f"{root}/tmp/trace"), set()
+
+def check_trace(root: str, unit_path: str) -> None:
+    lines = unit_lines(root + unit_path)
+    unit = dict(lines)
+    service = unit["StateDirectory"]
+    trace, allowed = read(f"{root}/tmp/{service}.trace"), set()
     for name, value in lines:
         if name == "SystemCallFilter":
             allowed = allowed - system_calls(value[1:]) if value.startswith("~") else allowed | system_calls(value)
     used = set(re.findall(r"^\d+ +(\w+)\(", trace, re.M))
     expect("fdatasync" in used and used <= allowed, f"the unit forbids {sorted(used - allowed)}")
     families = set(re.findall(r" socket\((\w+)", trace))
-    expect(families <= set(unit["RestrictAddressFamilies"].split()), f"the broker uses {families}")
+    expect(families <= set(unit["RestrictAddressFamilies"].split()), f"{service} uses {families}")
     written = set(re.findall(r'"(/[^"]*)", O_(?:WRONLY|RDWR)', trace))
-    expect(all(path.startswith("/var/lib/ottla/") for path in written), f"the broker writes {written}")
+    expect(all(path.startswith(f"/var/lib/{service}/") for path in written), f"{service} writes {written}")
     expect("PROT_WRITE|PROT_EXEC" not in trace, "the unit forbids memory that is writable and executable")
 
 

@@ -66,6 +66,21 @@ registry:
   # Serves the schema registry on port 8081 of the service. Otherwise only `kubectl port-forward` reaches it.
   expose: false
 
+sql:
+  # Runs SQL servers. Formats with schemas also need `registry.expose`.
+  enabled: false
+  # Allows them although clients need no login.
+  anonymous: false
+  # One server is active. The others stand by.
+  replicas: 1
+  # Further settings, under ksqlDB's names.
+  settings: {}
+  storageSize: 10Gi
+  resources:
+    requests:
+      cpu: 250m
+      memory: 512Mi
+
 monitoring:
   # Creates a ServiceMonitor for the Prometheus Operator.
   serviceMonitor: false

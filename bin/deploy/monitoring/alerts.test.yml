@@ -329,3 +329,22 @@ tests:
     input_series:
       - {series: 'ottla_tls_certificate_expiry_timestamp_seconds{job="ottla", instance="a", listener="SSL"}', values: '1296000x2'}
     alert_rule_test: [{alertname: OttlaCertificateExpires, eval_time: 1m, exp_alerts: []}]
+
+  - name: "OttlaSqlQueryStopped fires: the error stays"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_sql_query_state{job="sql", instance="a", query="CSAS_A_1", state="ERROR"}', values: '0 1x4'}
+    alert_rule_test:
+      - alertname: OttlaSqlQueryStopped
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: sql, query: CSAS_A_1, severity: critical}
+            exp_annotations:
+              summary: The SQL query CSAS_A_1 has an error, and writes no results.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-sql-query-has-stopped
+  - name: "OttlaSqlQueryStopped is quiet: one query has a short error, and a user has paused another"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_sql_query_state{job="sql", instance="a", query="CSAS_A_1", state="ERROR"}', values: '0 0 0 1 1 0'}
+      - {series: 'ottla_sql_query_state{job="sql", instance="a", query="CSAS_B_2", state="PAUSED"}', values: '1x5'}
+    alert_rule_test: [{alertname: OttlaSqlQueryStopped, eval_time: 4m, exp_alerts: []}]

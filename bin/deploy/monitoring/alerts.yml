@@ -148,3 +148,13 @@ groups:
         annotations:
           summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
           runbook_url: http://localhost:8080/docs/alerts.html#a-certificate-expires
+
+  - name: ottla-sql
+    rules:
+      - alert: OttlaSqlQueryStopped
+        expr: max by (job, query) (ottla_sql_query_state{state="ERROR"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The SQL query {{ $labels.query }} has an error, and writes no results."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-sql-query-has-stopped

@@ -8,6 +8,10 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
+  # The SQL servers, if you have any. They are no brokers, so the name of their job must not contain "ottla".
+  - job_name: sql
+    static_configs:
+      - targets: ["sql:8088"]
   - job_name: ottla
     static_configs:
       - targets: ["ottla-1:9404", "ottla-2:9404", "ottla-3:9404"]

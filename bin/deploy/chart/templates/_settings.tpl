@@ -51,11 +51,17 @@
 {{- $service := printf "%s.%s.svc.%s" (include "ottla.name" .) .Release.Namespace .Values.clusterDomain -}}
 {{- $_ := set $all "ottla.console.hosts" (append .Values.console.hosts $service | join ",") -}}
 {{- end -}}
+{{- if (.Values.sql).enabled }}{{ $_ := set $all "ottla.console.sql.url" (include "ottla.sql.url" .) }}{{ end -}}
 {{- with .Values.console.anonymous }}{{ $_ := set $all "ottla.console.anonymous" . }}{{ end -}}
 
 {{- range $name, $value := .Values.settings }}{{ $_ := set $all $name $value }}{{ end -}}
-{{- range $name, $value := merge $fixed $all }}
-- name: KAFKA_{{ $name | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
+{{- include "ottla.variables" (list "KAFKA" (merge $fixed $all)) -}}
+{{- end }}
+
+{{/* Takes a list of the variables' prefix and the settings. */}}
+{{- define "ottla.variables" -}}
+{{- range $name, $value := last . }}
+- name: {{ first $ }}_{{ $name | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
   {{- /* YAML's numbers are floats, which would print as 6.048e+08. */}}
   value: {{ kindIs "float64" $value | ternary (toJson $value) (toString $value) | quote }}
 {{- end }}
