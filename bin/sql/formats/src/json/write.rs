@@ -7,6 +7,8 @@ use ottla_formats::json::quoted;
 use ottla_formats::outline::{Member, Outline, Presence};
 use ottla_sql_language::{SqlType, Value, double_to_text, time};
 use serde::Serialize;
+use serde_json::ser::{CharEscape, CompactFormatter, Formatter, Serializer};
+use std::io;
 
 /// The form of dates and times.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -167,5 +169,17 @@ fn write_string(text: &str, out: &mut Vec<u8>) {
 
 #[inline]
 fn put(value: &(impl Serialize + ?Sized), out: &mut Vec<u8>) {
-    serde_json::to_writer(out, value).expect("a vector takes each number and each string");
+    value.serialize(&mut Serializer::with_formatter(out, CapitalHex)).expect("a vector takes each number and each string");
+}
+
+/// Escapes control characters as Java's Jackson does, because a key's bytes decide its partition.
+struct CapitalHex;
+
+impl Formatter for CapitalHex {
+    fn write_char_escape<W: ?Sized + io::Write>(&mut self, out: &mut W, escape: CharEscape) -> io::Result<()> {
+        match escape {
+            CharEscape::AsciiControl(byte) => write!(out, "\\u{byte:04X}"),
+            _ => CompactFormatter.write_char_escape(out, escape),
+        }
+    }
 }

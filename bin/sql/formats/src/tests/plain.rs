@@ -24,6 +24,7 @@ fn json_values_are_coerced_or_refused_with_their_column() {
         ("DOUBLE", r#""NaN""#, r#""NaN""#),
         ("DOUBLE", "20000000", "2.0E7"),
         ("DECIMAL(5, 2)", "1e2", "100.00"),
+        ("STRING", r#""\u001f""#, r#""\u001F""#),
         ("STRING", "1.50", r#""1.50""#),
         ("STRING", r#"{"b": [1, " "]}"#, r#""{\"b\":[1,\" \"]}""#),
         ("STRING", r#"["x",[2]]"#, r#""[x, [2]]""#),
