@@ -22,6 +22,7 @@ CASES = Path(os.environ.get("KSQL_CASES") or Path(ROOT).parent / "shared/golden/
 PERCENT_OF_ALL, PERCENT_OF_FILE = 95, 90
 TABLE_ROW = re.compile(r"(?m)^(\S+) +(\d+) of (\d+) +(\d+) of (\d+)$")
 FAILED_CASE = re.compile(r"(?m)^>>>>> Test failed: (.*)$")
+ON_PURPOSE = {"join-table.jsonl: group-by/windowed join with window bounds": "Ottla allows WINDOWSTART over a join"}
 
 
 def run_cases(files: list[Path], *flags: str) -> str:
@@ -41,6 +42,8 @@ def cases() -> None:
         return
     report = run_cases(files)
     say(report)
+    for name in sorted(ON_PURPOSE.keys() & FAILED_CASE.findall(report)):
+        say(f"{name} fails on purpose, and counts as failed: {ON_PURPOSE[name]}.")
     table = {name: [int(count) for count in counts] for name, *counts in TABLE_ROW.findall(report)}
     for file in files:
         passed, with_outputs, _, must_fail = table[file.name]
