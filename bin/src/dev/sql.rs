@@ -45,7 +45,11 @@ impl Dev {
         let mut arguments = Vec::from(words.map(OsString::from));
         arguments.extend(["--state-dir".into(), data.join("sql").into()]);
         if self.secure {
-            arguments.extend(["--set".into(), "authentication.method=BASIC".into(), admin.into()]);
+            arguments.extend(
+                ["--set=authentication.method=BASIC", "--set=ottla.login.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256"]
+                    .map(OsString::from),
+            );
+            arguments.push(admin.into());
         }
         if let Some(wish) = self.sql_port.filter(|wish| *wish != port) {
             eprintln!("Port {wish} is not available, so the SQL server uses port {port}.");

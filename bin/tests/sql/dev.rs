@@ -37,7 +37,8 @@ fn dev_counts_in_windows_although_the_port_is_busy_and_its_server_ends_with_it()
     );
     api.await_rows("SELECT taps FROM busy WHERE gate = 'north';", json!([[2], [1]]));
     api.run("ASSERT SCHEMA SUBJECT 'BUSY-value'; DROP TABLE busy DELETE TOPIC; ASSERT NOT EXISTS SCHEMA SUBJECT 'BUSY-value';");
-    let other = "CREATE STREAM words WITH (KAFKA_TOPIC='taps') AS SELECT gate, 'x' AS fare FROM inferred;";
+    api.run("CREATE STREAM fares (fare INT) WITH (KAFKA_TOPIC='fares', VALUE_FORMAT='AVRO', PARTITIONS=2);");
+    let other = "CREATE STREAM words WITH (KAFKA_TOPIC='fares') AS SELECT gate, 'x' AS fare FROM inferred;";
     super::refused(&api.ksql(other), 40001, "not compatible");
 
     drop(dev);

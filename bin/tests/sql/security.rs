@@ -39,7 +39,7 @@ fn each_statement_needs_its_users_rights_on_all_its_topics() {
     let seen = (seen + &bob.0.get("/metrics").text() + &bob.0.get("/status").text()).to_uppercase();
     assert!(!seen.contains("TAPS") && !seen.contains("TOTALS"), "{seen}");
     for query in ["SELECT * FROM totals;", "SELECT * FROM taps;", "SELECT * FROM taps EMIT CHANGES;", "PRINT taps;"] {
-        refused(&bob.select(query), 40301, "Read on topic");
+        refused(&bob.select(query), 40301, "ACL");
     }
     let denied = |statement: &str, part| refused(&bob.ksql(statement), 40301, part);
     for statement in
@@ -48,6 +48,8 @@ fn each_statement_needs_its_users_rights_on_all_its_topics() {
         denied(statement, "taps");
     }
 
+    allow("describe", "taps");
+    refused(&bob.select("SELECT * FROM taps EMIT CHANGES;"), 40301, "Read on topic taps");
     allow("read", "taps");
     allow("read", "TOTALS");
     bob.await_rows("SELECT * FROM totals;", json!([["a", 1]]));

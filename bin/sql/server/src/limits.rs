@@ -46,7 +46,7 @@ pub const SQL_STALL_MAX: Duration = Duration::from_secs(60);
 pub const SQL_DEFINITIONS_MAX: usize = 10_000;
 /// Bytes of the name or the value of a query's property.
 pub const SQL_PROPERTY_BYTES_MAX: usize = 256;
-/// The longest `TIMEOUT` of `ASSERT`.
+/// The longest `TIMEOUT` of `ASSERT`. In a request that has run for so long, `ASSERT` no longer waits.
 pub const SQL_ASSERT_MAX: Duration = Duration::from_secs(60);
 /// Characters of `ksql.service.id`. With the id of a query, it must fit into the name of a topic.
 pub const SQL_SERVICE_ID_CHARS_MAX: usize = 64;

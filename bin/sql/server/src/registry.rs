@@ -37,6 +37,9 @@ impl SchemaRegistry {
 
     /// Fails if the subject would refuse the schema.
     pub fn check(&self, subject: &str, schema: &Schema) -> Result<(), Error> {
+        if matches!(SchemaRegistry::connect(&self.settings), Ok(None)) {
+            return Err(Error::Invalid(not_configured()));
+        }
         let answer = self.send("POST", &["compatibility", "subjects", subject, "versions"], to_json(schema))?;
         if answer.is_some_and(|answer| answer["is_compatible"] == false) {
             return Err(Error::Invalid(format!(
@@ -61,7 +64,7 @@ impl SchemaRegistry {
     /// `None` if the registry lacks the subject or the schema.
     fn send(&self, method: &str, path: &[&str], body: Value) -> Result<Option<Value>, Error> {
         // A wrong setting must not make a running query skip good records, so it counts as an outage.
-        let missing = || Error::Unavailable(format!("This format needs a schema registry. Set {REGISTRY_URL} on the server."));
+        let missing = || Error::Unavailable(not_configured());
         let client = SchemaRegistry::connect(&self.settings).map_err(Error::Unavailable)?.ok_or_else(missing)?;
         match client.send(method, path, &[], body) {
             Ok(answer) => Ok(Some(answer)),
@@ -122,6 +125,10 @@ fn of_json(answer: &Value) -> Option<Schema> {
 
 fn integer(value: &Value) -> Option<i32> {
     value.as_i64()?.try_into().ok()
+}
+
+fn not_configured() -> String {
+    format!("This format needs a schema registry. Set {REGISTRY_URL} on the server.")
 }
 
 fn unreadable() -> Error {

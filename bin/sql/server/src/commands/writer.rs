@@ -4,7 +4,7 @@ use super::entry::{Entry, KEY};
 use crate::error::{ApiError, Code};
 use crate::threads::lock;
 use ottla_client::producer::{Producer, Settings, Transactional};
-use ottla_client::{Client, Committed, Committer, Draft, Failure, TopicPartition};
+use ottla_client::{Client, Codec, Committed, Committer, Draft, Failure, TopicPartition};
 use ottla_system::entropy::random_hex;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,10 +23,12 @@ impl CommandWriter {
     /// Fences all earlier writers.
     pub fn start(client: Client, topic: &str) -> Result<CommandWriter, Failure> {
         let transactional = Some(Transactional { id: topic.into(), timeout_ms: TRANSACTION_TIMEOUT_MS });
+        // A dead letter may have fitted into its topic only because its producer compressed it.
+        let settings = Settings { transactional, codec: Codec::Zstd, ..Settings::default() };
         Ok(CommandWriter {
             term: random_hex::<16>().map_err(Failure::Nonsense)?,
             at: TopicPartition { topic: topic.into(), partition: 0 },
-            producer: Mutex::new(Producer::start(client, Settings { transactional, ..Settings::default() }, &[topic])?),
+            producer: Mutex::new(Producer::start(client, settings, &[topic])?),
             has_failed: AtomicBool::new(false),
         })
     }

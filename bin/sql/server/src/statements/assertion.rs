@@ -18,7 +18,7 @@ pub fn check(session: &Session, assertion: &Assertion) -> Result<Value, ApiError
     match assertion {
         Assertion::Topic { exists, topic, properties, timeout_ms } => {
             let wrong = if *exists { "does not exist, or has other properties" } else { "exists" };
-            wait(*timeout_ms, &format!("The topic {topic} {wrong}."), || match session.user.topic(topic)? {
+            wait(session, *timeout_ms, &format!("The topic {topic} {wrong}."), || match session.user.topic(topic)? {
                 Some(found) => Ok(*exists && has_all(&found, properties)?),
                 None => Ok(!exists),
             })?;
@@ -26,7 +26,7 @@ pub fn check(session: &Session, assertion: &Assertion) -> Result<Value, ApiError
         }
         Assertion::Schema { exists, subject, id, timeout_ms } => {
             let wrong = if *exists { "The schema does not exist." } else { "The schema exists." };
-            wait(*timeout_ms, wrong, || Ok(has_schema(session, subject.as_deref(), *id)? == *exists))?;
+            wait(session, *timeout_ms, wrong, || Ok(has_schema(session, subject.as_deref(), *id)? == *exists))?;
             Ok(json!({ "@type": "assert_schema", "subject": subject, "id": id, "exists": exists }))
         }
         Assertion::Values(_) | Assertion::Tombstone(_) | Assertion::Source(_) => Err(only_for_tests()),
@@ -37,11 +37,17 @@ pub fn only_for_tests() -> ApiError {
     Error::new("This assertion is only for tests.").with_hint("Use `ottla sql test`.").into()
 }
 
-fn wait(timeout_ms: Option<i64>, wrong: &str, holds: impl FnMut() -> Result<bool, ApiError>) -> Result<(), ApiError> {
+fn wait(
+    session: &Session,
+    timeout_ms: Option<i64>,
+    wrong: &str,
+    holds: impl FnMut() -> Result<bool, ApiError>,
+) -> Result<(), ApiError> {
     let time = timeout_ms.map_or(TIMEOUT, |ms| Duration::from_millis(ms.unsigned_abs()));
     if time > SQL_ASSERT_MAX {
         return Err(Code::BadStatement.error(format!("TIMEOUT may be at most {} SECONDS.", SQL_ASSERT_MAX.as_secs())));
     }
+    let time = time.min(SQL_ASSERT_MAX.saturating_sub(session.started.elapsed()));
     if poll_until(time, holds)? { Ok(()) } else { Err(Code::AssertionFailed.error(wrong)) }
 }
 

@@ -13,6 +13,7 @@ use ottla_sql_language::limits::SCRIPT_BYTES_MAX;
 use ottla_sql_language::{Variables, split};
 use serde_json::Value;
 use std::sync::Arc;
+use std::time::Instant;
 
 #[derive(Clone)]
 pub struct Session {
@@ -22,6 +23,7 @@ pub struct Session {
     /// The properties that the request has set.
     pub overrides: Properties,
     pub variables: Variables,
+    pub started: Instant,
 }
 
 impl Session {
@@ -32,7 +34,14 @@ impl Session {
             properties::set(&mut overrides, &name, &value).map_err(|why| Code::BadRequest.error(why + "."))?;
         }
         let variables = pairs(body, "sessionVariables")?.into_iter().collect();
-        Ok(Session { registry: SchemaRegistry::new(&service.settings), service, user, overrides, variables })
+        Ok(Session {
+            registry: SchemaRegistry::new(&service.settings),
+            service,
+            user,
+            overrides,
+            variables,
+            started: Instant::now(),
+        })
     }
 
     pub fn parse(&self, body: &Value) -> Result<Vec<Statement>, ApiError> {
