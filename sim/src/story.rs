@@ -54,6 +54,7 @@ pub struct World {
     connections: SortedMap<(usize, usize), ConnectionId>,
     waiting: SortedMap<u64, Waiting>,
     next: u64,
+    is_madsim: bool,
 }
 
 /// The leader of a partition, as its own replicas see it.
@@ -79,13 +80,23 @@ impl World {
     /// A cluster of another shape. Every random value comes from `seed`.
     #[must_use]
     pub fn with_shape(seed: u64, shape: Shape) -> World {
+        World::hosted_by(crate::World::Heap, seed, shape)
+    }
+
+    /// The same, on the event heap or under madsim.
+    #[must_use]
+    pub fn hosted_by(host: crate::World, seed: u64, shape: Shape) -> World {
         let brokers = shape.brokers;
         let mut world = World {
             cluster: Cluster::new(seed, shape, false),
             connections: SortedMap::new(),
             waiting: SortedMap::new(),
             next: 0,
+            is_madsim: host == crate::World::Madsim,
         };
+        if world.is_madsim {
+            world.cluster.use_madsim(false);
+        }
         for node in 0..brokers {
             world.cluster.start(node);
         }
@@ -394,6 +405,10 @@ impl World {
     }
 
     fn run_until(&mut self, until: u64, is_enough: impl Fn(&World) -> bool) {
+        // The shells' tasks run only while the cluster waits for an event.
+        if self.is_madsim {
+            self.cluster.wake_at(until.max(self.cluster.now), 0);
+        }
         while !is_enough(self) && self.cluster.next_at().is_some_and(|at| at <= until) {
             match self.cluster.step() {
                 Some(Happening::Reply { connection, frame, .. }) => self.replied(connection, frame),

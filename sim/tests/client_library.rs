@@ -153,7 +153,9 @@ impl Run {
                 return true;
             }
             let frames = self.world.next_frames(wake);
-            self.processes.iter_mut().for_each(|process| process.host.receive(&frames));
+            for process in &mut self.processes {
+                process.host.receive(&frames);
+            }
         }
         false
     }

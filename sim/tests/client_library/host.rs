@@ -61,8 +61,9 @@ impl Host {
         self.in_flight.values().map(|(.., deadline)| *deadline).chain(timer).min().expect("a pending machine waits for something")
     }
 
-    /// Takes the results of its own requests.
-    pub fn receive(&mut self, frames: &[(Ticket, Result<Bytes, NoAnswer>)]) {
+    /// Takes the results of its own requests. Returns whether there were any.
+    pub fn receive(&mut self, frames: &[(Ticket, Result<Bytes, NoAnswer>)]) -> bool {
+        let before = self.in_flight.len();
         for (ticket, frame) in frames {
             let Some((request, _, broker, _)) = self.in_flight.remove(ticket) else { continue };
             let (version, mut frame) = (request.versions.1, frame.clone().map_err(|_| unreachable(broker)));
@@ -72,6 +73,7 @@ impl Host {
             self.exchange
                 .deliver(request.id, frame.map(|frame| Response { address: format!("broker {broker}"), version, frame }));
         }
+        self.in_flight.len() < before
     }
 
     /// Polls until the result is ready, while no other process runs.

@@ -1,0 +1,153 @@
+//! [`Workload`]: the queries, their random input, and a model of their results that shares no code with the engine.
+
+use ottla_client_core::{TopicPartition, partition_of};
+use ottla_core::random::Random;
+use ottla_sql_engine::{Catalog, Facts, Plan, Planned, Properties, TopicFacts};
+use ottla_sql_formats::{NoRegistry, Registry};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub const PARTITIONS: i32 = 2;
+pub const ORDERS: &str = "orders";
+pub const PRICES: &str = "prices";
+pub const SINK: &str = "RESULTS";
+const SOURCES: &str = "
+    CREATE STREAM orders (k STRING KEY, id BIGINT) WITH (kafka_topic='orders', value_format='DELIMITED');
+    CREATE STREAM offers (k STRING KEY, id BIGINT) WITH (kafka_topic='prices', value_format='DELIMITED');
+    CREATE TABLE prices (k STRING PRIMARY KEY, id BIGINT) WITH (kafka_topic='prices', value_format='DELIMITED');";
+const WINDOW_MS: i64 = 1000;
+
+/// One input record. A value that is no number makes it a bad one.
+#[derive(Clone)]
+pub struct Event {
+    pub key: char,
+    pub time: i64,
+    pub value: String,
+}
+
+/// The records of one write.
+#[derive(Clone)]
+pub struct Chunk {
+    pub at: TopicPartition,
+    pub events: Vec<Event>,
+    pub is_aborted: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Workload {
+    WindowedCount,
+    /// Rows of all partitions meet under a new key.
+    RegroupedCount,
+    TableJoin,
+    StreamJoin,
+}
+
+impl Workload {
+    pub fn statement(self) -> &'static str {
+        match self {
+            Workload::WindowedCount => {
+                "CREATE TABLE results AS SELECT k, WINDOWSTART AS first_ms, COUNT(*) AS n, SUM(id) AS total FROM orders
+                 WINDOW TUMBLING (SIZE 1 SECOND, RETENTION 2 SECONDS, GRACE PERIOD 1 SECOND) GROUP BY k;"
+            }
+            Workload::RegroupedCount => {
+                "CREATE TABLE results AS SELECT CAST(id % 3 AS STRING) AS k, COUNT(*) AS n FROM orders
+                 GROUP BY CAST(id % 3 AS STRING);"
+            }
+            Workload::TableJoin => "CREATE STREAM results AS SELECT o.k, o.id, p.id FROM orders o JOIN prices p ON o.k = p.k;",
+            Workload::StreamJoin => {
+                "CREATE STREAM results AS SELECT o.k, o.id, p.id FROM orders o
+                 JOIN offers p WITHIN 1 SECOND GRACE PERIOD 1 HOUR ON o.k = p.k;"
+            }
+        }
+    }
+
+    /// Whether the results depend on the order among topics. A transaction's markers and a deposed leader don't keep that order.
+    pub fn needs_order(self) -> bool {
+        self == Workload::TableJoin
+    }
+
+    pub fn draw(self, random: &mut Random, chunks: usize) -> Vec<Chunk> {
+        let (mut id, is_join) = (0, matches!(self, Workload::TableJoin | Workload::StreamJoin));
+        let chunk = |_| {
+            let key = char::from(b'a' + u8::try_from(random.below(5)).unwrap());
+            let topic = if is_join && random.below(2) == 0 { PRICES } else { ORDERS };
+            let is_aborted = !self.needs_order() && random.below(8) == 0;
+            let events = (0..=random.below(5)).map(|_| {
+                id += 1;
+                let delay = if self.needs_order() || random.below(3) > 0 { 0 } else { random.below(5000).cast_signed() };
+                let value = if random.below(10) == 0 { format!("bad{id}") } else { id.to_string() };
+                Event { key, time: 10_000 + 100 * id - delay, value }
+            });
+            Chunk { at: partition(topic, key), events: events.collect(), is_aborted }
+        };
+        (0..chunks).map(chunk).collect()
+    }
+
+    /// Each result as `key:value`.
+    pub fn results(self, chunks: &[Chunk]) -> Vec<String> {
+        let rows: Vec<_> =
+            committed(chunks).filter_map(|(at, event)| Some((at, event, event.value.parse::<i64>().ok()?))).collect();
+        let (mut results, mut stream_times, mut groups) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        for &(at, &Event { key, time, .. }, id) in rows.iter().filter(|(at, ..)| at.topic == ORDERS) {
+            let mut prices = rows.iter().filter(|(at, price, _)| at.topic == PRICES && price.key == key);
+            let pair = |(_, _, price): &(_, _, i64)| format!("{key}:{id},{price}");
+            let mut add = |group| *groups.entry(group).and_modify(|(n, sum)| (*n, *sum) = (*n + 1, *sum + id)).or_insert((1, id));
+            match self {
+                Workload::WindowedCount => {
+                    let (start, stream_time) = (time - time % WINDOW_MS, stream_times.entry(at).or_insert(time));
+                    *stream_time = time.max(*stream_time);
+                    if *stream_time < start + 2 * WINDOW_MS {
+                        let (count, sum) = add((key, start));
+                        results.push(format!("{key}:{start},{count},{sum}"));
+                    }
+                }
+                Workload::RegroupedCount => results.push(format!("{}:{}", id % 3, add(('*', id % 3)).0)),
+                Workload::TableJoin => results.extend(prices.rfind(|(_, price, _)| price.time < time).map(pair)),
+                Workload::StreamJoin => {
+                    results.extend(prices.filter(|(_, price, _)| (price.time - time).abs() <= WINDOW_MS).map(pair));
+                }
+            }
+        }
+        results
+    }
+}
+
+/// Each bad record as `key:value`.
+pub fn dead_letters(chunks: &[Chunk]) -> Vec<String> {
+    let bad = committed(chunks).filter(|(_, event)| event.value.starts_with("bad"));
+    bad.map(|(_, event)| format!("{}:{}", event.key, event.value)).collect()
+}
+
+fn committed(chunks: &[Chunk]) -> impl Iterator<Item = (&TopicPartition, &Event)> {
+    chunks.iter().filter(|chunk| !chunk.is_aborted).flat_map(|chunk| chunk.events.iter().map(|event| (&chunk.at, event)))
+}
+
+pub fn partition(topic: &str, key: char) -> TopicPartition {
+    TopicPartition::new(&topic.into(), partition_of(key.to_string().as_bytes(), PARTITIONS))
+}
+
+/// The plan of a persistent query or of a push query.
+pub fn plan(statement: &str) -> Arc<Plan> {
+    let mut catalog = Catalog::default();
+    for statement in ottla_sql_language::parse(&format!("{SOURCES} {statement}")).unwrap() {
+        let planned = catalog.plan(&statement, &Properties::new(), &mut AllTopicsExist).unwrap();
+        if let Planned::Push(plan) = planned {
+            return plan;
+        } else if let Planned::Change(change) = planned {
+            catalog.apply(&change.command).unwrap();
+        }
+    }
+    catalog.queries().next().expect("a query").plan.clone()
+}
+
+struct AllTopicsExist;
+
+impl Facts for AllTopicsExist {
+    fn topic(&mut self, _: &str) -> Result<Option<TopicFacts>, String> {
+        Ok(Some(TopicFacts { partitions: PARTITIONS.unsigned_abs(), replicas: 3 }))
+    }
+
+    fn registry(&self) -> &dyn Registry {
+        &NoRegistry
+    }
+}
