@@ -24,6 +24,7 @@ mod network;
 mod round;
 mod run;
 mod sandbox;
+mod sql;
 mod strike;
 mod tool;
 mod workload;
@@ -67,6 +68,9 @@ enum Command {
     /// Run brokers and clients under faults, in rounds of about a minute.
     #[command(after_help = RUN_EXAMPLES)]
     Run(run::Run),
+    /// Kill brokers and SQL servers, and check that queries count each input once. Needs root.
+    #[command(after_help = "Example:\n  cargo jepsen sql --minutes 10")]
+    Sql(sql::Sql),
     /// Print the plan of one round. `cargo jepsen run --plan` and `cargo sim replay` both run it.
     #[command(after_help = "Example:\n  cargo jepsen plan --seed 7 --round 2")]
     Plan {
@@ -153,6 +157,7 @@ fn fresh_seed() -> u64 {
 fn main() -> ExitCode {
     let outcome = match Jepsen::parse().command {
         Command::Run(run) => run.run(),
+        Command::Sql(sql) => sql.run(),
         Command::Plan { drawing, round } => print_plan(&drawing, round),
         Command::Check { file } => check(&file),
         Command::Generate { operations, seed } => Ok(print(&ottla_history::generate(seed, operations).to_string())),

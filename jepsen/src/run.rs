@@ -42,17 +42,28 @@ pub struct Run {
     keep: bool,
 }
 
-impl Run {
-    pub fn run(&self) -> Result<ExitCode> {
-        let plan = self.plan.as_deref().map(read_plan).transpose()?;
+/// The needs of a test with real brokers.
+pub struct Setup {
+    /// The size of its largest cluster.
+    pub brokers: u32,
+    /// The deliberate bug of the brokers.
+    pub bug: Option<u32>,
+    /// Whether the files of a passed test stay.
+    pub keep: bool,
+    /// Downloads its clients.
+    pub install: fn() -> Result<()>,
+}
+
+impl Setup {
+    /// Runs the test in the second process.
+    pub fn run(&self, test: impl FnOnce(&Lab) -> Result<ExitCode>) -> Result<ExitCode> {
         if !sandbox::is_inside() {
             return self.prepare();
         }
         let [binary, folder] = [BINARY, FOLDER].map(|name| PathBuf::from(std::env::var_os(name).unwrap_or_default()));
         std::fs::create_dir(&folder).doing(format_args!("create {}", folder.display()))?;
-        let brokers = plan.as_ref().map_or(draw::BROKERS_MAX, |plan| plan.brokers() as u32);
-        let outcome = match Lab::new(binary, self.bug, &folder, brokers) {
-            Ok(lab) => self.rounds(&lab, plan),
+        let outcome = match Lab::new(binary, self.bug, &folder, self.brokers) {
+            Ok(lab) => test(&lab),
             Err(reason) => Ok(skip(&reason)),
         };
         if self.keep || outcome.as_ref().is_ok_and(|code| *code == ExitCode::FAILURE) || outcome.is_err() {
@@ -66,7 +77,7 @@ impl Run {
     /// The first process.
     fn prepare(&self) -> Result<ExitCode> {
         let binary = self.bug.map_or_else(binary::real, binary::with_bug)?;
-        workload::prepare()?;
+        (self.install)()?;
         let folder = std::env::temp_dir().join(format!("ottla-jepsen-{}-{:x}", std::process::id(), crate::fresh_seed()));
         let folder = std::path::absolute(folder).doing("find the folder for temporary files")?;
         match sandbox::start_again(&[(BINARY, binary.as_os_str()), (FOLDER, folder.as_os_str())]) {
@@ -75,6 +86,14 @@ impl Run {
             }
             Err(reason) => Ok(skip(&reason)),
         }
+    }
+}
+
+impl Run {
+    pub fn run(&self) -> Result<ExitCode> {
+        let plan = self.plan.as_deref().map(read_plan).transpose()?;
+        let brokers = plan.as_ref().map_or(draw::BROKERS_MAX, |plan| plan.brokers() as u32);
+        Setup { brokers, bug: self.bug, keep: self.keep, install: workload::prepare }.run(|lab| self.rounds(lab, plan))
     }
 
     fn rounds(&self, lab: &Lab, plan: Option<Plan>) -> Result<ExitCode> {
