@@ -145,6 +145,24 @@ fn a_frozen_leader_delays_no_other_partition() {
     });
 }
 
+#[test]
+fn a_write_to_a_frozen_leader_goes_to_its_successor_after_the_request_timeout() {
+    let (brokers, _) = three("library-timeout", "");
+    let mut client = connect(&brokers[0].address);
+    let assignments = vec![Assignments { partition_index: 0, broker_ids: vec![3, 2, 1] }];
+    let topic = Topics { name: "one".into(), num_partitions: -1, replication_factor: -1, assignments, configs: Vec::new() };
+    client.create_topic(topic).unwrap();
+    let hasty = connect(&brokers[0].address).with_request_timeout(Duration::from_secs(2));
+    let mut producer = Producer::start(hasty, Settings::default(), &["one"]).unwrap();
+    let mut write = || producer.add_now("one", Some(0), &Draft::default()).and_then(|()| producer.flush());
+    write().unwrap();
+    let leader = &brokers[usize::try_from(client.persist(|client| client.leader("one", 0)).unwrap() - 1).unwrap()];
+    leader.signal("STOP");
+    let written = write();
+    leader.signal("CONT");
+    written.unwrap();
+}
+
 /// Relays a broker's responses, but turns the word `second` into `Second`.
 #[derive(Debug)]
 struct FaultyNetwork(String);
