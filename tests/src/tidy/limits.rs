@@ -5,8 +5,13 @@ use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};
 
 /// The files with limits.
-const FILES: [&str; 4] =
-    ["core/src/limits.rs", "net/src/limits.rs", "bin/registry/src/limits.rs", "bin/sql/engine/src/limits.rs"];
+const FILES: [&str; 5] = [
+    "core/src/limits.rs",
+    "net/src/limits.rs",
+    "bin/registry/src/limits.rs",
+    "bin/sql/engine/src/limits.rs",
+    "bin/sql/runtime/src/limits.rs",
+];
 
 /// Limits without a test, each with the reason.
 pub const UNNAMED: &[(&str, &str)] = &[];
