@@ -1,11 +1,13 @@
 //! Tests of `ottla sql serve` with real brokers. This file starts a server, and talks to it.
 
 mod bad_records;
+mod console;
 mod dev;
 mod http2;
 mod limits;
 mod rest;
 mod security;
+mod shell;
 mod statements;
 mod takeover;
 

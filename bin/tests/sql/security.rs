@@ -9,7 +9,7 @@ use serde_json::json;
 use std::time::Duration;
 
 /// A server that reaches its broker with TLS and SCRAM, and asks for logins.
-fn start_secured(secured: &Secured, name: &str, lines: &str, options: &[&str]) -> Server {
+pub fn start_secured(secured: &Secured, name: &str, lines: &str, options: &[&str]) -> Server {
     let file = secured.client("SASL_SSL", &format!("authentication.method=BASIC\n{lines}")).display().to_string();
     Server::start(&secured.broker, name, &[&[&file, "-b", &secured.address("SASL_SSL")], options].concat())
 }

@@ -25,7 +25,11 @@ impl Script {
     /// Reads a file.
     pub fn from_file(path: &Path) -> Result<Script, Failure> {
         let name = path.display().to_string();
-        Script::read(File::open(path), &name).map(|script| Script { file: Some(name), ..script })
+        let Script { text, .. } = Script::read(File::open(path), &name)?;
+        if text.trim().is_empty() {
+            return Err(Failure::Statement(format!("{name} is empty.")));
+        }
+        Ok(Script { text, file: Some(name) })
     }
 
     /// Reads standard input to its end.

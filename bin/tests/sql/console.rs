@@ -1,0 +1,38 @@
+//! The console's routes for SQL with a server that is unfit. The lane `console` uses them with a good one.
+
+use super::Server;
+use crate::broker::{Broker, free_port};
+use serde_json::json;
+use std::net::TcpListener;
+
+#[test]
+fn a_cluster_with_acls_refuses_a_server_that_would_lend_its_rights() {
+    let url = format!("http://127.0.0.1:{}", free_port());
+    let settings = format!(
+        "ottla.console.sql.url={url}\nottla.console.anonymous=write\n\
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nallow.everyone.if.no.acl.found=true"
+    );
+    let (broker, console) = Broker::with_console("sql-console-acls", &settings);
+    assert_eq!(console.get("/api/sql").refusal(), (503, "SQL_SERVER_NOT_AVAILABLE".to_owned()));
+    let server = Server::start(&broker, "first", &["--listen", &url]);
+    server.api.run("SHOW STREAMS;");
+    for path in ["/api/sql/statements", "/api/sql/rows"] {
+        assert_eq!(console.post(path, &json!({ "sql": "SHOW TOPICS;" })).refusal(), (409, "SQL_SERVER_WITHOUT_LOGIN".to_owned()));
+    }
+}
+
+#[test]
+fn a_server_that_hangs_leaves_threads_for_the_other_pages() {
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let setting = format!("ottla.console.sql.url=http://{}", silent.local_addr().expect("bound"));
+    let (_broker, console) = Broker::with_console("sql-console-hang", &setting);
+    std::thread::scope(|scope| {
+        let wait = |_| {
+            scope.spawn(|| console.post("/api/sql/statements", &json!({ "sql": "SHOW TOPICS;" })));
+            silent.accept().expect("the console connects")
+        };
+        let _waiting = Vec::from_iter((0..8).map(wait));
+        assert_eq!(console.get("/api/sql").refusal(), (503, "BUSY".to_owned()));
+        console.get("/api/topics").ok();
+    });
+}
