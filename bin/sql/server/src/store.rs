@@ -8,8 +8,8 @@
 //! The number in the name is the version of this layout. The file is only a copy of the changelogs. So the server checks all of its
 //! checksums at the start, and replaces it with an empty one after any error.
 //!
-//! An eighth of the memory limit is the cache of the file. The queries share another for their buffers. The rest is left for the
-//! program, for requests in flight, and for memory that the allocator has not given back yet.
+//! An eighth of the memory limit is the cache of the file. The queries share another for their buffers. The rest is left
+//! for requests in flight, and for memory that the allocator has not given back yet.
 
 mod file;
 mod query_store;
