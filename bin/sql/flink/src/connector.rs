@@ -1,6 +1,7 @@
 //! The options of Flink's Kafka connector for a job's inputs and for its result. The key is the column `k`.
 
 use crate::{Request, Settings};
+use ottla_sql_engine::SourceKind;
 use std::collections::BTreeMap;
 
 type Options = BTreeMap<String, String>;
@@ -14,8 +15,10 @@ pub fn source(request: &Request<'_>, input: usize, settings: &Settings) -> Optio
     let mut options = of_topic(&request.plan.inputs[input].topic, settings);
     set(&mut options, "properties.group.id", request.name);
     set(&mut options, "properties.isolation.level", "read_committed");
-    // Watermarks that move by the clock would make results depend on the speed of the job.
-    set(&mut options, "scan.watermark.emit.strategy", "on-event");
+    // Watermarks that move by the clock would let late rows into windows. But a join with a table drops no row: it holds a row
+    // at the watermark's time until the next watermark, so that one should follow a whole burst.
+    let has_table = request.plan.sources().any(|source| source.kind == SourceKind::Table);
+    set(&mut options, "scan.watermark.emit.strategy", if has_table { "on-periodic" } else { "on-event" });
     set(&mut options, "scan.startup.mode", "earliest-offset");
     if let Some(offsets) = request.offsets.get(input).filter(|offsets| offsets.iter().any(|offset| *offset > 0)) {
         let offsets = offsets.iter().map(|offset| if *offset < 0 { EARLIEST } else { *offset });

@@ -21,6 +21,11 @@ pub fn quote(text: &str) -> String {
     format!("U&'{}'", text.encode_utf16().map(escape).collect::<String>())
 }
 
+/// A regular expression for this character.
+pub fn exactly(mark: char) -> String {
+    if mark.is_ascii_alphanumeric() { mark.to_string() } else { format!("\\x{{{:X}}}", u32::from(mark)) }
+}
+
 pub fn type_name(of: &SqlType) -> Result<String> {
     Ok(match of {
         SqlType::Boolean | SqlType::Double | SqlType::String => of.base_name().to_owned(),

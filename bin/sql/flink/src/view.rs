@@ -28,6 +28,10 @@ impl Views {
         Views { is_inline: true, ..Views::default() }
     }
 
+    pub fn is_inline(&self) -> bool {
+        self.is_inline
+    }
+
     /// A name that the whole statement has only once, so that joins need no qualified names.
     pub fn fresh_name(&mut self) -> String {
         self.names += 1;

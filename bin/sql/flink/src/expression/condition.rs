@@ -1,8 +1,9 @@
 //! Comparisons, `AND`, `OR` and `CASE`. A comparison with null is false, and an operand that is not reached can't fail.
 
+use super::number::disguised;
 use super::{Translator, any};
 use crate::refusal::{Result, refuse};
-use crate::syntax::{opaque, quote};
+use crate::syntax::{exactly, opaque, quote};
 use ottla_sql_language::ast::Comparison;
 use ottla_sql_language::{Expr, SqlType};
 
@@ -101,8 +102,6 @@ impl Translator<'_> {
         let Some(pattern) = pattern.as_literal().and_then(|pattern| pattern.as_str()) else {
             return refuse("LIKE with a pattern that is not a constant");
         };
-        let exactly =
-            |mark: char| if mark.is_ascii_alphanumeric() { mark.to_string() } else { format!("\\x{{{:X}}}", u32::from(mark)) };
         let (mut marks, mut regex) = (pattern.chars(), r"(?s)\A(?>".to_owned());
         while let Some(mark) = marks.next() {
             regex += &match mark {
@@ -143,8 +142,9 @@ fn compare(operator: Comparison, left: &str, right: &str, of: &SqlType) -> Resul
     };
     let test = match of {
         _ if of.is_compound() => return refuse(format!("a comparison of the type {}", of.base_name())),
-        // The planner's rules ignore NaN, and its ranges of strings ignore spaces at the end.
-        SqlType::Double | SqlType::String => opaque(&format!("{left} {sign} {}", opaque(right))),
+        SqlType::Double => opaque(&format!("{left} {sign} {}", disguised(right))),
+        // The planner's ranges of strings ignore spaces at the end.
+        SqlType::String => opaque(&format!("{left} {sign} {}", opaque(right))),
         _ => format!("({left} {sign} {right})"),
     };
     Ok(if operator == Comparison::Distinct {

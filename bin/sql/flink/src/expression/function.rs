@@ -90,7 +90,10 @@ fn text(call: &Call<'_>) -> Option<String> {
         ("UCASE", [text]) => format!("UPPER({text})"),
         ("LEN", [text]) => format!("CHAR_LENGTH({text})"),
         // With an empty separator, Java cuts a character beyond U+FFFF in two.
-        ("REPLACE" | "SPLIT", _) if has_separator => format!("{}({list})", call.name),
+        ("REPLACE", _) if has_separator => format!("REPLACE({list})"),
+        ("SPLIT", [text, _]) if has_separator => {
+            format!("CASE WHEN CHAR_LENGTH({text}) = 0 THEN ARRAY[{text}] ELSE SPLIT({list}) END")
+        }
         ("SUBSTRING", [text, start, length @ ..]) => {
             let all = format!("CHAR_LENGTH({text})");
             let start = format!("GREATEST(1, LEAST({all} + 1, CASE WHEN {start} < 0 THEN {all} + {start} + 1 ELSE {start} END))");

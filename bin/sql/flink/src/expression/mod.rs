@@ -13,7 +13,7 @@ use crate::syntax::{cast, literal, type_name, when};
 use crate::view::Views;
 use ottla_sql_language::{Expr, ExprKind, SqlType};
 
-pub use number::{is_nan, to_decimal};
+pub use number::{is_finite, is_nan, to_decimal};
 
 pub struct Translator<'a> {
     columns: &'a [String],
@@ -117,7 +117,8 @@ impl<'a> Translator<'a> {
     fn subscript(&mut self, base: &Expr, index: &Expr, failures: &mut Vec<String>) -> Result<String> {
         let whole = self.named(base, failures)?;
         if matches!(base.sql_type, SqlType::Map(..)) {
-            return Ok(format!("{whole}[{}]", self.operand(index, failures)?));
+            // Flink's subscript can throw for a map from MAP_FROM_ARRAYS.
+            return Ok(format!("MAP_VALUES({whole})[ARRAY_POSITION(MAP_KEYS({whole}), {})]", self.operand(index, failures)?));
         }
         // Flink refuses a constant index below 1.
         let index = self.operand(index, failures)?;

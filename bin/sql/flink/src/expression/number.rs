@@ -3,7 +3,7 @@
 use super::Translator;
 use crate::limits::DECIMAL_DIGITS_MAX;
 use crate::refusal::{Result, refuse};
-use crate::syntax::{cast, opaque, type_name, when};
+use crate::syntax::{cast, type_name, when};
 use ottla_sql_language::ast::Arithmetic;
 use ottla_sql_language::{Expr, SqlType, Value};
 
@@ -54,11 +54,15 @@ pub fn floor_divide(number: &str, divisor: i64) -> String {
     format!("({number} / {divisor} - CASE WHEN MOD({number}, {divisor}) < 0 THEN 1 ELSE 0 END)")
 }
 
-/// The planner would turn `x <> x` into false.
+/// The same double. The planner ignores NaN, and would turn `x <> x` into false, also inside a `CASE`.
+pub fn disguised(number: &str) -> String {
+    format!("({number} * SIGN(RAND() + 1))")
+}
+
 pub fn is_nan(number: &str) -> String {
-    format!("({number} <> {})", opaque(number))
+    format!("({number} <> {})", disguised(number))
 }
 
 pub fn is_finite(number: &str) -> String {
-    format!("({number} - {} = 0)", opaque(number))
+    format!("({number} - {} = 0)", disguised(number))
 }

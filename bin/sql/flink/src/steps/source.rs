@@ -5,7 +5,7 @@ use crate::connector;
 use crate::job::Table;
 use crate::record::{Decoded, Layout};
 use crate::refusal::{Result, refuse};
-use crate::syntax::{TRUE, all, epoch_ms, interval, quote, when};
+use crate::syntax::{TRUE, all, epoch_ms, interval, quote};
 use crate::view::Views;
 use ottla_sql_engine::{JoinMethod, Operator, Plan, Source, SourceField, SourceKind, WindowKind};
 use ottla_sql_formats::Part;
@@ -78,9 +78,9 @@ impl Steps<'_> {
         columns.extend(METADATA.map(|(name, type_name, key)| format!("{name} {type_name} METADATA FROM '{key}' VIRTUAL")));
         if let Some(delay_ms) = delay_ms {
             let Record { value, mut time_ms, .. } = read(source, ["k", "v", "t"], &mut Views::inline())?;
-            if source.kind == SourceKind::Stream && source.timestamp.is_some() {
+            if let (SourceKind::Stream, Some((Part::Value, at))) = (source.kind, timestamp_column(source)?) {
                 // A record without the column has the clock's time, which would close all windows.
-                time_ms = when(&value.is_present, &time_ms);
+                time_ms = value.values[at].clone()?;
             }
             // A null would end the job.
             columns.push(format!("w AS COALESCE(TO_TIMESTAMP_LTZ({time_ms}, 3), TO_TIMESTAMP_LTZ(0, 3))"));
