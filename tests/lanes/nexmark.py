@@ -129,7 +129,7 @@ class Benchmark:
                 if samples[-1].events > samples[-2].events:
                     moved = time.monotonic()
                 elif (stalled := time.monotonic() - moved) > 20:
-                    expect(not (cause := failure()) and stalled < STALL_SECONDS_MAX, f"{group} stands at {events} events: {cause}")
+                    expect(not (cause := failure()) and stalled < STALL_SECONDS_MAX, f"{group} stands at {samples[-1].events} events: {cause}")
                     time.sleep(1)
         return samples
 

@@ -13,8 +13,8 @@ from flink import LocalFlink, http, install, local_flink
 BROKER_SETTINGS = ["offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
                    "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "ottla.console.listener=off",
                    "ottla.metrics.listener=off", "ottla.registry.listener=off",
-                   # The records have old timestamps.
-                   "log.retention.ms=-1", "log.retention.check.interval.ms=86400000"]
+                   # The records have old timestamps, so the broker would delete or compact them at once.
+                   "log.retention.ms=-1", "log.cleaner.min.compaction.lag.ms=9000000000000", "log.retention.check.interval.ms=86400000"]
 
 
 class Refused(LaneFailed):

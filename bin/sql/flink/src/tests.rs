@@ -71,7 +71,8 @@ fn a_feature_with_other_results_is_refused_by_name() {
     check_refused("STREAM r AS SELECT * FROM s WHERE x LIKE k", "LIKE with a pattern");
     check_refused("STREAM r WITH (value_format='PROTOBUF') AS SELECT k, n FROM s", "a value in the format PROTOBUF");
     check_refused("STREAM r AS SELECT s.k, m FROM s LEFT JOIN z WITHIN 1 HOUR ON s.k = z.k", "without GRACE PERIOD");
-    check_refused("STREAM r AS SELECT s.k, m FROM s JOIN z WITHIN 1 HOUR ON s.k = z.k JOIN t ON s.k = t.k", "with another join");
+    check_refused("STREAM r AS SELECT s.k, m FROM s JOIN z WITHIN 1 HOUR ON s.k = z.k JOIN t ON s.k = t.k", "more than one join");
+    check_refused("STREAM r AS SELECT s.k, w FROM s JOIN t ON s.k = t.k JOIN u ON s.k = u.k", "more than one join");
     check_refused("TABLE r AS SELECT * FROM t JOIN u ON t.k = u.k", "a join of two tables");
     check_refused("TABLE r AS SELECT * FROM t JOIN u ON t.v = u.k", "a foreign key");
     check_refused("TABLE r AS SELECT v, COUNT(*) FROM t GROUP BY v", "GROUP BY over a table");

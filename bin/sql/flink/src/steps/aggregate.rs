@@ -66,7 +66,7 @@ impl Steps<'_> {
 
     /// Gives one row for each closed window. Returns the window's start.
     fn final_windows(&mut self, rows: &mut Rows, window: Window, accumulators: Accumulators) -> Result<String> {
-        let (Some(time), Some(_)) = (&rows.time_attribute, &rows.partition) else { return refuse("EMIT FINAL after a join") };
+        let Some(time) = &rows.time_attribute else { return refuse("EMIT FINAL after a join") };
         let (size, key) = (interval(window.size_ms)?, rows.key.join(", "));
         let (function, arguments) = match window.kind {
             WindowKind::Tumbling => ("TUMBLE", format!("{time}, {size}")),

@@ -6,8 +6,6 @@ use crate::syntax::{TRUE, interval, when};
 use ottla_sql_engine::{Join, JoinKind, JoinMethod, Step, Within};
 use ottla_sql_language::SqlType;
 
-const JOINS_OF_STREAMS: &str = "a join of two streams together with another join";
-
 /// One input of a join. All fields of its rows are columns of `view`, so they are null in an outer join.
 struct Side {
     view: String,
@@ -23,7 +21,6 @@ impl Steps<'_> {
         }
         match join.method {
             JoinMethod::StreamTable => self.join_table(left, right, join.kind),
-            JoinMethod::StreamStream(_) if self.request.plan.sources().count() > 2 => refuse(JOINS_OF_STREAMS),
             // ksqlDB then emits an unmatched row at once, and its match later too.
             JoinMethod::StreamStream(within) if join.kind != JoinKind::Inner && !within.has_grace => {
                 refuse("an outer join of two streams without GRACE PERIOD")
@@ -51,7 +48,8 @@ impl Steps<'_> {
         }
         let found = table.rows.columns.iter().map(|column| self.views.column(&when(&table.rows.has_value, column)));
         let columns = stream.rows.columns.into_iter().chain(found).chain([stream.key]).collect();
-        Ok(Rows { columns, partition: None, ..stream.rows })
+        // After an idle time, a watermark can overtake these rows. A second join would then hold the last of them back.
+        Ok(Rows { columns, time_attribute: None, partition: None, ..stream.rows })
     }
 
     fn join_streams(&mut self, left: &Step, right: &Step, kind: JoinKind, within: Within) -> Result<Rows> {
@@ -89,7 +87,7 @@ impl Steps<'_> {
     }
 
     fn side(&mut self, rows: Rows) -> Result<Side> {
-        let Some(time_attribute) = rows.time_attribute.clone() else { return refuse(JOINS_OF_STREAMS) };
+        let Some(time_attribute) = rows.time_attribute.clone() else { return refuse("more than one join") };
         let key = self.views.column(&rows.key.concat());
         Ok(Side { view: self.views.flush(), key, time_attribute, rows })
     }
