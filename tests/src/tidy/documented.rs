@@ -15,10 +15,10 @@ use ottla_core::security::Operation;
 
 /// The table of settings that Kafka does not have.
 const OWN_SETTINGS: &str = "bin/shell/src/configuration/own.rs";
-/// The tools that read settings of Kafka's clients.
-const TOOLS: [&str; 2] = ["bin/tools/src/kafka/", "bin/client/src/"];
+/// The tools that read settings of Kafka's clients, or of SQL.
+const TOOLS: [&str; 3] = ["bin/tools/src/kafka/", "bin/client/src/", "bin/sql/"];
 /// The code that writes the metrics.
-const METRICS: &str = "bin/web/src/metrics/";
+const METRICS: [&str; 2] = ["bin/web/src/metrics/", "bin/sql/server/src/"];
 /// Settings of Kafka's clients that no tool reads.
 const CLIENT_SETTINGS: [&str; 2] = ["processing.guarantee", "transaction.timeout.ms"];
 /// Endings by which a word with dots is a file and no setting.
@@ -34,8 +34,9 @@ pub fn unknown_names(tree: &Tree) -> Findings {
         .into_iter()
         .chain(TOOLS.iter().flat_map(|folder| tree.select(folder, ".rs")).map(|file| file.text.as_str()))
         .collect();
-    let metrics = &tree
-        .select(METRICS, ".rs")
+    let metrics = &METRICS
+        .iter()
+        .flat_map(|folder| tree.select(folder, ".rs"))
         .filter(|file| !file.path.ends_with("tests.rs"))
         .map(|file| file.text.as_str())
         .collect::<String>();
@@ -100,8 +101,8 @@ fn is_metric(code: &str, name: &str) -> bool {
     let has = |text: String| code.contains(&text);
     let joins = name.match_indices('_').map(|(at, _)| name.split_at(at + 1));
     let is_joined = |(start, rest): (&str, &str)| {
-        let rest = rest.strip_suffix("_total").unwrap_or(rest);
-        (has(format!("\"{start}\"")) || has(format!("\"{start}{{"))) && has(format!("\"{rest}\""))
+        let ends = [rest, rest.strip_suffix("_total").unwrap_or(rest)];
+        (has(format!("\"{start}\"")) || has(format!("\"{start}{{"))) && ends.iter().any(|end| has(format!("\"{end}\"")))
     };
     has(format!("\"{name}\"")) || joins.into_iter().any(is_joined)
 }

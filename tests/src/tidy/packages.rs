@@ -78,7 +78,18 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ),
     ("ottla-sql-language", &["ottla-regex"]),
     ("ottla-sql-formats", &["ottla-regex", "ottla-sql-language", "ottla-formats"]),
-    ("ottla-sql-engine", &["ottla-regex", "ottla-sql-formats", "ottla-sql-language", "ottla-formats"]),
+    (
+        "ottla-sql-engine",
+        &[
+            "ottla-client-core",
+            "ottla-core",
+            "ottla-protocol",
+            "ottla-regex",
+            "ottla-sql-formats",
+            "ottla-sql-language",
+            "ottla-formats",
+        ],
+    ),
     (
         "ottla-sql-runtime",
         &[
@@ -95,6 +106,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-flink",
         &[
+            "ottla-client-core",
             "ottla-regex",
             "ottla-sql-engine",
             "ottla-sql-formats",
@@ -108,6 +120,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-server",
         &[
+            "ottla-web",
+            "ottla-shell",
+            "ottla-records",
+            "ottla-plan",
+            "ottla-net",
             "ottla-regex",
             "ottla-sql-flink",
             "ottla-sql-runtime",
@@ -140,6 +157,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-cli",
         &[
+            "ottla-web",
+            "ottla-shell",
+            "ottla-records",
+            "ottla-plan",
+            "ottla-net",
             "ottla-regex",
             "ottla-sql-tester",
             "ottla-sql-server",
