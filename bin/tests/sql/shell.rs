@@ -57,7 +57,7 @@ fn rows_arrive_whole_and_send_no_escape_code() {
     produce("\x1b[2J\u{9b}|{\"fare\":1}\n\x1b[2J\u{9b}|null\n");
     let queries = "SET 'auto.offset.reset' = 'earliest'; SELECT * FROM gates EMIT CHANGES; PRINT taps FROM BEGINNING;
         EXPLAIN SELECT '\x1b[2J' FROM taps EMIT CHANGES; DESCRIBE `\x1b[2J`;";
-    let deleted = [("tabular", "| <TOMBSTONE> "), ("json", r#"{"GATE":"\u001b[2J\u009b","FARE":null,"@tombstone":true}"#)];
+    let deleted = [("tabular", "| <TOMBSTONE> "), ("json", r#"{"GATE":"\u001B[2J\u009b","FARE":null,"@tombstone":true}"#)];
     for (format, row) in deleted {
         let (code, text) = sql(&server.url, &["--output", format, "--query-row-limit", "2"], queries);
         assert!(!text.contains(['\x1b', '\u{9b}']) && text.contains("DESCRIBE"), "{text:?}");
