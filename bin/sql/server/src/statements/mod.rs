@@ -111,7 +111,6 @@ impl DryRun {
     }
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "the planner knows all other statements")]
 fn run(
     session: &mut Session,
     writer: Option<&CommandWriter>,
