@@ -160,7 +160,11 @@ fn run_planned(
         Planned::Nothing(message) => {
             Ok(Some(change::status(&idle_command_id(statement), &message, None, metastore.offset_end - 1)))
         }
-        Planned::Insert(insert) => inserter.add(&insert).and_then(|()| inserter.flush()).map(|()| None),
+        Planned::Insert(insert) => {
+            // Since the dry run, the name may have come to mean another topic.
+            Inserter::authorize(&session.user, &insert.source)?;
+            inserter.add(&insert).and_then(|()| inserter.flush()).map(|()| None)
+        }
         Planned::Explain(plan) => explain::statement(session, &metastore, statement, &plan).map(Some),
         Planned::Push(_) | Planned::Pull(_) | Planned::Other => Err(Code::BadStatement.error("/ksql can't run this statement.")),
     }
