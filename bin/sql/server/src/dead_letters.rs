@@ -106,7 +106,8 @@ impl Replay<'_> {
         let headers = || found.record.headers.clone();
         let header = |name: &str| str::from_utf8(headers().filter(|(key, _)| *key == name.as_bytes()).last()?.1?).ok();
         let query = header(QUERY).filter(|query| !self.others.contains(*query))?;
-        let mark = format!("{query}/{}/{}", self.topic_id, found.at.partition);
+        // One mark for each input, because the successor of a join may read only one of its topics.
+        let mark = format!("{query}/{}/{}/{}", self.topic_id, found.at.partition, header(TOPIC)?);
         if self.service.metastore().replayed.get(&mark).is_some_and(|next| found.offset < *next) {
             return None;
         }

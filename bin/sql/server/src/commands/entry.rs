@@ -7,7 +7,7 @@
 //! {"statement": {"command": the engine's form, "user": NAME | null, "deployment": null |
 //!                {"name": NAME, "start_offsets": {TOPIC: [OFFSET of partition 0, ...]}, "dead_letter_topic": TOPIC | null}}}
 //! {"submitted": {"name": NAME}}
-//! {"replayed":  {"offsets": {"NAME/ID OF THE DEAD-LETTER TOPIC/PARTITION": NEXT OFFSET}}}
+//! {"replayed":  {"offsets": {"NAME/ID OF THE DEAD-LETTER TOPIC/PARTITION/INPUT TOPIC": NEXT OFFSET}}}
 //! ```
 
 use ottla_sql_engine::Command;
