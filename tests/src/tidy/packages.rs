@@ -25,19 +25,30 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-formats", &[]),
     ("ottla-registry", &["ottla-formats"]),
     ("ottla-core", &["ottla-protocol"]),
+    ("ottla-journal", &["ottla-core", "ottla-protocol"]),
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
     (
         "ottla-sim",
-        &["ottla-plan", "ottla-history", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
+        &[
+            "ottla-journal",
+            "ottla-plan",
+            "ottla-history",
+            "ottla-registry",
+            "ottla-formats",
+            "ottla-net",
+            "ottla-core",
+            "ottla-protocol",
+        ],
     ),
     ("ottla-system", &["ottla-core", "ottla-protocol"]),
     ("ottla-records", &["ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"]),
     ("ottla-client-core", &["ottla-core", "ottla-protocol"]),
     ("ottla-client", &["ottla-client-core", "ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"]),
-    ("ottla-shell", &["ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-shell", &["ottla-journal", "ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
     (
         "ottla-web",
         &[
+            "ottla-journal",
             "ottla-shell",
             "ottla-client",
             "ottla-client-core",
@@ -54,6 +65,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-tools",
         &[
+            "ottla-journal",
             "ottla-shell",
             "ottla-client",
             "ottla-client-core",
@@ -132,6 +144,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla",
         &[
+            "ottla-journal",
             "ottla-sql-cli",
             "ottla-sql-server",
             "ottla-sql-flink",
@@ -158,6 +171,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-tests",
         &[
+            "ottla-journal",
             "ottla-plan",
             "ottla-history",
             "ottla-sim",
