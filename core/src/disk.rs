@@ -7,6 +7,8 @@
 //! - A [`DiskAction::Append`] completes twice. `Written` means that the bytes are in the page cache: they are readable and
 //!   survive `kill -9`. `Durable` means that they are fsynced, with the directory entry if the file is new. All other operations
 //!   complete once, with `Durable` or `Read`.
+//! - A host may make an append to a segment durable in a journal, which it replays before a start (`core/journal`). It may then
+//!   leave out `Written` if a client waits for `Durable`, and complete the append before an earlier one.
 //! - An append is at the end of the file: `position` equals its length. The host may assert that. It may also keep zeros
 //!   beyond the end of a log's newest segment. It removes them durably before it reports an append to the next one as durable.
 //! - Before a broker starts, the host fsyncs all files and folders, so that no record is lost after recovery has deleted files

@@ -318,6 +318,22 @@ catalogue! {
     PatternMatchedOnce = 206,
     /// A group that a static member changes back to the classic protocol does not rebalance, so no member watches its topics.
     DowngradeKeepsStable = 207,
+    /// A checkpoint trims the journal before the segments are durable.
+    JournalTrimmedBeforeSync = 210,
+    /// A truncation does not wait for a checkpoint, so a replay of the journal brings the truncated suffix back.
+    ReplayUndoesTruncation = 211,
+    /// A deletion does not wait for a checkpoint, so the journal still has records of the deleted topic to replay.
+    ReplayRevivesDeletedLog = 212,
+    /// A checkpoint fsyncs the segments without the appends that wait in memory.
+    CheckpointSkipsTails = 213,
+    /// A checkpoint leaves out one segment.
+    CheckpointSkipsFirstSegment = 214,
+    /// A replay reads only the journal file with the higher generation.
+    ReplaySkipsOlderFile = 215,
+    /// A start takes a damaged journal for one with a torn tail.
+    JournalDamageTakenForTorn = 216,
+    /// A read does not wait for the appends that are in the journal but not in their segment.
+    ReadOvertakesTail = 217,
 }
 
 impl Mutant {

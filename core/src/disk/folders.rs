@@ -55,6 +55,8 @@ pub enum FolderOrder {
     Rules(FolderRules),
     /// The log is removed: complete its operations that wait for space as abandoned.
     Abandon(LogId),
+    /// The meta log has this format level durably, so no earlier release opens the folders. The host may use its forms.
+    Level(u16),
 }
 
 /// The settings that concern folders.

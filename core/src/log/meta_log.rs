@@ -84,6 +84,8 @@ pub(crate) struct MetaLog {
     flights: VecDeque<Flight>,
     /// Files to delete when this round is durable.
     old: Vec<(u64, FileName)>,
+    /// The round that has the format level, until the host knows of it.
+    level_round: Option<u64>,
 }
 
 impl MetaLog {
@@ -106,6 +108,7 @@ impl MetaLog {
             round_durable: 0,
             flights: VecDeque::new(),
             old: old.into_iter().map(|file| (round, file)).collect(),
+            level_round: Some(round),
         }
     }
 
@@ -235,6 +238,16 @@ impl MetaLog {
     /// The last round whose records are all durable.
     pub(crate) fn round_durable(&self) -> u64 {
         self.round_durable
+    }
+
+    /// Records a higher format level.
+    pub(crate) fn record_level(&mut self, level: u16) {
+        self.level_round = Some(self.record(&MetaRecord::Level { level }));
+    }
+
+    /// The format level, once after it has become durable.
+    pub(crate) fn take_level(&mut self) -> Option<u16> {
+        self.level_round.take_if(|round| *round <= self.round_durable).map(|_| self.state.level).filter(|level| *level > 0)
     }
 
     /// Takes out the old files that can be deleted.

@@ -26,6 +26,7 @@ impl<H: Host, M: Machine> Node<H, M> {
         loop {
             let now = self.host.now();
             let waited_ms = now.monotonic.since_us(since) / 1000;
+            self.disk.attend();
             if let Some(ended) = outcome(self.disk.is_synced(), waited_ms) {
                 if let Ended::Halted(fatal) = &ended {
                     self.chronicle.tell_at(now, Event::Halted { detail: fatal.to_string() });

@@ -26,10 +26,20 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-formats", &[]),
     ("ottla-registry", &["ottla-formats"]),
     ("ottla-core", &["ottla-protocol"]),
+    ("ottla-journal", &["ottla-core", "ottla-protocol"]),
     ("ottla-net", &["ottla-core", "ottla-protocol"]),
     (
         "ottla-sim",
-        &["ottla-plan", "ottla-history", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
+        &[
+            "ottla-journal",
+            "ottla-plan",
+            "ottla-history",
+            "ottla-registry",
+            "ottla-formats",
+            "ottla-net",
+            "ottla-core",
+            "ottla-protocol",
+        ],
     ),
     ("ottla-system", &["ottla-regex", "ottla-core", "ottla-protocol"]),
     (
@@ -41,10 +51,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
         "ottla-client",
         &["ottla-regex", "ottla-client-core", "ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"],
     ),
-    ("ottla-shell", &["ottla-regex", "ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
+    ("ottla-shell", &["ottla-journal", "ottla-regex", "ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
     (
         "ottla-web",
         &[
+            "ottla-journal",
             "ottla-regex",
             "ottla-shell",
             "ottla-client",
@@ -62,6 +73,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-tools",
         &[
+            "ottla-journal",
             "ottla-regex",
             "ottla-shell",
             "ottla-client",
@@ -120,6 +132,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-server",
         &[
+            "ottla-journal",
             "ottla-web",
             "ottla-shell",
             "ottla-records",
@@ -157,6 +170,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-sql-cli",
         &[
+            "ottla-journal",
             "ottla-web",
             "ottla-shell",
             "ottla-records",
@@ -182,6 +196,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla",
         &[
+            "ottla-journal",
             "ottla-regex",
             "ottla-sql-cli",
             "ottla-sql-tester",
@@ -210,6 +225,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     (
         "ottla-tests",
         &[
+            "ottla-journal",
             "ottla-plan",
             "ottla-history",
             "ottla-sim",

@@ -1,7 +1,7 @@
 //! Passes each completed disk operation to the replica that waits for it.
 
 use super::{ReadDone, Replicas};
-use crate::disk::{DiskAction, DiskDone, DiskStage, ReadBytes};
+use crate::disk::{DiskAction, DiskDone, DiskStage, FolderOrder, ReadBytes};
 use crate::error::Fatal;
 use crate::ids::{DiskId, LogId};
 use crate::output::{Output, Outputs};
@@ -103,6 +103,9 @@ impl Replicas {
         while self.waiting.front().is_some_and(|(round, _)| *round <= durable) {
             let (_, log_id) = self.waiting.pop_front().expect("looked at above");
             self.touch(log_id);
+        }
+        if let Some(level) = self.meta.take_level() {
+            out.push(Output::Folders(FolderOrder::Level(level)));
         }
         let files = self.meta.take_old_files();
         if !files.is_empty() {

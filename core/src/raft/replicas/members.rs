@@ -3,7 +3,7 @@
 
 use super::Replicas;
 use crate::ids::{BrokerId, LogId};
-use crate::log::{Members, MetaRecord};
+use crate::log::Members;
 use crate::raft::{Goal, NextChange, RaftGroup};
 use crate::time::Now;
 use bytes::{Buf, Bytes};
@@ -66,7 +66,7 @@ impl Replicas {
     /// The cluster has finalized a level. Earlier versions refuse the data folder from now on.
     pub fn finalize(&mut self, level: u16) {
         if level > self.level() {
-            self.meta.record(&MetaRecord::Level { level });
+            self.meta.record_level(level);
         }
     }
 }
