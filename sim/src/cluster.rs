@@ -17,6 +17,7 @@ mod effects;
 mod event;
 mod folders;
 mod groups;
+mod journals;
 mod life;
 mod links;
 mod looking;

@@ -14,6 +14,7 @@ mod crash;
 mod damage;
 mod file;
 mod further;
+mod journal;
 mod misread;
 mod preallocation;
 mod settings;
@@ -72,6 +73,7 @@ pub struct SimDisk {
     logs: SortedMap<LogId, Folder>,
     further: Further,
     volume: Volume,
+    journal: journal::SimJournal,
     pending: SortedMap<DiskId, Pending>,
     broken: Option<String>,
     /// Whether a sync of a name or a length failed. The file system then stops until a mount, which empties the page cache.
@@ -119,6 +121,7 @@ impl SimDisk {
             logs: SortedMap::new(),
             further: Further::default(),
             volume: Volume::default(),
+            journal: journal::SimJournal::default(),
             pending: SortedMap::new(),
             broken: None,
             is_stopped: false,
@@ -150,7 +153,7 @@ impl SimDisk {
 
     /// Ends all faults. Damage stays.
     pub fn calm(&mut self) {
-        self.settings = DiskSettings::calm();
+        self.settings = DiskSettings { journal_bytes: self.settings.journal_bytes, ..DiskSettings::calm() };
         self.fail_next_sync = false;
         self.slow_until = 0;
         self.full_until = 0;
@@ -289,6 +292,18 @@ impl SimDisk {
         dice.ppm(self.settings.failure_cut_ppm) || self.is_stopped
     }
 
+    /// The time that a stall or a slow phase adds to an operation.
+    fn draw_delay(&self, now: u64, dice: &mut Draw) -> u64 {
+        let mut extra = 0;
+        if dice.ppm(self.settings.stall_ppm) {
+            extra += dice.log_between(1_000, self.settings.stall_us_max.max(1_000));
+        }
+        if now < self.slow_until {
+            extra += dice.below(self.slow_us + 1);
+        }
+        extra
+    }
+
     /// Begins an operation for which the volume has space.
     fn begin(&mut self, now: u64, op: DiskOp) -> Vec<DiskEvent> {
         if self.broken.is_some() {
@@ -298,13 +313,7 @@ impl SimDisk {
         if self.abandoned_log(&op.action).is_some() {
             return self.refuse(now + dice.below(self.settings.write_us_max), op);
         }
-        let mut extra = 0;
-        if dice.ppm(self.settings.stall_ppm) {
-            extra += dice.log_between(1_000, self.settings.stall_us_max.max(1_000));
-        }
-        if now < self.slow_until {
-            extra += dice.below(self.slow_us + 1);
-        }
+        let extra = self.draw_delay(now, &mut dice);
         let is_full = now < self.full_until && matches!(op.action, DiskAction::Append { .. } | DiskAction::CreateLog { .. });
         let is_lie = now < self.lie_until;
         let misread = self.draw_misread(now, &op);

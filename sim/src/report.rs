@@ -284,6 +284,16 @@ counters! {
     restored,
     /// Reads of running brokers that met damage.
     damage_met,
+    /// Writes to journals.
+    journal_frames,
+    /// Checkpoints of journals.
+    journal_checkpoints,
+    /// Crashes that left records in a journal.
+    journal_replays,
+    /// Crashes that tore the last write to a journal.
+    journal_torn,
+    /// Damaged copies of a journal that a replay refused.
+    journal_refused,
     /// Misdirected writes.
     misdirected,
     /// Power cuts that lost data of a sync that had only claimed to succeed.

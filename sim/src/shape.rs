@@ -99,6 +99,7 @@ impl Shape {
                 failure_cut_ppm: plan.get(Setting::DiskFailureCutPpm),
                 eviction_ppm: plan.get(Setting::DiskEvictionPpm),
                 preallocates: plan.is(Setting::DiskPreallocates),
+                journal_bytes: plan.get(Setting::DiskJournalBytes),
             },
             has_exact_clocks: !plan.is(Setting::ClocksDrift),
             round_us_max: plan.get(Setting::RoundMax),

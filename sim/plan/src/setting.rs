@@ -171,6 +171,8 @@ settings! {
         "Ranges with a failed fsync, out of a million, that a restart evicts from the page cache.";
     DiskPreallocates "disk.preallocates" Flag 0, 0, 1, CALM,
         "The broker writes zeros beyond the end of segments, and a crash leaves them there.";
+    DiskJournalBytes "disk.journal_bytes" Number 0, 0, 16 * MIB, CALM,
+        "The size of the journal, at least 64 KiB. With 0, there is none. Each start draws its other limits.";
     ScrubRate "scrub.bytes_per_s" Number 4 * MIB, 0, 1_024 * MIB, CALM,
         "The rate of the scrubber. With 0, it runs only before the last check.";
     ScrubPauseMs "scrub.pause_ms" Number 86_400_000, 100, 86_400_000, CALM,

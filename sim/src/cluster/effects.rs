@@ -70,6 +70,7 @@ impl Cluster {
                 for event in self.nodes[node].disk.submit(self.now, op) {
                     self.schedule(event.at, Event::Disk { node, life, id: event.id, is_written: event.is_written });
                 }
+                self.attend_journal(node);
                 if !self.nodes[node].disk.backlog().is_empty() {
                     self.attend_disk(node);
                 }
@@ -93,6 +94,7 @@ impl Cluster {
                 self.schedule(self.now + us, Event::Computed { node, life, compaction });
             }
             Output::Folders(FolderOrder::Abandon(log_id)) => self.abandon_backlog(node, log_id),
+            Output::Folders(FolderOrder::Level(level)) => self.nodes[node].disk.set_level(level),
             Output::Security(_) => {}
             Output::Intakes(news) => self.nodes[node].intakes.learn(news),
             Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
@@ -206,7 +208,13 @@ impl Cluster {
     }
 
     pub(super) fn disk_event(&mut self, node: usize, id: DiskId, is_written: bool) {
-        match self.nodes[node].disk.advance(id, is_written) {
+        let disk = &mut self.nodes[node].disk;
+        let advanced = match crate::disk::SimDisk::is_of_journal(id) {
+            true => Ok(disk.advance_journal(self.now, id).map(|done| (done, Vec::new()))),
+            false => disk.advance(id, is_written),
+        };
+        self.attend_journal(node);
+        match advanced {
             Ok(None) => {}
             Ok(Some((done, changes))) => {
                 for change in changes {

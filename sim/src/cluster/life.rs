@@ -240,6 +240,7 @@ impl Cluster {
         let life = this.life;
         self.counters.torn += loss.torn;
         self.counters.vanished += loss.vanished;
+        self.attend_journal(node);
         self.look_at_disk(node);
         if kind == CrashKind::PowerCut {
             self.lose_lies(node);

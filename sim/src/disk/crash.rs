@@ -25,6 +25,7 @@ impl SimDisk {
     pub fn crash(&mut self, kind: CrashKind) -> CrashLoss {
         let mut dice = draw(self.seed, Stream::Disk, &[self.node, self.life, u64::MAX]);
         self.forget_room();
+        let promised = self.crash_journal();
         let pending = std::mem::take(&mut self.pending);
         // An operation in flight may be lost. Appends to one file happen in order, so a lost one takes all later ones with it.
         let mut stopped: Vec<FileName> = Vec::new();
@@ -105,6 +106,7 @@ impl SimDisk {
         self.leave_zeros(preallocated, &mut dice);
         let logs = &self.logs;
         self.files.retain(|name, _| name.log_id().is_none_or(|log_id| logs.contains_key(&log_id)));
+        self.replay_journal(promised);
         loss
     }
 

@@ -26,6 +26,10 @@ struct Unsaved {
 pub(super) struct SimFile {
     pub(super) data: Vec<u8>,
     unsaved: Vec<Unsaved>,
+    /// Bytes that count as saved, because the journal has them.
+    journaled: Vec<Unsaved>,
+    /// So many bytes at the end of `data` are not even in the page cache: they wait in the memory of the journal.
+    pub(super) uncached: u64,
     pub(super) rot: Rot,
     pub(super) is_named: bool,
     /// Whether it is a segment with an append since the start and since its last truncation (see `preallocation`).
@@ -67,10 +71,50 @@ impl SimFile {
         self.data.truncate(index(length));
         self.rot.truncate(length);
         self.may_have_zeros = false;
-        self.unsaved.retain_mut(|range| {
-            range.to = range.to.min(length);
-            range.from < range.to
-        });
+        self.cut_ranges(length);
+    }
+
+    fn cut_ranges(&mut self, length: u64) {
+        for ranges in [&mut self.unsaved, &mut self.journaled] {
+            ranges.retain_mut(|range| {
+                range.to = range.to.min(length);
+                range.from < range.to
+            });
+        }
+    }
+
+    /// Takes the bytes from `from` to `to` out of the unsaved ones.
+    fn take_unsaved(&mut self, from: u64, to: u64) -> Vec<Unsaved> {
+        let has_bytes = |range: &Unsaved| range.from < range.to;
+        let inside = |range: &Unsaved| Unsaved { from: range.from.max(from), to: range.to.min(to), ..*range };
+        let taken = self.unsaved.iter().map(inside).filter(has_bytes).collect();
+        let sides =
+            |range: &Unsaved| [Unsaved { to: range.to.min(from), ..*range }, Unsaved { from: range.from.max(to), ..*range }];
+        self.unsaved = self.unsaved.iter().flat_map(sides).filter(has_bytes).collect();
+        taken
+    }
+
+    pub(super) fn save_in_journal(&mut self, from: u64, to: u64) {
+        let taken = self.take_unsaved(from, to);
+        self.journaled.extend(taken);
+    }
+
+    /// Saves what the journal has, as the replay of a failed folder will.
+    pub(super) fn replay_early(&mut self) {
+        self.journaled.clear();
+    }
+
+    pub(super) fn needs_journal(&self) -> bool {
+        self.uncached > 0 || !self.journaled.is_empty()
+    }
+
+    /// The process ends, and the file is left with what it has by itself.
+    pub(super) fn lose_journal(&mut self) {
+        self.unsaved.append(&mut self.journaled);
+        self.unsaved.sort_by_key(|range| range.from);
+        let length = len64(&self.data) - std::mem::take(&mut self.uncached);
+        self.data.truncate(index(length));
+        self.cut_ranges(length);
     }
 
     /// Writes bytes in place, and saves them. Returns whether the disk had others.
@@ -79,24 +123,25 @@ impl SimFile {
         let (is_other, durable) = (self.found().get(index(position)..index(end)) != Some(bytes), self.durable());
         self.data.resize(self.data.len().max(index(end)), 0);
         self.data[index(position)..index(end)].copy_from_slice(bytes);
-        let sides =
-            |range: &Unsaved| [Unsaved { to: range.to.min(position), ..*range }, Unsaved { from: range.from.max(end), ..*range }];
-        self.unsaved = self.unsaved.iter().flat_map(sides).filter(|range| range.from < range.to).collect();
+        self.take_unsaved(position, end);
         is_other || durable != self.durable()
     }
 
     /// A sync of the bytes up to `end` succeeds.
     pub(super) fn sync(&mut self, end: u64) {
-        self.unsaved.retain_mut(|range| {
-            if !range.is_clean {
-                range.from = range.from.max(end);
-            }
-            range.from < range.to
-        });
+        for ranges in [&mut self.unsaved, &mut self.journaled] {
+            ranges.retain_mut(|range| {
+                if !range.is_clean {
+                    range.from = range.from.max(end);
+                }
+                range.from < range.to
+            });
+        }
     }
 
     /// A sync of the bytes up to `end` fails. It may have started to write later bytes, too.
     pub(super) fn fail_sync(&mut self, end: u64, dice: &mut Draw) {
+        self.journaled.iter_mut().for_each(|range| range.is_clean |= dice.below(2) == 0);
         let mut is_first = true;
         self.unsaved.retain_mut(|range| {
             if range.is_clean {

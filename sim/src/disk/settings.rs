@@ -23,6 +23,8 @@ pub struct DiskSettings {
     pub eviction_ppm: u64,
     /// Whether a crash may leave zeros beyond the end of a segment.
     pub preallocates: bool,
+    /// The size of the journal, or 0 for none.
+    pub journal_bytes: u64,
 }
 
 impl DiskSettings {
@@ -40,6 +42,7 @@ impl DiskSettings {
             failure_cut_ppm: 0,
             eviction_ppm: 0,
             preallocates: false,
+            journal_bytes: 0,
         }
     }
 }

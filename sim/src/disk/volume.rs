@@ -99,6 +99,15 @@ impl SimDisk {
     /// Accepts an operation. Pass the returned events to [`SimDisk::advance`] at their times. There are none if it waits for space.
     pub fn submit(&mut self, now: u64, op: DiskOp) -> Vec<DiskEvent> {
         self.volume.watch.count(&op.action);
+        self.offer_to_journal(now, op).map_or_else(Vec::new, |op| self.begin_or_wait(now, op))
+    }
+
+    /// The free space beyond the reserve.
+    pub(super) fn spare_bytes(&self) -> u64 {
+        self.volume.size.map_or(u64::MAX, |size| self.space(size).usable_bytes.saturating_sub(size.reserve_bytes))
+    }
+
+    pub(super) fn begin_or_wait(&mut self, now: u64, op: DiskOp) -> Vec<DiskEvent> {
         if !self.volume.backlog.holds_up(&op.action) && self.fits(&op.action) {
             return self.begin(now, op);
         }

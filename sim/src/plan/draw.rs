@@ -257,6 +257,7 @@ fn speeds(plan: &mut Plan, theme: Theme) {
     // A slow broker handles ticks and several messages about one log in the same round.
     plan.set(Setting::RoundMax, if dice.below(6) == 0 { dice.between(2_000, 50_000) } else { dice.log_between(5, 500) });
     plan.set(Setting::DiskPreallocates, dice.below(2));
+    plan.set(Setting::DiskJournalBytes, [0, 64 << 10, 128 << 10, 512 << 10][usize::try_from(dice.below(4)).expect("small")]);
 }
 
 /// Lets brokers join later, or begin with the previous release. If a disk gets lost, it must not have the only copy of a record.
