@@ -263,7 +263,8 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let handles = handles_max();
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
-            .map_err(|error| format!("The disk threads can't start: {error}."))?;
+            .map_err(|error| format!("The disk threads can't start: {error}."))?
+            .with_journals(node.journal_bytes);
     drop(layout);
     let (lookout, flushes) = (inbox.lookout(), disk.flushes());
     let book = PeerBook {
@@ -450,7 +451,7 @@ fn recover(
 ) -> Result<(Layout, (Broker, Outputs)), String> {
     let began = std::time::Instant::now();
     let attempt = |folders: &DataFolders| {
-        let (layout, inventory) = folders.scan()?;
+        let (layout, inventory) = folders.replay_and_scan()?;
         let mut disk = FoundDisk::settle(&layout, &inventory)?;
         let mut recovery = Recovery::new(config.clone(), inventory);
         let outcome = disk.recover(&mut recovery, Recovery::poll, Recovery::read_done)?;

@@ -7,7 +7,7 @@
 
 use crate::configuration::id_text;
 use crate::data_folder::{self, DataFolder, FIRST_ID, IN_USE, identity_of, identity_value};
-use crate::disk::{FolderSpec, Layout, Links, PathError, partitions_in};
+use crate::disk::{FolderSpec, Layout, Links, OnDamage, PathError, partitions_in, replay_journal};
 use crate::entropy::entropy;
 use ottla_core::disk::Inventory;
 use ottla_core::ids::BrokerId;
@@ -85,6 +85,14 @@ impl DataFolders {
     pub fn scan(&self) -> io::Result<(Layout, Inventory)> {
         let failed: Vec<&str> = self.specs.iter().filter(|spec| spec.lock.is_none()).map(|spec| spec.id.as_str()).collect();
         Layout::scan_without(self.first(), &failed)
+    }
+
+    /// Replays the journals that a crash has left, and then scans the folders.
+    pub fn replay_and_scan(&self) -> io::Result<(Layout, Inventory)> {
+        let (layout, inventory) = self.scan()?;
+        let online = self.specs.iter().filter(|spec| spec.lock.is_some());
+        let segments = online.map(|spec| replay_journal(&layout, &spec.root, OnDamage::Refuse)).sum::<io::Result<usize>>()?;
+        if segments == 0 { Ok((layout, inventory)) } else { self.scan() }
     }
 
     /// Takes the further folder offline in which an error happened.

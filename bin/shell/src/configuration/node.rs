@@ -11,7 +11,7 @@ use super::console::{ConsoleSettings, openness_fault};
 use super::http::{HttpPlace, HttpSettings};
 use super::layers::Counting;
 use super::log_settings::LogSettings;
-use super::own::{AUDIT_FILE, OPEN, SCRUB_PAUSE, SCRUB_RATE};
+use super::own::{AUDIT_FILE, JOURNAL_BYTES, OPEN, SCRUB_PAUSE, SCRUB_RATE};
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
@@ -31,7 +31,7 @@ use std::path::PathBuf;
 const CONTROLLER: &str = "CONTROLLER";
 
 /// Settings that the shell reads itself. The core gets their effective values, or none.
-const OWN: [&str; 22] = [
+const OWN: [&str; 23] = [
     "node.id",
     "broker.id",
     "listeners",
@@ -47,6 +47,7 @@ const OWN: [&str; 22] = [
     CLUSTER_ID,
     METRICS_LISTENER,
     DISK_RESERVE,
+    JOURNAL_BYTES,
     SCRUB_RATE,
     SCRUB_PAUSE,
     SECRET,
@@ -119,6 +120,8 @@ pub struct NodeConfiguration {
     pub http: HttpSettings,
     /// `ottla.disk.reserve.bytes`.
     pub disk_reserve: u64,
+    /// `ottla.journal.bytes`.
+    pub journal_bytes: usize,
     /// The settings that begin with `ottla.scrub.`.
     pub scrub: ScrubRules,
     /// All other settings, for the core.
@@ -160,6 +163,7 @@ impl NodeConfiguration {
         let console = ConsoleSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
+        let journal_bytes = reader.journal_bytes();
         let scrub = reader.scrub();
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         for (name, sentence) in LogSettings::read(counting).1 {
@@ -209,6 +213,7 @@ impl NodeConfiguration {
             }),
             http: http.unwrap_or_default(),
             disk_reserve: disk_reserve.unwrap_or_default(),
+            journal_bytes: journal_bytes.unwrap_or_default(),
             scrub: scrub.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };
@@ -519,6 +524,17 @@ impl<'a> Reader<'a> {
         match text.parse() {
             Ok(bytes) => Some(bytes),
             Err(_) => self.fault(DISK_RESERVE, format!("{DISK_RESERVE}={text} is not a number of bytes, 0 or more.")),
+        }
+    }
+
+    fn journal_bytes(&mut self) -> Option<usize> {
+        let text = self.filled(JOURNAL_BYTES).or(own_setting(JOURNAL_BYTES)?.default)?;
+        let (least, most) = (ottla_journal::Rules::BYTES_MIN, ottla_journal::Rules::BYTES_MAX);
+        match text.parse() {
+            Ok(bytes) if bytes == 0 || (least..=most).contains(&bytes) => Some(bytes),
+            Ok(_) | Err(_) => {
+                self.fault(JOURNAL_BYTES, format!("{JOURNAL_BYTES}={text} is neither 0 nor a number from {least} to {most}."))
+            }
         }
     }
 

@@ -100,6 +100,10 @@ fn mistakes_are_named_in_a_sentence() {
             "node.id=1\nlog.dirs=a\nottla.disk.reserve.bytes=1G",
             "ottla.disk.reserve.bytes=1G is not a number of bytes, 0 or more.",
         ),
+        (
+            "node.id=1\nlog.dirs=a\nottla.journal.bytes=256",
+            "ottla.journal.bytes=256 is neither 0 nor a number from 65536 to 1073741824.",
+        ),
         ("node.id=1\nlog.dirs=a\nlisteners=A://h:1\nlistener.security.protocol.map=A:TLS", "TLS of the listener A"),
         ("node.id=1\nlog.dirs=a\nauthorizer.class.name=a.B", "authorizer.class.name=a.B: Ottla loads no Java classes"),
         ("node.id=1\nlog.dirs=a\nsecurity.inter.broker.protocol=TLS", "=TLS is not PLAINTEXT, SSL,"),

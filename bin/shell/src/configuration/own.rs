@@ -38,6 +38,9 @@ pub const CONSOLE_SQL_URL: &str = "ottla.console.sql.url";
 /// elections still have space.
 pub const DISK_RESERVE: &str = "ottla.disk.reserve.bytes";
 
+/// The largest size of the journal of each data folder.
+pub const JOURNAL_BYTES: &str = "ottla.journal.bytes";
+
 /// The pace of the scrubber.
 pub const SCRUB_RATE: &str = "ottla.scrub.bytes.per.second";
 /// The scrubber's rest between two passes.
@@ -109,6 +112,11 @@ pub const OWN_SETTINGS: [OwnSetting; 26] = [
         DISK_RESERVE,
         Some("67108864"),
         "Free bytes on the volume of log.dirs. With less, the broker refuses new records, so that metadata and elections have space.",
+    ),
+    setting(
+        JOURNAL_BYTES,
+        Some("268435456"),
+        "Largest size of the journal of each data folder, from 64 KiB to 1 GiB. With 0, each partition fsyncs its own file.",
     ),
     setting(
         SCRUB_RATE,

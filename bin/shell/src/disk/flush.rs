@@ -14,8 +14,12 @@
 //! - After the first failure, the engine does nothing more. It never retries a failed fsync, because the retry could succeed
 //!   without writing the lost bytes.
 
+mod others;
+
+pub(super) use others::OtherSyncs;
+
 use super::Report;
-use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap};
+use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap, is_cheap_beside};
 use ottla_core::disk::{DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -31,7 +35,7 @@ use std::time::{Duration, Instant};
 /// Maximum number of concurrent fsyncs. The file system's journal batches them: more threads gain nothing until hundreds of files are dirty.
 const THREADS: usize = 8;
 /// Minimum time between two fsyncs of a file if no client waits for its appends.
-const REST: Duration = Duration::from_millis(2);
+pub(super) const REST: Duration = Duration::from_millis(2);
 
 /// The broker uses `syncfs` only if it is cheap for so many files, because appends may have to wait for it.
 const WHOLE_FILES_MAX: usize = 512;
@@ -45,6 +49,15 @@ pub(super) trait Syncs: Debug + Send + Sync {
     /// Makes the whole file system durable, in place of so many files. False if the caller has to fsync each of them.
     fn all(&self, _files: usize) -> bool {
         false
+    }
+    /// The same for the segments of a checkpoint, which have about `bytes` to write.
+    fn checkpoint(&self, _files: usize, _bytes: usize) -> bool {
+        false
+    }
+    /// Makes a frame of the journal durable.
+    fn journal(&self, file: &File) -> io::Result<()> {
+        crate::trouble::before_fsync()?;
+        file.sync_data()
     }
     /// Drops a durable file from the page cache.
     fn uncache(&self, _: FileName, file: &File) {
@@ -67,6 +80,9 @@ impl Syncs for Kernel {
     fn all(&self, files: usize) -> bool {
         // A plan of faults slows down or fails single fsyncs.
         !crate::trouble::is_allowed() && is_cheap(files.min(WHOLE_FILES_MAX)) && self.0.sync()
+    }
+    fn checkpoint(&self, files: usize, bytes: usize) -> bool {
+        files >= FILES_MIN && !crate::trouble::is_allowed() && is_cheap_beside(files, bytes) && self.0.sync()
     }
 }
 
@@ -119,6 +135,8 @@ struct State {
     /// A thread wakes when the next rest is over.
     is_timed: bool,
     is_closed: bool,
+    /// Each running fsync has a clone of it, until its result is reported.
+    era: Arc<()>,
 }
 
 #[derive(Debug)]
@@ -178,6 +196,11 @@ impl Flusher {
             thread::Builder::new().name(format!("flush-{number}")).spawn(move || work(&shared))?;
         }
         Ok(Flusher { shared })
+    }
+
+    /// For the journal of the same folder.
+    pub(super) fn for_others(&self) -> OtherSyncs {
+        OtherSyncs(self.shared.clone())
     }
 
     /// Adds an append to `file`. Blocks while too many files wait for an fsync.
@@ -257,6 +280,7 @@ fn work(shared: &Shared) {
         };
         let dirty = state.dirty.remove(&name).expect("a queued file is dirty");
         state.syncing.insert(name);
+        let _era = state.era.clone();
         state.singles = state.singles.saturating_sub(1);
         if !state.is_timed && state.next_rest_end().is_some() {
             shared.work.notify_one();

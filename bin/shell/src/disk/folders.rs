@@ -10,6 +10,7 @@
 //! Source: KIP-112; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
 
 mod copy;
+mod journals;
 mod moves;
 mod room;
 #[cfg(test)]
@@ -56,6 +57,10 @@ pub struct Folders {
     absent: SortedMap<LogId, Absent>,
     rules: FolderRules,
     moves: Moves,
+    /// Set until the format level allows the journals.
+    journal_rules: Option<ottla_journal::Rules>,
+    /// Deletions of logs in further folders that wait for a checkpoint.
+    removals: Vec<DiskOp>,
     /// `ottla.disk.reserve.bytes`.
     reserve: u64,
     room: RoomWatch,
@@ -123,6 +128,8 @@ impl Folders {
             absent,
             rules,
             moves,
+            journal_rules: None,
+            removals: Vec::new(),
             reserve,
             is_full: false,
             room,
@@ -234,6 +241,11 @@ impl Folders {
     fn remove(&mut self, log_id: LogId, operation: DiskOp) {
         self.are_logs_new = true;
         self.cancel_move(log_id);
+        // The first folder's journal sees the operation itself.
+        if self.place_of(log_id) > Some(0) && !self.exclude(log_id) {
+            return self.removals.push(operation);
+        }
+        self.include(log_id);
         let (name, files) = match (self.absent.remove(&log_id), self.find(log_id)) {
             (Some(Absent { name, .. }), _) => (name, None),
             (None, Some((place @ 1.., name))) => {
@@ -307,6 +319,7 @@ impl Disk for Folders {
         match order {
             FolderOrder::Move(log_id, place) => self.want_move(log_id, place),
             FolderOrder::Rules(rules) => self.rules = rules,
+            FolderOrder::Level(level) => self.set_level(level),
             FolderOrder::Abandon(log_id) => {
                 self.place_of(log_id).into_iter().for_each(|place| self.disk(place).abandon_backlog(log_id))
             }
@@ -316,22 +329,25 @@ impl Disk for Folders {
     fn attend(&mut self) {
         (1..self.places.len()).for_each(|place| self.look_for_failure(place));
         self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::expire);
+        std::mem::take(&mut self.removals).into_iter().for_each(|removal| self.route(removal));
         self.run_moves();
         self.look_for_room();
+        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::attend_journal);
     }
 
     fn is_waiting(&self) -> bool {
-        self.disks().any(|(_, disk)| !disk.backlog.is_empty())
+        self.disks().any(|(_, disk)| disk.waits_for_room())
     }
 
     fn begin_stop(&mut self) {
         let online = self.places.iter().filter_map(|place| Some((place.spec.path.clone(), place.disk.as_ref()?.report.clone())));
         self.stopping.get_or_insert_with(|| online.collect());
+        self.measure();
     }
 
     fn is_synced(&self) -> Result<bool, String> {
         // In this order, because a flusher reports a failure before it becomes idle.
-        if !self.places.iter().filter_map(|place| place.disk.as_ref()).all(|disk| disk.flusher.is_idle()) {
+        if !self.places.iter().filter_map(|place| place.disk.as_ref()).all(FileDisk::is_at_rest) {
             return Ok(false);
         }
         let failed =

@@ -5,7 +5,8 @@
 //! reads that hit the page cache, run on the caller's thread, because they take only microseconds. Operations that wait for the
 //! device run on other threads: fsyncs, other reads, and the creation and deletion of files. An append blocks its caller only
 //! while `handles_max` files already wait for an fsync.
-//! - `FileDisk` performs and reports the appends to one file in the order in which the broker issued them.
+//! - `FileDisk` performs the appends to one file in the order in which the broker issued them. Each operation passes the folder's
+//!   `journal` first, which takes the small appends to many partitions.
 //! - It reports the first failure once. After that it performs and reports nothing.
 //! - A full volume does not count as a failure. `FileDisk` truncates the incomplete append, and keeps it in its [`Backlog`].
 //! - It caches at most `handles_max` open files. Up to `handles_max` more are open while they wait for an fsync, a few
@@ -15,6 +16,7 @@ mod flush;
 mod folders;
 mod found;
 mod handles;
+mod journal;
 mod layout;
 mod links;
 mod overwrite;
@@ -32,6 +34,7 @@ mod whole_volume;
 pub use flush::sync_folder;
 pub use folders::{FolderSpec, Folders};
 pub use found::FoundDisk;
+pub use journal::{OnDamage, has_journal, replay_journal};
 pub use layout::{Layout, META, partitions_in};
 pub use links::Links;
 pub use path_error::PathError;
@@ -81,6 +84,10 @@ struct FileDisk {
     /// Each job since the last fence has a clone of it.
     era: Arc<()>,
     backlog: Backlog,
+    /// `None` until the format level allows one, and while it is called.
+    journal: Option<journal::FolderJournal>,
+    /// Whether the journal waits for free space.
+    is_journal_stuck: bool,
 }
 
 /// The reason why an operation did not succeed.
@@ -157,6 +164,8 @@ impl FileDisk {
             pool,
             era,
             backlog,
+            journal: None,
+            is_journal_stuck: false,
         })
     }
 
@@ -185,9 +194,12 @@ impl FileDisk {
         }
     }
 
-    /// Performs an operation, or keeps it until there is space.
     fn take(&mut self, operation: DiskOp) {
-        self.report.opened(operation.id);
+        self.take_all([operation]);
+    }
+
+    /// Performs an operation, or keeps it until there is space.
+    fn attempt_or_keep(&mut self, operation: DiskOp) {
         if self.backlog.holds_up(&operation.action) || !self.attempt(&operation) {
             self.backlog.push(operation);
         }
@@ -225,14 +237,7 @@ impl FileDisk {
         match action {
             DiskAction::Append { file, position, data, is_awaited, is_cold } => {
                 self.append(id, *file, *position, data, Hints { is_awaited: *is_awaited, is_cold: *is_cold }).map_err(|error| {
-                    if is_no_room(&error) {
-                        Trouble::NoRoom
-                    } else {
-                        Trouble::Failed(format!(
-                            "{} can't be written: {error}",
-                            self.layout.path(*file).unwrap_or_default().display()
-                        ))
-                    }
+                    if is_no_room(&error) { Trouble::NoRoom } else { Trouble::Failed(self.unwritable(*file, &error)) }
                 })
             }
             DiskAction::Read { file, position, length, is_cold } => {
@@ -289,6 +294,25 @@ impl FileDisk {
     }
 
     fn append(&mut self, id: DiskId, name: FileName, position: u64, data: &[Bytes], hints: Hints) -> io::Result<()> {
+        let (file, new, added) = self.write(name, position, data, hints.is_awaited)?;
+        self.report.all(std::iter::once((id, DiskStage::Written)));
+        let is_cold = hints.is_cold && uncached::is_due(position, added);
+        self.flusher.written(id, name, &file, new, Hints { is_cold, ..hints });
+        Ok(())
+    }
+
+    fn unwritable(&self, name: FileName, error: &io::Error) -> String {
+        format!("{} can't be written: {error}", self.layout.path(name).unwrap_or_default().display())
+    }
+
+    /// Appends in the page cache, and returns the file and the number of bytes. `is_awaited` says that a client waits for its fsync.
+    fn write(
+        &mut self,
+        name: FileName,
+        position: u64,
+        data: &[Bytes],
+        is_awaited: bool,
+    ) -> io::Result<(Arc<File>, Option<NewFile>, u64)> {
         let lock = self.overwrites.lock_of(name);
         let _no_repair = lock.as_deref().map(Mutex::lock);
         self.preallocation.before_append(name)?;
@@ -330,11 +354,8 @@ impl FileDisk {
             }
         };
         self.lengths.insert(name, position + added);
-        self.preallocation.after_append(name, &file, position + added, added, hints.is_awaited);
-        self.report.all(std::iter::once((id, DiskStage::Written)));
-        let is_cold = hints.is_cold && uncached::is_due(position, added);
-        self.flusher.written(id, name, &file, new, Hints { is_cold, ..hints });
-        Ok(())
+        self.preallocation.after_append(name, &file, position + added, added, is_awaited);
+        Ok((file, new, added))
     }
 
     /// The segment that the log has appended to before this new one.
@@ -400,13 +421,14 @@ impl FileDisk {
     }
 
     fn end_round(&mut self) {
+        self.attend_journal();
         self.reads.end_round();
         self.flusher.go();
     }
 
     /// Takes the operations of one round.
     fn submit(&mut self, operations: Vec<DiskOp>) {
-        operations.into_iter().for_each(|operation| self.take(operation));
+        self.take_all(operations);
         self.end_round();
     }
 }

@@ -75,6 +75,11 @@ impl Report {
         }
     }
 
+    /// Causes a round of the broker.
+    pub fn wake(&self) {
+        self.inbox.send(Input::Tick);
+    }
+
     /// A file was flushed; `since_start_s` are the seconds that the flusher runs.
     pub fn flushed(&self, took: Duration, since_start_s: u64) {
         let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);

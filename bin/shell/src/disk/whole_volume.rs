@@ -37,7 +37,12 @@ impl WholeVolume {
 
 /// Whether `syncfs` would write little besides so many files.
 pub fn is_cheap(files: usize) -> bool {
-    unwritten_kib().is_some_and(|kib| kib <= (files * DIRTY_KIB_PER_FILE) as u64)
+    is_cheap_beside(files, 0)
+}
+
+/// The same if these files have about `bytes` to write, and may have got as much again since.
+pub fn is_cheap_beside(files: usize, bytes: usize) -> bool {
+    unwritten_kib().is_some_and(|kib| kib <= (files * DIRTY_KIB_PER_FILE + 2 * bytes / 1024) as u64)
 }
 
 #[cfg(test)]

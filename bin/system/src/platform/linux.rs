@@ -3,7 +3,7 @@
 use super::Usage;
 use super::cpu_ticks::ticks_of;
 use bytes::Bytes;
-use rustix::fs::{Advice, CWD, Mode, OFlags, ResolveFlags, fadvise, openat2};
+use rustix::fs::{Advice, CWD, FallocateFlags, Mode, OFlags, ResolveFlags, fadvise, fallocate, openat2};
 use rustix::io::{ReadWriteFlags, preadv2};
 use rustix::process::{Pid, PidfdFlags, Resource, Signal, getrlimit, pidfd_open, pidfd_send_signal};
 use std::ffi::{OsStr, OsString};
@@ -30,6 +30,20 @@ pub fn open_past_cache(path: &Path) -> io::Result<File> {
         }
         opened => opened,
     }
+}
+
+/// Opens a file for aligned writes with `O_DIRECT`, or plainly where the file system lacks that.
+pub fn open_to_write_past_cache(path: &Path) -> io::Result<File> {
+    let direct = i32::try_from(OFlags::DIRECT.bits()).map_err(io::Error::other)?;
+    match OpenOptions::new().write(true).custom_flags(direct).open(path) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => OpenOptions::new().write(true).open(path),
+        opened => opened,
+    }
+}
+
+/// Frees the blocks of a range, if the file system can. The range then reads as zeros.
+pub fn punch_hole(file: &File, range: std::ops::Range<u64>) {
+    let _ = fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, range.start, range.end - range.start);
 }
 
 /// Opens a file if the kernel finds it without the disk.

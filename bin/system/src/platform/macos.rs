@@ -21,6 +21,16 @@ pub fn open_past_cache(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
+/// Opens a file for writes with `F_NOCACHE`.
+pub fn open_to_write_past_cache(path: &Path) -> io::Result<File> {
+    let file = File::options().write(true).open(path)?;
+    rustix::fs::fcntl_nocache(&file, true)?;
+    Ok(file)
+}
+
+/// Leaves the blocks. The caller overwrites them, and reads them back.
+pub fn punch_hole(_: &File, _: std::ops::Range<u64>) {}
+
 /// Declines: any `open` may wait for the disk.
 pub fn open_cached(_: &Path) -> Option<File> {
     None

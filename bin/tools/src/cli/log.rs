@@ -2,8 +2,8 @@
 //!
 //! `ottla log dump` prints each batch of a segment as one line or one JSON object. `ottla log verify` checks every segment of
 //! the given data folders, and compares the replicas of a log byte by byte. Both only read, so they work while the broker runs,
-//! although the last batch may then be incomplete. `ottla log repair` (for impossibly high leader epochs) and
-//! `ottla log give-up` (for a lost data folder) need stopped brokers.
+//! although the last batch may then be incomplete. `ottla log repair` (for impossibly high leader epochs),
+//! `ottla log give-up` (for a lost data folder) and `ottla log replay` (for a journal) need stopped brokers.
 //!
 //! `ottla log verify` can't tell which batches are committed, because segment files do not record that. So it compares every
 //! batch that two replicas both have, even an uncommitted one.
@@ -12,10 +12,12 @@ mod archives;
 mod dump;
 mod dump_json;
 mod repair;
+mod replay;
 mod segments;
 mod verify;
 
 use super::Print;
+use crate::disk::OnDamage;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -64,6 +66,18 @@ pub enum LogCommand {
         #[arg(required = true)]
         folders: Vec<PathBuf>,
     },
+    /// Copy the journals that a crash has left into the segments. Stop the broker first.
+    ///
+    /// A start does the same by itself. Use this command before you read the segments of a crashed broker, or if a broker refuses a
+    /// damaged journal.
+    #[command(after_help = "Example:\n  ottla log replay /disk1/data")]
+    Replay {
+        /// The first folder in the broker's log.dirs setting. The command finds the others.
+        first: PathBuf,
+        /// Go on without the damaged parts of a journal. This can lose acknowledged records.
+        #[arg(long)]
+        skip_damage: bool,
+    },
     /// Mark one of a broker's data folders (log.dirs) as permanently lost, for example after a disk fails. Stop the broker first.
     ///
     /// When you restart the broker, it rebuilds the lost replicas by copying them from the partitions' leaders. A partition whose
@@ -82,9 +96,16 @@ pub fn run(command: &LogCommand) -> ExitCode {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let outcome = match command {
         LogCommand::Dump { path, records, print } => {
+            replay::warn_of_journal(path);
             dump::dump(path, dump::Wanted { with_records: *records, format: print.output }, &mut out)
         }
-        LogCommand::Verify { folders, print } => verify::verify(folders, print.output, &mut out),
+        LogCommand::Verify { folders, print } => {
+            folders.iter().for_each(|folder| replay::warn_of_journal(folder));
+            verify::verify(folders, print.output, &mut out)
+        }
+        LogCommand::Replay { first, skip_damage } => {
+            replay::replay(first, if *skip_damage { OnDamage::Skip } else { OnDamage::Refuse }, &mut out)
+        }
         LogCommand::Repair { folders } => repair::repair(folders, &mut out),
         LogCommand::GiveUp { first, lost } => crate::data_folders::give_up(first, lost).map(|replicas| {
             let _ = writeln!(out, "The broker has given up {} with {} replica(s). Start it again.", lost.display(), replicas);

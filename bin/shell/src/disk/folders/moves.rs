@@ -1,7 +1,7 @@
 //! Moves logs between the data folders of a broker, one at a time. The broker keeps using a log while it moves; some disk
 //! operations only take longer.
 //!
-//! The broker moves a log to another data folder in four steps:
+//! The broker moves a log to another data folder in four steps, once the journal has nothing of it:
 //! 1. A thread copies the log to `<new folder>/future/<name>/files`, in passes, until the copy has almost caught up.
 //! 2. The broker queues new disk operations of the log, and waits until the running ones complete.
 //! 3. The thread copies the rest, gives the copy its final name, and updates the symbolic link that says where the log is. From
@@ -176,6 +176,9 @@ impl Folders {
 
     pub(super) fn cancel_move(&mut self, log_id: LogId) {
         let Some((to, copy)) = self.moves.wanted.remove(&log_id) else { return };
+        if self.moves.running.as_ref().is_none_or(|running| running.log_id != log_id) {
+            self.include(log_id);
+        }
         match self.moves.running.as_ref().filter(|running| (running.log_id, running.to) == (log_id, to)) {
             Some(running) if !matches!(running.stage, Stage::Deleting(_)) => {
                 running.progress.is_cancelled.store(true, Ordering::Relaxed)
@@ -213,6 +216,7 @@ impl Folders {
             self.cancel_move(log_id);
             return None;
         };
+        self.exclude(log_id).then_some(())?;
         info!(
             self.log,
             "the broker began to move partition {} from data folder {} to {}",
@@ -285,6 +289,7 @@ impl Folders {
     fn end_move(&mut self, running: &mut Move, error: Option<io::Error>) -> Option<Vec<DiskOp>> {
         let Move { log_id, name, from, to, .. } = &*running;
         self.places[*from].disk.iter_mut().for_each(|disk| disk.preallocation.resume());
+        self.include(*log_id);
         let is_cancelled = running.progress.is_cancelled.load(Ordering::Relaxed);
         if !is_cancelled {
             self.moves.wanted.remove(log_id);

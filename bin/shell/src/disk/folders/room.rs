@@ -15,19 +15,22 @@ const PAUSE_WHILE_FULL: Duration = Duration::from_millis(100);
 impl Folders {
     /// Measures if it is time, and tells the core what has changed.
     pub(super) fn look_for_room(&mut self) {
-        let is_tight = self.is_full || self.disks().any(|(place, disk)| self.room.is_full(place) || !disk.backlog.is_empty());
+        let is_tight = self.is_full || self.disks().any(|(place, disk)| self.room.is_full(place) || disk.waits_for_room());
         if self.room.is_due() || self.measured_at.elapsed() >= if is_tight { PAUSE_WHILE_FULL } else { PAUSE } {
             self.measure();
         }
     }
 
-    fn measure(&mut self) {
+    pub(super) fn measure(&mut self) {
         let spaces = self.places.iter_mut().map(|place| {
             let disk = place.disk.as_mut()?;
             disk.try_again();
             // If the kernel does not say, assume enough space: an append to a full volume reports it.
             let usable_bytes = volume_of(&place.spec.root).map_or(u64::MAX, |volume| volume.usable_bytes);
-            Some(Space { usable_bytes, is_waiting: !disk.backlog.is_empty() })
+            let is_waiting = disk.waits_for_room();
+            let spare_bytes = if is_waiting || self.stopping.is_some() { 0 } else { usable_bytes.saturating_sub(self.reserve) };
+            disk.with_journal(|journal| journal.set_spare_bytes(spare_bytes));
+            Some(Space { usable_bytes, is_waiting })
         });
         let spaces = spaces.collect();
         self.measured_at = Instant::now();

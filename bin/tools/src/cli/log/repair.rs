@@ -5,7 +5,7 @@
 //! `core/src/raft/term_repair.rs` chooses the new terms, and this module does the reading and writing.
 
 use crate::data_folder::lock;
-use crate::disk::{FoundDisk, Layout, META, sync_folder};
+use crate::disk::{FoundDisk, Layout, META, OnDamage, sync_folder};
 use crate::entropy::entropy;
 use ottla_core::raft::{RepairedTerms, TermRepair};
 use std::fs::File;
@@ -38,6 +38,7 @@ pub(super) fn repair(folders: &[PathBuf], out: &mut impl Write) -> Result<(), St
 
 /// The new meta log and its path; `None` if nothing is wrong.
 fn examine(folder: &Path) -> io::Result<Option<(RepairedTerms, PathBuf)>> {
+    super::replay::replay_all(folder, OnDamage::Refuse)?;
     let (layout, inventory) = Layout::scan(folder)?;
     let mut disk = FoundDisk::settle(&layout, &inventory)?;
     let [seed] = entropy()?;

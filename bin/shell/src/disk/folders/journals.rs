@@ -1,0 +1,47 @@
+//! Starts the journals of all data folders when the format level allows them, and keeps logs out of them that move or go away.
+
+use super::Folders;
+use crate::disk::FileDisk;
+use ottla_core::controller::JOURNAL_LEVEL;
+use ottla_core::ids::LogId;
+use ottla_journal::Rules;
+
+impl Folders {
+    /// Gives each folder a journal of at most `bytes` (`ottla.journal.bytes`). With 0, they get none.
+    #[must_use]
+    pub fn with_journals(self, bytes: usize) -> Folders {
+        Folders { journal_rules: (bytes > 0).then(|| Rules::with_size(bytes)), ..self }
+    }
+
+    pub(super) fn set_level(&mut self, level: u16) {
+        let Some(rules) = self.journal_rules.take_if(|_| level >= JOURNAL_LEVEL) else { return };
+        for disk in self.places.iter_mut().filter_map(|place| place.disk.as_mut()) {
+            disk.start_journal(rules).unwrap_or_else(|error| disk.report.broke(format!("its journal can't start: {error}")));
+        }
+        self.measure();
+    }
+
+    /// Keeps a log out of its folder's journal. True once its segments alone have all of it.
+    pub(super) fn exclude(&self, log_id: LogId) -> bool {
+        let disk = self.place_of(log_id).and_then(|place| self.places[place].disk.as_ref());
+        disk.and_then(|disk| disk.with_journal(|journal| journal.exclude(log_id))).unwrap_or(true)
+    }
+
+    /// Ends [`Folders::exclude`].
+    pub(super) fn include(&self, log_id: LogId) {
+        self.disks().for_each(|(_, disk)| _ = disk.with_journal(|journal| journal.include(log_id)));
+    }
+}
+
+impl FileDisk {
+    /// Whether operations or tails wait for free space.
+    pub(super) fn waits_for_room(&self) -> bool {
+        !self.backlog.is_empty() || self.is_journal_stuck
+    }
+
+    /// Whether a graceful stop may end. A journal that can't be emptied stays for the next start.
+    pub(super) fn is_at_rest(&self) -> bool {
+        let is_settled = self.with_journal(|journal| journal.is_gone() || journal.is_stuck() && !journal.is_writing());
+        (is_settled.unwrap_or(true) || self.report.has_failed()) && self.flusher.is_idle()
+    }
+}

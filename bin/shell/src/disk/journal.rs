@@ -1,0 +1,224 @@
+//! [`FolderJournal`]: runs the [`Journal`] of one data folder on a real file system.
+//!
+//! The broker's thread routes the operations, and writes to the segments. The thread `journal` writes and fsyncs one frame after
+//! the other, and the thread `checkpoint` does the chores. Neither holds the lock while it waits for the disk.
+
+mod files;
+mod replay;
+#[cfg(test)]
+mod tests;
+
+pub use replay::{OnDamage, has_journal, replay_journal};
+
+use super::flush::{OtherSyncs, REST};
+use super::{FileDisk, Report, is_no_room};
+use bytes::Bytes;
+use files::{Buffer, JournalFiles};
+use ottla_core::disk::{DiskOp, DiskStage, FileName};
+use ottla_core::ids::{DiskId, LogId};
+use ottla_journal::{Chore, Host, Journal, Rules};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+use std::{io, thread};
+
+/// A chore, with the paths of the segments that it names.
+type Job = (Chore, Vec<(FileName, PathBuf)>);
+
+/// The journal of a running broker. Its threads end when it is dropped.
+#[derive(Debug)]
+pub(super) struct FolderJournal {
+    shared: Arc<Shared>,
+    jobs: Sender<Job>,
+    start: Instant,
+}
+
+#[derive(Debug)]
+struct Shared {
+    state: Mutex<State>,
+    has_frame: Condvar,
+    files: JournalFiles,
+    syncs: OtherSyncs,
+    report: Report,
+}
+
+#[derive(Debug)]
+struct State {
+    journal: Journal,
+    writer: Writer,
+    is_dropped: bool,
+}
+
+/// The state of the thread `journal`. The broker's thread wakes it only if that changes something.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Writer {
+    Busy,
+    Idle,
+    /// It lets a frame grow for which no client waits.
+    Resting,
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for FolderJournal {
+    fn drop(&mut self) {
+        self.shared.lock().is_dropped = true;
+        self.shared.has_frame.notify_one();
+    }
+}
+
+impl FileDisk {
+    /// Gives the folder a journal. The start has replayed and deleted the one before.
+    pub(super) fn start_journal(&mut self, rules: Rules) -> io::Result<()> {
+        let shared = Arc::new(Shared {
+            state: Mutex::new(State { journal: Journal::new(rules), writer: Writer::Busy, is_dropped: false }),
+            has_frame: Condvar::new(),
+            files: JournalFiles::new(self.layout.root()),
+            syncs: self.flusher.for_others(),
+            report: self.report.clone(),
+        });
+        let ((jobs, waiting), for_frames, for_chores) = (channel(), shared.clone(), shared.clone());
+        let journal = FolderJournal { shared, jobs, start: Instant::now() };
+        thread::Builder::new().name("journal".to_owned()).spawn(move || write_frames(&for_frames))?;
+        thread::Builder::new().name("checkpoint".to_owned()).spawn(move || do_chores(&for_chores, waiting))?;
+        self.journal = Some(journal);
+        Ok(())
+    }
+
+    /// Asks or tells the journal something. `None` if the folder has none.
+    pub(super) fn with_journal<T>(&self, call: impl FnOnce(&mut Journal) -> T) -> Option<T> {
+        self.journal.as_ref().map(|journal| call(&mut journal.shared.lock().journal))
+    }
+
+    /// Takes operations of a round.
+    pub(super) fn take_all(&mut self, operations: impl IntoIterator<Item = DiskOp>) {
+        let folder = self.journal.take();
+        let mut state = folder.as_ref().map(|folder| (folder, folder.shared.lock()));
+        for operation in operations {
+            self.report.opened(operation.id);
+            match &mut state {
+                Some((folder, state)) => state.journal.submit(operation, &mut Segments { disk: self, folder, is_in_round: true }),
+                None => self.attempt_or_keep(operation),
+            }
+        }
+        drop(state);
+        self.journal = folder;
+    }
+
+    /// Lets the journal do what is due. Its later deadlines need no timer, because even an idle broker has several rounds a second.
+    pub(super) fn attend_journal(&mut self) {
+        let Some(folder) = self.journal.take_if(|_| !self.report.has_failed()) else { return };
+        let now_us = u64::try_from(folder.start.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let mut state = folder.shared.lock();
+        if state.journal.attend(now_us, &mut Segments { disk: self, folder: &folder, is_in_round: false }) == Some(now_us) {
+            self.report.wake();
+        }
+        self.is_journal_stuck = state.journal.is_stuck();
+        if let (Writer::Idle, Some(_)) | (Writer::Resting, Some(true)) = (state.writer, state.journal.is_awaited()) {
+            state.writer = Writer::Busy;
+            drop(state);
+            folder.shared.has_frame.notify_one();
+        } else {
+            drop(state);
+        }
+        self.journal = Some(folder);
+    }
+}
+
+/// The host of the journal.
+struct Segments<'a> {
+    disk: &'a mut FileDisk,
+    folder: &'a FolderJournal,
+    /// Whether the end of the round is still to come, which starts the fsyncs.
+    is_in_round: bool,
+}
+
+impl Host for Segments<'_> {
+    fn perform(&mut self, operation: DiskOp) {
+        self.disk.attempt_or_keep(operation);
+        if !self.is_in_round {
+            self.disk.flusher.go();
+        }
+    }
+
+    fn is_behind(&self, log_id: LogId) -> bool {
+        self.disk.backlog.has(Some(log_id)) || self.disk.report.has_failed()
+    }
+
+    fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool {
+        while !self.disk.report.has_failed() {
+            match self.disk.write(file, position, data, false) {
+                Ok(_) => return true,
+                Err(error) if !is_no_room(&error) => self.disk.report.broke(self.disk.unwritable(file, &error)),
+                Err(_) if self.folder.shared.files.free_ballast() => {}
+                Err(_) => break,
+            }
+        }
+        false
+    }
+
+    fn report_written(&mut self, id: DiskId) {
+        self.disk.report.all(std::iter::once((id, DiskStage::Written)));
+    }
+
+    fn begin(&mut self, chore: Chore) {
+        let files = if let Chore::Sync { files, .. } = &chore { files.as_slice() } else { &[] };
+        let paths = files.iter().filter_map(|file| Some((*file, self.disk.layout.path(*file)?))).collect();
+        // The thread ends only after a failure, which is reported.
+        let _ = self.folder.jobs.send((chore, paths));
+    }
+}
+
+fn write_frames(shared: &Shared) {
+    let mut buffer = Buffer::default();
+    loop {
+        let mut state = shared.lock();
+        while state.journal.is_awaited().is_none() && !state.is_dropped {
+            state.writer = Writer::Idle;
+            state = shared.has_frame.wait(state).unwrap_or_else(PoisonError::into_inner);
+        }
+        if state.journal.is_awaited() == Some(false) {
+            state.writer = Writer::Resting;
+            state = shared.has_frame.wait_timeout(state, REST).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        state.writer = Writer::Busy;
+        let Some(frame) = state.journal.next_frame().filter(|_| !state.is_dropped && !shared.report.has_failed()) else { return };
+        drop(state);
+        let sectors = buffer.aligned(frame.bytes());
+        frame.write(sectors);
+        if let Err(error) = shared.files.write_frame(frame.file(), frame.position, sectors, &shared.syncs) {
+            return shared.report.broke(format!("{} can't be flushed: {error}", shared.files.path(frame.file()).display()));
+        }
+        // First, so that the round that these completions cause finds the frame complete.
+        shared.lock().journal.frame_done();
+        shared.report.all(frame.entries.iter().map(|entry| (entry.id, DiskStage::Durable)));
+    }
+}
+
+fn do_chores(shared: &Shared, jobs: Receiver<Job>) {
+    // After a failed fsync, the journal may have the only durable copy of a record. It has to stay for the next start.
+    for (chore, paths) in jobs.into_iter().take_while(|_| !shared.report.has_failed()) {
+        let done = match &chore {
+            Chore::Create(headers) => shared.files.create(*headers),
+            Chore::Sync { bytes, .. } => shared.syncs.segments(&paths, *bytes),
+            Chore::Grow { file, range } => shared.files.grow(*file, range.clone()),
+            Chore::Trim(header) => shared.files.trim(*header),
+            Chore::Delete => shared.files.delete(),
+        };
+        match done {
+            Ok(()) => shared.lock().journal.chore_done(),
+            Err(error) if is_no_room(&error) && matches!(chore, Chore::Create(_) | Chore::Grow { .. }) => {
+                shared.lock().journal.chore_refused()
+            }
+            Err(error) => {
+                return shared.report.broke(format!("a checkpoint of {} has failed: {error}", shared.files.folder().display()));
+            }
+        }
+        shared.report.wake();
+    }
+}
