@@ -88,12 +88,17 @@ impl Batches {
 
 /// A Produce request with one batch, and its size in front.
 pub fn frame(topic: &str, acks: Acks, partition: i32, batch: &Bytes) -> Vec<u8> {
-    let data = request::PartitionData { index: partition, records: Some(batch.clone().into()) };
-    let topic = request::TopicData { name: Text::from(topic), partition_data: vec![data], ..Default::default() };
-    let request = ProduceRequest { acks: acks.number(), timeout_ms: TIMEOUT_MS, topic_data: vec![topic], ..Default::default() };
-    let body = encode_request(&request, VERSION, 0, "ottla-bench").concat();
+    let body = request_of(topic, acks, std::iter::once((partition, batch))).concat();
     let size = u32::try_from(body.len()).expect("the batch was checked");
     [&size.to_be_bytes(), body.as_slice()].concat()
+}
+
+/// The slices of a Produce request with one batch for each of some partitions.
+pub(super) fn request_of<'a>(topic: &str, acks: Acks, batches: impl Iterator<Item = (i32, &'a Bytes)>) -> Vec<Bytes> {
+    let data = batches.map(|(index, batch)| request::PartitionData { index, records: Some(batch.clone().into()) });
+    let topic = request::TopicData { name: Text::from(topic), partition_data: data.collect(), ..Default::default() };
+    let request = ProduceRequest { acks: acks.number(), timeout_ms: TIMEOUT_MS, topic_data: vec![topic], ..Default::default() };
+    encode_request(&request, VERSION, 0, "ottla-bench")
 }
 
 /// Looks at the answers of one connection: each stands for so many records and bytes.

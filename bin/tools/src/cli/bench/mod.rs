@@ -16,6 +16,7 @@ mod null_fetch;
 mod outage;
 mod pipeline;
 mod produce;
+mod spread;
 mod topic;
 mod transactions;
 

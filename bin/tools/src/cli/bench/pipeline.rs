@@ -6,6 +6,7 @@
 
 use super::figures::Figures;
 use crate::client::Link;
+use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::time::{Duration, Instant};
@@ -41,7 +42,9 @@ pub struct Schedule {
 /// A connection under load.
 pub struct Pipeline {
     link: Link,
-    frame: Vec<u8>,
+    /// The requests, which take turns. The first slice of each has the size and the correlation id.
+    frames: Vec<Vec<Bytes>>,
+    turn: usize,
     /// Encodes the next request, if they differ.
     encode: Option<Box<dyn FnMut() -> Vec<u8> + Send>>,
     next: i32,
@@ -54,7 +57,17 @@ pub struct Pipeline {
 impl Pipeline {
     /// A pipeline of `frame`s, each with its size in front.
     pub fn new(link: Link, frame: Vec<u8>) -> Pipeline {
-        Pipeline { link, frame, encode: None, next: 0, open: VecDeque::new(), buffer: vec![0; READ_BYTES], filled: 0 }
+        let frames = vec![vec![frame.into()]];
+        Pipeline { link, frames, turn: 0, encode: None, next: 0, open: VecDeque::new(), buffer: vec![0; READ_BYTES], filled: 0 }
+    }
+
+    /// A pipeline of requests that take turns. Each is a list of slices without its size, and has less than 2 GiB.
+    pub(super) fn of_several(link: Link, mut frames: Vec<Vec<Bytes>>) -> Pipeline {
+        for slices in &mut frames {
+            let size = u32::try_from(slices.iter().map(Bytes::len).sum::<usize>()).expect("the caller has checked the size");
+            slices[0] = [&size.to_be_bytes(), &slices[0][..]].concat().into();
+        }
+        Pipeline { frames, ..Pipeline::new(link, Vec::new()) }
     }
 
     /// A pipeline of different frames.
@@ -122,27 +135,7 @@ impl Pipeline {
             self.send_one(now)?;
         }
         while self.open.len() < in_flight {
-            let burst = (in_flight - self.open.len()).min(BURST);
-            let mut ids = Vec::with_capacity(burst);
-            for _ in 0..burst {
-                ids.push(self.next.to_be_bytes());
-                self.next = self.next.wrapping_add(1);
-                self.open.push_back(now);
-            }
-            let mut slices = Vec::with_capacity(burst * 3);
-            for id in &ids {
-                slices.push(IoSlice::new(&self.frame[..CORRELATION.start]));
-                slices.push(IoSlice::new(id));
-                slices.push(IoSlice::new(&self.frame[CORRELATION.end..]));
-            }
-            let mut rest = &mut slices[..];
-            while !rest.is_empty() {
-                let written = self.link.stream().write_vectored(rest)?;
-                if written == 0 {
-                    return Err(ErrorKind::WriteZero.into());
-                }
-                IoSlice::advance_slices(&mut rest, written);
-            }
+            self.send((in_flight - self.open.len()).min(BURST), now)?;
         }
         Ok(missing as u64)
     }
@@ -150,16 +143,31 @@ impl Pipeline {
     /// Sends one request; what the socket does not take is waited for, which the latencies of the others then show.
     fn send_one(&mut self, meant: Instant) -> io::Result<()> {
         if let Some(encode) = &mut self.encode {
-            self.frame = encode();
+            self.frames[0][0] = encode().into();
         }
-        self.frame[CORRELATION].copy_from_slice(&self.next.to_be_bytes());
-        self.next = self.next.wrapping_add(1);
-        self.open.push_back(meant);
-        let mut rest = &self.frame[..];
+        self.send(1, meant)
+    }
+
+    /// Sends the next requests with one vectored write.
+    fn send(&mut self, count: usize, meant: Instant) -> io::Result<()> {
+        let mut ids = Vec::with_capacity(count);
+        for _ in 0..count {
+            ids.push(self.next.to_be_bytes());
+            self.next = self.next.wrapping_add(1);
+            self.open.push_back(meant);
+        }
+        let mut slices = Vec::with_capacity(count * 5);
+        for id in &ids {
+            let frame = &self.frames[self.turn];
+            self.turn = (self.turn + 1) % self.frames.len();
+            slices.extend([&frame[0][..CORRELATION.start], &id[..], &frame[0][CORRELATION.end..]].map(IoSlice::new));
+            slices.extend(frame[1..].iter().map(|slice| IoSlice::new(slice)));
+        }
+        let mut rest = &mut slices[..];
         while !rest.is_empty() {
-            match self.link.stream().write(rest) {
+            match self.link.stream().write_vectored(rest) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
-                Ok(written) => rest = &rest[written..],
+                Ok(written) => IoSlice::advance_slices(&mut rest, written),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => std::hint::spin_loop(),
                 Err(error) => return Err(error),
             }
