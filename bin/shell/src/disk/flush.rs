@@ -288,7 +288,9 @@ fn work(shared: &Shared) {
         drop(state);
         shared.room.notify_one();
         let begun = Instant::now();
+        let announced = dirty.is_awaited.then(|| shared.report.gate().fsync());
         let synced = sync(shared.syncs.as_ref(), name, &dirty);
+        drop(announced);
         shared.report.flushed(begun.elapsed(), shared.start.elapsed().as_secs());
         match synced {
             Ok(()) => {

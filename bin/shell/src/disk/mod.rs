@@ -2,7 +2,7 @@
 //! folder of `log.dirs`.
 //!
 //! `FileDisk` implements the disk operations of [`ottla_core::disk`], and lets the core interpret all file content. Appends, and
-//! reads that hit the page cache, run on the caller's thread, because they take only microseconds. Operations that wait for the
+//! small reads that hit the page cache, run on the caller's thread, because they take only microseconds. Operations that wait for the
 //! device run on other threads: fsyncs, other reads, and the creation and deletion of files. An append blocks its caller only
 //! while `handles_max` files already wait for an fsync.
 //! - `FileDisk` performs the appends to one file in the order in which the broker issued them. Each operation passes the folder's
@@ -24,6 +24,7 @@ mod parallel;
 mod path_error;
 mod plain_file;
 mod preallocation;
+mod read_gate;
 mod reads;
 mod report;
 mod room;
@@ -45,7 +46,7 @@ pub use room::volume_of;
 use bytes::Bytes;
 use flush::{Flusher, Hints, NewFile, Syncs};
 use handles::Handles;
-use ottla_core::disk::{Backlog, DiskAction, DiskOp, DiskStage, FileName, ReadBytes};
+use ottla_core::disk::{Backlog, DiskAction, DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use overwrite::{Overwrite, Overwrites};
 use preallocation::Preallocation;
@@ -63,7 +64,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
 use std::time::Instant;
 
-/// Threads that read, create, truncate and delete files.
+/// Threads that inspect, create, truncate and delete files.
 const POOL_THREADS: usize = 4;
 
 /// One data folder of a running broker.
@@ -108,7 +109,6 @@ impl From<String> for Trouble {
 /// A job of the pool.
 #[derive(Debug)]
 enum Job {
-    Read { name: FileName, path: PathBuf, position: u64, length: u32, is_cold: bool },
     Inspect { path: Option<PathBuf>, position: u64, length: u32, doubts_cache: bool },
     Overwrite(Overwrite),
     SyncFolder(PathBuf),
@@ -146,10 +146,11 @@ impl FileDisk {
         let (pool, jobs) = channel();
         let jobs = Arc::new(Mutex::new(jobs));
         for number in 0..POOL_THREADS {
-            let (jobs, report, handles) = (jobs.clone(), report.clone(), handles.clone());
-            thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report, &handles))?;
+            let (jobs, report) = (jobs.clone(), report.clone());
+            thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report))?;
         }
-        let (lengths, backlog, era, reads, overwrites, inspected) = Default::default();
+        let reads = Reads::start(&report, &handles)?;
+        let (lengths, backlog, era, overwrites, inspected) = Default::default();
         let preallocation = Preallocation::new(handles_max);
         Ok(FileDisk {
             layout,
@@ -240,14 +241,7 @@ impl FileDisk {
                     if is_no_room(&error) { Trouble::NoRoom } else { Trouble::Failed(self.unwritable(*file, &error)) }
                 })
             }
-            DiskAction::Read { file, position, length, is_cold } => {
-                if !is_cold && let Some(data) = self.read_at_once(*file, *position, *length) {
-                    self.report.all(std::iter::once((id, DiskStage::Read(data))));
-                    return Ok(());
-                }
-                let path = self.path(*file)?;
-                self.hand(id, Job::Read { name: *file, path, position: *position, length: *length, is_cold: *is_cold })
-            }
+            DiskAction::Read { file, position, length, is_cold } => self.read(id, *file, *position, *length, *is_cold),
             DiskAction::Inspect { file, position, length } => self.inspect(id, *file, *position, *length),
             DiskAction::Overwrite { file, position, data } => self.overwrite(id, *file, *position, data),
             DiskAction::CreateLog { log_id, label } => {
@@ -366,17 +360,6 @@ impl FileDisk {
         Some((previous, self.layout.path(previous)?))
     }
 
-    fn read_at_once(&mut self, name: FileName, position: u64, length: u32) -> Option<ReadBytes> {
-        // The cache would keep the damaged bytes.
-        self.overwrites.lock_of(name).is_none().then_some(())?;
-        // Later appends replace the zeros beyond the end, so the cache must not keep them.
-        let end = self.lengths.get(&name).copied().unwrap_or(u64::MAX);
-        self.reads.at_once(name, position, usize::try_from(length).ok()?, end, || {
-            let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(name);
-            kept.or_else(|| reads::open_cached(&self.layout.path(name)?).map(Arc::new))
-        })
-    }
-
     /// Undoes an append to a full volume: truncates the file to its old length. A new file counts as new again.
     fn take_back(&mut self, name: FileName, file: &File, position: u64) -> io::Result<()> {
         if file.metadata()?.len() > position {
@@ -473,46 +456,22 @@ fn read_exact(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
     Ok(data.into())
 }
 
-fn work(jobs: &Mutex<Receiver<(DiskId, Job, Arc<()>)>>, report: &Report, handles: &Mutex<Handles>) {
+fn work(jobs: &Mutex<Receiver<(DiskId, Job, Arc<()>)>>, report: &Report) {
     loop {
         let next = jobs.lock().unwrap_or_else(PoisonError::into_inner).recv();
         let Ok((id, job, _era)) = next else { return };
         if report.has_failed() {
             continue;
         }
-        match run(&job, handles).or_else(|error| read_around_damage(&job, error)) {
+        match run(&job) {
             Ok(stage) => report.all(std::iter::once((id, stage))),
             Err(error) => report.failed(id, format!("{job:?}: {error}")),
         }
     }
 }
 
-/// Completes a read that has failed because a file of a log is damaged.
-fn read_around_damage(job: &Job, error: io::Error) -> io::Result<DiskStage> {
-    if let Job::Read { name, path, position, length, .. } = job
-        && name.log_id().is_some()
-        && salvage::is_damage(&error)
-    {
-        return Ok(DiskStage::Read(salvage::read(Some(path), *position, *length)?.into()));
-    }
-    Err(error)
-}
-
-fn run(job: &Job, handles: &Mutex<Handles>) -> io::Result<DiskStage> {
+fn run(job: &Job) -> io::Result<DiskStage> {
     match job {
-        Job::Read { name, path, position, length, is_cold } => {
-            let kept = handles.lock().unwrap_or_else(PoisonError::into_inner).get(*name);
-            // The cache keeps no read-only handles, because they can't append.
-            let file = kept.map_or_else(|| File::open(path).map(Arc::new), Ok)?;
-            if *is_cold && let Some(data) = uncached::read(&file, *position, *length) {
-                return Ok(DiskStage::Read(data.into()));
-            }
-            let data = read_exact(&file, *position, *length)?;
-            if !is_cold {
-                reads::read_ahead(&file, position + u64::from(*length), *length);
-            }
-            return Ok(DiskStage::Read(data.into()));
-        }
         Job::Inspect { path, position, length, doubts_cache } => {
             let data = salvage::read(path.as_deref(), *position, *length)?;
             path.iter().filter(|_| *doubts_cache).for_each(|path| salvage::correct_cache(path, *position, &data));

@@ -4,6 +4,7 @@
 //! folder is the first one of `log.dirs`, the broker stops. For any other folder, `folders.rs` receives the error and the
 //! unfinished operations, and takes the folder's logs offline.
 
+use super::read_gate::ReadGate;
 use ottla_core::disk::{DiskDone, DiskStage};
 use ottla_core::ids::DiskId;
 use ottla_core::input::Input;
@@ -20,6 +21,7 @@ pub type Flushes = Arc<Mutex<Timing>>;
 pub(super) struct Report {
     inbox: Inbox,
     flushes: Flushes,
+    gate: Arc<ReadGate>,
     first_error: Arc<OnceLock<String>>,
     /// `None` for the first folder.
     further: Option<Arc<Mutex<Failure>>>,
@@ -36,12 +38,12 @@ pub(super) struct Failure {
 impl Report {
     /// For the first folder.
     pub fn first(inbox: Inbox) -> Report {
-        Report { inbox, flushes: Flushes::default(), first_error: Arc::default(), further: None }
+        Report { inbox, flushes: Flushes::default(), gate: Arc::default(), first_error: Arc::default(), further: None }
     }
 
     /// For a further folder of the same broker.
     pub fn further(&self) -> Report {
-        Report { first_error: Arc::default(), further: Some(Arc::default()), ..self.clone() }
+        Report { gate: Arc::default(), first_error: Arc::default(), further: Some(Arc::default()), ..self.clone() }
     }
 
     pub fn has_failed(&self) -> bool {
@@ -54,6 +56,11 @@ impl Report {
 
     pub fn flushes(&self) -> Flushes {
         self.flushes.clone()
+    }
+
+    /// The gate at which the folder's reads yield to its fsyncs.
+    pub fn gate(&self) -> &ReadGate {
+        &self.gate
     }
 
     /// The folder has taken an operation.

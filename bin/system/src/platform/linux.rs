@@ -63,6 +63,11 @@ pub fn read_ahead(file: &File, position: u64, length: u32) {
     fadvise(file, position, Some(length), Advice::WillNeed).ok();
 }
 
+/// Has the kernel load only the bytes that a read through this handle asks for.
+pub fn disable_read_ahead(file: &File) {
+    fadvise(file, 0, None, Advice::Random).ok();
+}
+
 /// Reads exactly `length` bytes, and leaves the cache as it was. `None`: read as usual, which also reports errors.
 pub fn read_uncached(file: &File, position: u64, length: u32) -> Option<Bytes> {
     /// Since Linux 6.14.

@@ -41,6 +41,9 @@ pub fn read_cached(_: &File, _: u64, _: &mut [u8]) -> usize {
     0
 }
 
+/// Does nothing: macOS reads ahead as usual.
+pub fn disable_read_ahead(_: &File) {}
+
 /// Has the kernel read a range into the cache.
 pub fn read_ahead(file: &File, position: u64, length: u32) {
     rustix::fs::fcntl_rdadvise(file, position, length.into()).ok();

@@ -1,0 +1,217 @@
+//! [`Readers`]: the threads that read the files of one data folder and check the CRCs of their batches.
+//!
+//! A `read` thread takes bytes only from the page cache, and passes all other reads on to the `cold-read` threads. So a consumer of
+//! old records does not hold up one of recent records. One `read` thread has all reads of a log, in their order.
+
+use super::super::read_gate::ReadGate;
+use super::super::{Handles, Report, Trouble, read_exact, salvage, uncached};
+use super::blocks::Block;
+use super::buffers::Buffers;
+use crate::platform::{disable_read_ahead, read_ahead, read_cached};
+use bytes::Bytes;
+use ottla_core::disk::{DiskStage, FileName};
+use ottla_core::ids::DiskId;
+use ottla_core::log::CheckedBlock;
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
+
+/// A folder has one `read` thread for two cores, up to this number.
+const CACHE_THREADS_MAX: usize = 4;
+const DEVICE_THREADS: usize = 4;
+
+/// The threads. They end when this is dropped.
+#[derive(Debug)]
+pub(super) struct Readers {
+    cache: Vec<Sender<Job>>,
+    device: Sender<Read>,
+    shared: Arc<Shared>,
+}
+
+/// The file of a read.
+#[derive(Clone, Debug)]
+pub(super) struct Source {
+    pub name: FileName,
+    pub path: PathBuf,
+    /// The move of a log to another folder waits until this is dropped.
+    pub _era: Arc<()>,
+}
+
+/// A read that the core waits for.
+#[derive(Debug)]
+pub(super) struct Read {
+    pub id: DiskId,
+    pub source: Source,
+    pub position: u64,
+    pub length: u32,
+    /// The bytes should stay out of the page cache.
+    pub is_cold: bool,
+}
+
+#[derive(Debug)]
+enum Job {
+    Read(Read, Arc<Block>),
+    Ahead { source: Source, previous: Arc<Block>, next: Arc<Block> },
+}
+
+#[derive(Debug)]
+struct Shared {
+    report: Report,
+    handles: Arc<Mutex<Handles>>,
+    buffers: Buffers,
+}
+
+impl Read {
+    pub fn range(&self) -> Range<u64> {
+        self.position..self.position + u64::from(self.length)
+    }
+}
+
+impl Readers {
+    pub fn start(report: &Report, handles: &Arc<Mutex<Handles>>) -> io::Result<Readers> {
+        let shared = Arc::new(Shared { report: report.clone(), handles: handles.clone(), buffers: Buffers::default() });
+        let (device, reads) = channel();
+        let reads = Arc::new(Mutex::new(reads));
+        for number in 0..DEVICE_THREADS {
+            let (shared, reads) = (shared.clone(), reads.clone());
+            thread::Builder::new().name(format!("cold-read-{number}")).spawn(move || shared.serve_device(&reads))?;
+        }
+        let mut cache = Vec::new();
+        for number in 0..thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, CACHE_THREADS_MAX)) {
+            let (shared, device, (sender, jobs)) = (shared.clone(), device.clone(), channel());
+            thread::Builder::new().name(format!("read-{number}")).spawn(move || shared.serve_cache(&jobs, &device))?;
+            cache.push(sender);
+        }
+        Ok(Readers { cache, device, shared })
+    }
+
+    /// Loads a block and completes a read from it. Reads from the device if the page cache lacks the bytes.
+    pub fn read_cache(&self, read: Read, block: Arc<Block>) -> Result<(), Trouble> {
+        self.thread_of(read.source.name).send(Job::Read(read, block)).map_err(gone)
+    }
+
+    /// Loads a block that begins within the previous one, if the page cache has both.
+    pub fn read_ahead(&self, source: Source, previous: Arc<Block>, next: Arc<Block>) -> Result<(), Trouble> {
+        self.thread_of(source.name).send(Job::Ahead { source, previous, next }).map_err(gone)
+    }
+
+    /// Completes a read that may have to wait for the device.
+    pub fn read_device(&self, read: Read) -> Result<(), Trouble> {
+        self.device.send(read).map_err(gone)
+    }
+
+    pub fn free_buffers(&self) {
+        self.shared.buffers.free();
+    }
+
+    fn thread_of(&self, name: FileName) -> &Sender<Job> {
+        &self.cache[name.log_id().map_or(0, |log_id| usize::from(log_id.0.to_le_bytes()[0])) % self.cache.len()]
+    }
+}
+
+fn gone<E>(_: E) -> Trouble {
+    Trouble::Failed("the disk's threads are gone".to_owned())
+}
+
+impl Shared {
+    fn serve_cache(&self, jobs: &Receiver<Job>, device: &Sender<Read>) {
+        for job in jobs.iter().filter(|_| !self.report.has_failed()) {
+            match job {
+                Job::Read(read, block) => {
+                    let range = read.range();
+                    let through = |block: &Block| {
+                        block.load(block.range.start, |range| self.cached(&read.source, range).unwrap_or_default());
+                        block.read(&range)
+                    };
+                    let alone = || (block.range != range).then(|| through(&Block::new(range.clone())))?;
+                    match through(&block).or_else(alone) {
+                        Some(data) => self.report.all(std::iter::once((read.id, DiskStage::Read(data)))),
+                        None => _ = device.send(read),
+                    }
+                }
+                Job::Ahead { source, previous, next } => match previous.batch_at(next.range.start) {
+                    Some(start) => next.load(start, |range| self.cached(&source, range).unwrap_or_default()),
+                    None => next.load(next.range.start, |_| Bytes::new()),
+                },
+            }
+        }
+    }
+
+    /// The start of a range, as far as the page cache has it.
+    fn cached(&self, source: &Source, range: Range<u64>) -> Option<Bytes> {
+        let yields = self.report.gate().piece_bytes().is_some();
+        let file = if yields { self.open_without_read_ahead(source) } else { self.open(source) }.ok()?;
+        let end = range.end.min(file.metadata().ok()?.len());
+        // The kernel begins to load all missing bytes of a read, also of one that does not wait. So ask for a single byte first.
+        (!yields || read_cached(&file, end.checked_sub(1)?, &mut [0]) == 1).then_some(())?;
+        let length = usize::try_from(end.checked_sub(range.start)?).ok()?;
+        Some(self.buffers.fill(length, |buffer| read_cached(&file, range.start, buffer)))
+    }
+
+    fn serve_device(&self, reads: &Mutex<Receiver<Read>>) {
+        let next = || reads.lock().unwrap_or_else(PoisonError::into_inner).recv().ok();
+        for read in std::iter::from_fn(next).filter(|_| !self.report.has_failed()) {
+            match self.stored(&read).or_else(|error| read_around_damage(&read, error)) {
+                Ok(data) => {
+                    let checked = CheckedBlock::new(data.clone()).read(0..data.len()).unwrap_or_else(|| data.into());
+                    self.report.all(std::iter::once((read.id, DiskStage::Read(checked))));
+                }
+                Err(error) => {
+                    let (path, position) = (read.source.path.display(), read.position);
+                    self.report.failed(read.id, format!("{path} can't be read at byte {position}: {error}"));
+                }
+            }
+        }
+    }
+
+    fn stored(&self, read: &Read) -> io::Result<Bytes> {
+        let part = |file: &File, position, length| {
+            let data = read.is_cold.then(|| uncached::read(file, position, length)).flatten();
+            data.map_or_else(|| read_exact(file, position, length), Ok)
+        };
+        if self.report.gate().piece_bytes().is_some() {
+            let file = self.open_without_read_ahead(&read.source)?;
+            return in_pieces(self.report.gate(), read.length, |at, length| part(&file, read.position + u64::from(at), length));
+        }
+        let file = self.open(&read.source)?;
+        let data = part(&file, read.position, read.length)?;
+        if !read.is_cold {
+            read_ahead(&file, read.range().end, read.length);
+        }
+        Ok(data)
+    }
+
+    fn open(&self, source: &Source) -> io::Result<Arc<File>> {
+        let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(source.name);
+        // The cache keeps no read-only handles, because they can't append.
+        kept.map_or_else(|| File::open(&source.path).map(Arc::new), Ok)
+    }
+
+    /// The kernel's own large reads would get around the gate. The advice against them stays with a handle, so this opens a new one.
+    fn open_without_read_ahead(&self, source: &Source) -> io::Result<Arc<File>> {
+        File::open(&source.path).inspect(disable_read_ahead).map(Arc::new).or_else(|_| self.open(source))
+    }
+}
+
+/// Gets `length` bytes through the gate. `read` takes the start and the length of a piece.
+pub(super) fn in_pieces(gate: &ReadGate, length: u32, mut read: impl FnMut(u32, u32) -> io::Result<Bytes>) -> io::Result<Bytes> {
+    let (mut data, mut at) = (Vec::with_capacity(length as usize), 0);
+    while at < length {
+        let piece = gate.piece_bytes().unwrap_or(length).min(length - at);
+        data.extend_from_slice(&gate.pass(|| read(at, piece))?);
+        at += piece;
+    }
+    Ok(data.into())
+}
+
+/// Completes a read that has failed because a file of a log is damaged.
+fn read_around_damage(read: &Read, error: io::Error) -> io::Result<Bytes> {
+    if read.source.name.log_id().is_some() && salvage::is_damage(&error) {
+        return salvage::read(Some(&read.source.path), read.position, read.length);
+    }
+    Err(error)
+}
