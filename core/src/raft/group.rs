@@ -92,6 +92,8 @@ pub(crate) struct Round<'a> {
     pub waiting: &'a mut VecDeque<(u64, LogId)>,
     /// Groups that this broker is copying from their leaders.
     pub copies: &'a mut SortedSet<LogId>,
+    /// How many groups wait for an alarm, mostly to tell their followers of a commit.
+    pub alarms: usize,
     pub cleaner: &'a mut Cleaner,
     pub throttle: &'a mut Throttle,
     pub events: &'a mut Vec<(LogId, LogEvent)>,

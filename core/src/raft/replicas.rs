@@ -267,7 +267,9 @@ impl Replicas {
     pub fn propose(&mut self, log_id: LogId, proposals: Vec<Proposal>) -> Result<Proposed, ProposeError> {
         let replica = self.groups.get_mut(&log_id).ok_or(ProposeError::NotLeader)?;
         let first = replica.propose(&self.config, proposals)?;
-        self.touch(log_id);
+        if !core::mem::replace(&mut replica.is_dirty, true) {
+            self.dirty.push(log_id);
+        }
         Ok(first)
     }
 
@@ -488,6 +490,7 @@ impl Replicas {
                 intake: &self.intake,
                 waiting: &mut self.waiting,
                 copies: &mut self.copies,
+                alarms: self.alarms.len(),
                 cleaner: &mut self.cleaner,
                 throttle: &mut self.throttle,
                 events: &mut events,

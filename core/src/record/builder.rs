@@ -100,7 +100,8 @@ impl BatchBuilder {
             self.base_timestamp = draft.timestamp;
         }
         self.max_timestamp = self.max_timestamp.max(draft.timestamp);
-        let mut record = vec![0]; // attributes, unused
+        let mut record = Vec::with_capacity([draft.key, draft.value].iter().flatten().map(|part| part.len()).sum::<usize>() + 32);
+        record.push(0); // attributes, unused
         varint::put_i64(&mut record, draft.timestamp.wrapping_sub(self.base_timestamp));
         varint::put_i32(&mut record, self.count);
         put_nullable(&mut record, draft.key);

@@ -19,15 +19,16 @@ impl ReplicaLog {
         &self,
         plan: &CatchUpPlan,
         low: Index,
-        read: &Bytes,
+        bytes: &ReadBytes,
         mutant: Mutant,
     ) -> Result<Vec<Bytes>, String> {
-        let mut entries = Vec::new();
+        let (read, mut entries) = (bytes.data(), Vec::new());
         let (mut at, mut index, mut offset) = (0, plan.first, plan.stretch.offset);
         let mut is_known = mutant.is(Mutant::PlaceNotChecked);
         let trusts_no_ops = mutant.is(Mutant::NoOpNotChecked);
         loop {
-            match Batch::parse_whole(&read[at..]) {
+            let is_checked = |batch: &Batch| at + batch.length <= read.len() && bytes.is_checked_until(at + batch.length);
+            match Batch::parse(&read[at..]).ok().filter(is_checked).map_or_else(|| Batch::parse_whole(&read[at..]), Ok) {
                 Ok(batch) if !(trusts_no_ops && batch.is_noop()) && is_elsewhere(&plan.stretch, at, &batch, &mut is_known) => {
                     let position = plan.position + at as u64;
                     return Err(format!("{:?} position {position}: another batch where entry {index} was written", plan.file));
@@ -218,7 +219,7 @@ mod tests {
         }
         for low in (3..600).step_by(7).map(Index) {
             let plan = log.plan_catch_up(low, 300);
-            let parse = |bytes| log.parse_catch_up(&plan, low, &range(bytes, plan.position, plan.length), Mutant::None);
+            let parse = |bytes| log.parse_catch_up(&plan, low, &range(bytes, plan.position, plan.length).into(), Mutant::None);
             assert!(!parse(&own).expect("its own").is_empty());
             let what = parse(&foreign).expect_err("offsets, epochs and CRCs fit");
             assert!(what.contains("another batch"), "{what}");
@@ -283,7 +284,7 @@ mod tests {
             let mut bytes = own.to_vec();
             bytes[at..at + noop].copy_from_slice(&encode_private(PrivateKind::Noop, Offset(offset), Term(4), &[]));
             bytes.truncate(length);
-            assert!(log.parse_catch_up(&plan, Index(2), &bytes.into(), Mutant::None).is_err(), "at offset {offset}");
+            assert!(log.parse_catch_up(&plan, Index(2), &Bytes::from(bytes).into(), Mutant::None).is_err(), "at offset {offset}");
         }
     }
 
@@ -291,7 +292,7 @@ mod tests {
     fn a_read_of_no_ops_accepts_no_other_batches() {
         let ((log, own), (_, foreign)) = (filled(5, 0), filled(6, 1));
         let plan = log.plan_catch_up(Index(2), 300);
-        let parse = |bytes: &Bytes| log.parse_catch_up(&plan, Index(2), bytes, Mutant::None);
+        let parse = |bytes: &Bytes| log.parse_catch_up(&plan, Index(2), &bytes.clone().into(), Mutant::None);
         assert_eq!(parse(&own).map(|entries| entries.len()), Ok(1));
         assert_eq!(
             parse(&range(&foreign, 0, plan.length)).map(|entries| entries.len()),

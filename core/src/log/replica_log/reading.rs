@@ -7,7 +7,7 @@ use super::ReplicaLog;
 use crate::disk::FileName;
 use crate::ids::{Index, Offset};
 use crate::log::archive::ArchivedRow;
-use crate::log::segment::{Mark, Row};
+use crate::log::segment::{INDEX_INTERVAL_BYTES, Mark, Row};
 use crate::record::shown_filler;
 use bytes::Bytes;
 
@@ -164,7 +164,9 @@ impl ReplicaLog {
         // Later rows have no records before `end`.
         let last = segment.rows.partition_point(|row| row.offset < end);
         let useful = segment.row_end(last.max(1) - 1).min(segment.written);
-        let length = (first_end - position + u64::from(bytes_max)).min(useful.saturating_sub(position));
+        // Each batch begins within nine intervals of its row, also in a sealed index. Only a large last batch makes a row longer.
+        let skipped_max = (first_end - position).min(9 * INDEX_INTERVAL_BYTES);
+        let length = (skipped_max + u64::from(bytes_max)).max(first_end - position).min(useful.saturating_sub(position));
         match u32::try_from(length).unwrap_or(u32::MAX) {
             0 => ReadPlan::Empty,
             length => {

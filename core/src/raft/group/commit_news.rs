@@ -10,6 +10,10 @@ use crate::raft::ReplicasConfig;
 use crate::time::Instant;
 use raft::ProgressState;
 
+/// Each further group that waits delays the news by a millisecond, up to a tick. Otherwise a load over many partitions would send
+/// news after almost every append, and so double its messages.
+const PROMPT_GROUPS: usize = 16;
+
 /// When the leader tells its followers next, and what it told them last.
 #[derive(Debug, Default)]
 pub(super) struct CommitNews {
@@ -20,7 +24,7 @@ pub(super) struct CommitNews {
 
 impl RaftGroup {
     /// Sends the news if it is time, or sets that time.
-    pub(super) fn spread_commit(&mut self, config: &ReplicasConfig, now: Instant) {
+    pub(super) fn spread_commit(&mut self, config: &ReplicasConfig, now: Instant, alarms: usize) {
         if config.raft.commit_news_ms == u64::MAX || self.commit_news.at.is_some_and(|at| at > now) {
             return;
         }
@@ -30,7 +34,8 @@ impl RaftGroup {
             return;
         }
         if !is_due {
-            self.commit_news.at = Some(now.plus_ms(config.raft.commit_news_ms));
+            let extra_ms = (alarms.saturating_sub(PROMPT_GROUPS) as u64).min(config.raft.tick_ms);
+            self.commit_news.at = Some(now.plus_ms(config.raft.commit_news_ms + extra_ms));
             return;
         }
         self.commit_news.told = news;

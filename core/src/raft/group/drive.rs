@@ -2,6 +2,7 @@
 //! library's random election timeout with one computed from a seed, so that simulator runs are repeatable.
 
 use super::{Pending, Proposal, ProposeError, Proposed, RaftGroup, Role};
+use crate::disk::ReadBytes;
 use crate::ids::{BrokerId, DiskId, Index};
 use crate::log::{MetaLog, MetaRecord, Promises, ReplicaLog, StartCommand, encode_private};
 use crate::mutant::Mutant;
@@ -10,7 +11,6 @@ use crate::raft::copy_message::{CopyMessage, SnapshotName};
 use crate::random::keyed_below;
 use crate::record::PrivateKind;
 use crate::time::Instant;
-use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
 
 /// Election timeouts differ by less than so many ticks. That keeps candidates apart, and bounds the wait for a frozen leader.
@@ -335,7 +335,7 @@ impl RaftGroup {
     }
 
     /// Hands out entries that were read for a follower.
-    pub(crate) fn catch_up_read_done(&mut self, config: &ReplicasConfig, id: DiskId, data: &Bytes, may_read_ahead: bool) {
+    pub(crate) fn catch_up_read_done(&mut self, config: &ReplicasConfig, id: DiskId, data: &ReadBytes, may_read_ahead: bool) {
         self.pipeline.read_done(id);
         let Some(at) = self.catch_up_reads.iter().position(|(fetch, ..)| *fetch == id) else { return };
         let (_, low, term, plan) = self.catch_up_reads.swap_remove(at);

@@ -30,7 +30,7 @@ impl RaftGroup {
             if !self.is_leader() && self.is_only_voter() {
                 self.campaign(round.config);
             }
-            self.spread_commit(round.config, round.now.monotonic);
+            self.spread_commit(round.config, round.now.monotonic, round.alarms);
             self.handle_readies(round);
             self.impose_timeout(round.config);
             self.next_offset = self.log().log_end();

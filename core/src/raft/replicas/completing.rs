@@ -26,7 +26,10 @@ impl Replicas {
                     && let Some(group) = self.groups.get_mut(&id)
                 {
                     group.append_written(done.id);
-                    self.touch(id);
+                    // Only a leader has producers with acks=1.
+                    if group.is_leader() && !core::mem::replace(&mut group.is_dirty, true) {
+                        self.dirty.push(id);
+                    }
                 }
                 None
             }
@@ -51,7 +54,9 @@ impl Replicas {
             Some(Owner::Append(log_id)) => match self.groups.get_mut(&log_id) {
                 Some(replica) => {
                     replica.append_durable(id);
-                    self.touch(log_id);
+                    if !core::mem::replace(&mut replica.is_dirty, true) {
+                        self.dirty.push(log_id);
+                    }
                 }
                 None => self.operation_of_removed(log_id, out),
             },
@@ -144,7 +149,7 @@ impl Replicas {
                 let may_read_ahead = self.may_read_ahead(log_id);
                 match self.groups.get_mut(&log_id) {
                     Some(replica) => {
-                        replica.catch_up_read_done(&self.config, id, read.data(), may_read_ahead);
+                        replica.catch_up_read_done(&self.config, id, &read, may_read_ahead);
                         self.touch(log_id);
                     }
                     None => self.operation_of_removed(log_id, out),

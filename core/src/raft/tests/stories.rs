@@ -231,11 +231,12 @@ fn records_come_back_as_they_were_written_from_memory_and_disk() {
         let plan = log.plan_catch_up(low, 300);
         let at = usize::try_from(plan.position).expect("small");
         let data = &cluster.disks[0].files[&plan.file].data[at..at + usize::try_from(plan.length).expect("small")];
-        let entries = log.parse_catch_up(&plan, low, &Bytes::copy_from_slice(data), Mutant::None).expect("nothing is damaged");
+        let entries =
+            log.parse_catch_up(&plan, low, &Bytes::copy_from_slice(data).into(), Mutant::None).expect("nothing is damaged");
         for bit in (0..8 * data.len()).step_by(31) {
             let mut damaged = data.to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            if let Ok(taken) = log.parse_catch_up(&plan, low, &Bytes::from(damaged), Mutant::None) {
+            if let Ok(taken) = log.parse_catch_up(&plan, low, &Bytes::from(damaged).into(), Mutant::None) {
                 assert!(entries.starts_with(&taken), "bit {bit} of {plan:?}");
             }
         }
