@@ -79,10 +79,10 @@ impl FileDisk {
         }
         let source = Source { name, path: self.path(name)?, _era: self.era.clone() };
         let (read, reads) = (Read { id, source, position, length, is_cold }, &mut self.reads);
+        let now = *reads.used_at.insert(Instant::now());
         if skips_cache {
             return reads.readers.read_device(read);
         }
-        let now = *reads.used_at.insert(Instant::now());
         // Later appends replace the zeros beyond the end, so no block may have them.
         let end = self.lengths.get(&name).copied().unwrap_or(u64::MAX);
         let (block, next) = reads.blocks.plan(name, read.range(), end, now);

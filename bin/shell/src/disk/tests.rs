@@ -390,7 +390,7 @@ fn an_append_to_a_full_volume_is_truncated() {
 
 #[test]
 fn consumers_that_share_a_block_never_get_truncated_bytes() {
-    const HALF: usize = 100_000;
+    const HALF: usize = 200_000;
     let mut fixture = Fixture::new();
     let (file, length) = (segment(0), u32::try_from(HALF).expect("small"));
     fixture.append(file, 0, &[&[b'a'; 2 * HALF]]);
@@ -401,7 +401,7 @@ fn consumers_that_share_a_block_never_get_truncated_bytes() {
         assert_eq!(fixture.read(file, 0, length), DiskStage::Read(Bytes::from_static(&[b'a'; HALF]).into()));
     }
     let path = fixture.disk.layout.path(file).expect("it has a folder");
-    run(&Job::Truncate { path, length: length.into() }, &fixture.disk.handles).expect("it is truncated");
+    run(&Job::Truncate { path, length: length.into() }).expect("it is truncated");
     fixture.append(file, length.into(), &[&[b'b'; HALF]]);
     fixture.stages(2);
     assert!(fixture.read(file, length.into(), length) == DiskStage::Read(Bytes::from_static(&[b'b'; HALF]).into()));

@@ -21,8 +21,8 @@ pub(super) const BLOCK_BYTES_MAX: u64 = 4 << 20;
 const READS_PER_BLOCK: u64 = 3;
 /// So many recent reads are remembered.
 const RECENT_MAX: usize = 64;
-/// A read begins at a row of the segment's index, so the next one may lie this far from its expected place.
-const SLACK_BYTES: u64 = 32 << 10;
+/// The next read may lie this far from its expected place.
+const SLACK_BYTES: u64 = 20 << 10;
 
 /// The blocks and recent reads of one data folder, each the oldest first.
 #[derive(Debug, Default)]
@@ -36,6 +36,8 @@ struct Recent {
     name: FileName,
     range: Range<u64>,
     at: Instant,
+    /// The distance from the read that this one continues.
+    step: Option<u64>,
     is_repeated: bool,
 }
 
@@ -59,22 +61,30 @@ impl Blocks {
         self.kept.retain(|(_, at, _)| now < *at + KEEP);
         let found = self.kept.iter().rfind(|(file, _, block)| *file == name && block.may_have(&range));
         let found = found.map(|(.., block)| block.clone());
-        let step = self.step(name, &range);
         if self.note(name, &range, now) {
             let end = file_end.min(range.start + BLOCK_BYTES_MAX.min(READS_PER_BLOCK * length));
             return (found.unwrap_or_else(|| self.keep(name, range.start..end, now)), None);
         }
         self.kept.retain(|(file, _, block)| *file != name || overlap(&block.range, &range) == 0);
         // A block that displaced another one would only make the broker read that one twice.
-        let next = step.filter(|step| self.kept.len() < BLOCKS_MAX && range.end + step <= file_end).map(|step| {
-            self.keep(name, range.start + step.saturating_sub(SLACK_BYTES)..file_end.min(range.end + step + SLACK_BYTES), now)
-        });
+        let next = self.expected(file_end).filter(|_| self.kept.len() < BLOCKS_MAX).map(|next| self.keep(name, next, now));
         (found.unwrap_or_else(|| Block::new(range)), next)
     }
 
     /// Forgets the blocks of files that change.
     pub fn forget(&mut self, is_meant: impl Fn(FileName) -> bool) {
         self.kept.retain(|(name, ..)| !is_meant(*name));
+    }
+
+    /// The part of the file for the read after the last one. Reads begin at rows of the segment's index, so their steps vary.
+    fn expected(&self, file_end: u64) -> Option<Range<u64>> {
+        let Recent { name, range, step, .. } = self.recent.back()?;
+        let step = (*step)?;
+        let of_file = self.recent.iter().filter(|read| read.name == *name);
+        let steps = of_file.filter_map(|read| read.step).filter(|other| other.abs_diff(step) <= step / 2);
+        let (least, most) = (steps.clone().min()?, steps.max()?);
+        let next = range.start + least.saturating_sub(SLACK_BYTES)..file_end.min(range.end + most + SLACK_BYTES);
+        (range.end + least <= file_end && next.end - next.start <= BLOCK_BYTES_MAX).then_some(next)
     }
 
     /// The distance from the recent read that this one continues.
@@ -88,7 +98,7 @@ impl Blocks {
         let of_file = || self.recent.iter().filter(|read| read.name == name);
         let is_repeated = of_file().any(|read| 2 * overlap(&read.range, range) > range.end - range.start);
         let is_shared = is_repeated || of_file().any(|read| read.is_repeated);
-        self.recent.push_back(Recent { name, range: range.clone(), at, is_repeated });
+        self.recent.push_back(Recent { name, range: range.clone(), at, step: self.step(name, range), is_repeated });
         self.recent.drain(..self.recent.len().saturating_sub(RECENT_MAX));
         is_shared
     }
@@ -172,6 +182,11 @@ mod tests {
     fn one_consumer_waits_only_for_its_first_two_reads_and_leaves_no_blocks() {
         let position = |step| step * (LENGTH - 20_000) + step % 2 * 9_000;
         assert_eq!(loads((0..50).map(|step| (1, position(step))), position(49) + LENGTH), (2, 48, 0));
+    }
+
+    #[test]
+    fn a_consumer_with_uneven_steps_misses_its_block_once() {
+        assert_eq!(loads((0..50).map(|step| (1, step * 190_000 - step / 5 * 60_000)), u64::MAX).0, 3);
     }
 
     #[test]

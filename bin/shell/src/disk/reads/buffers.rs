@@ -50,7 +50,7 @@ mod tests {
     #[test]
     fn a_free_buffer_is_used_again_and_few_are_kept() {
         let buffers = Buffers::default();
-        let read = |number| buffers.fill(200_000 + number, |buffer| buffer.len());
+        let read = |number: usize| buffers.fill(200_000 + number, |buffer| buffer.len());
         (0..50).map(read).for_each(drop);
         assert_eq!(buffers.lock().len(), 1);
         let _responses: Vec<Bytes> = (0..50).map(read).collect();

@@ -174,6 +174,11 @@ impl Shared {
             data.map_or_else(|| read_exact(file, position, length), Ok)
         };
         if self.report.gate().piece_bytes().is_some() {
+            // A follower that lags a little needs no device, and must not fall further behind at the gate.
+            let cached = read.is_cold.then(|| self.cached(&read.source, read.range())).flatten();
+            if let Some(data) = cached.filter(|data| data.len() == read.length as usize) {
+                return Ok(data);
+            }
             let file = self.open_without_read_ahead(&read.source)?;
             return in_pieces(self.report.gate(), read.length, |at, length| part(&file, read.position + u64::from(at), length));
         }
