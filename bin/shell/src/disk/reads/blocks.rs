@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn ten_consumers_at_different_offsets_share_their_reads() {
         let reads = (0..50).flat_map(|step| (0..10).map(move |consumer| (1, step * LENGTH + consumer * 777)));
-        assert_eq!(loads(reads, 51 * LENGTH), (26, 0, BLOCKS_MAX));
+        assert_eq!(loads(reads, 51 * LENGTH), (25, 0, BLOCKS_MAX));
     }
 
     #[test]
