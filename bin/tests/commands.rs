@@ -194,6 +194,15 @@ fn the_null_server_prints_address_and_mode_and_a_measurement_names_its_fsync() {
 }
 
 #[test]
+fn one_connection_of_a_benchmark_writes_to_all_partitions() {
+    let broker = Broker::start("bench-spread");
+    let load = "bench produce --partitions 12 --all-partitions --batches 4 --record-bytes 0 --batch-bytes 1 --requests 3";
+    broker.print(&load.split(' ').chain(["--warm-up", "0", "--seconds", "60"]).collect::<Vec<_>>());
+    let ends = broker.print(&["kafka-get-offsets", "--topic", "bench"]);
+    assert_eq!(ends.lines().filter(|line| line.ends_with(":1")).count(), 12, "{ends}");
+}
+
+#[test]
 fn tools_without_a_reachable_broker_fail_with_code_1() {
     let nobody = format!("127.0.0.1:{}", broker::free_port());
     for (path, arguments) in ASKED.iter().filter(|(_, arguments)| arguments.contains("--bootstrap")) {

@@ -1,0 +1,225 @@
+"""The measurements of `partition_speed.py`. Each runs one load on one system, and returns its figures by name."""
+import concurrent.futures
+import contextlib
+import dataclasses
+import os
+import subprocess
+import tempfile
+import time
+import uuid
+from collections.abc import Callable
+from pathlib import Path
+
+from bench import WARM_BYTES, bench, figure, run_json, warm
+from brokers import Cluster, LaneFailed, with_parent
+from kafkatools import Tools
+from machine_speed import STEADY, evict
+from scale import create
+from wire import Connection
+
+Figures = dict[str, float]
+
+SPREAD = "--all-partitions --acks all --connections 4 --in-flight 5 "
+LARGE = SPREAD + "--record-bytes 1024 --batch-bytes 16384"
+KEYED = SPREAD + "--record-bytes 100 --batch-bytes 800 --vary-batches --keys 1000000 --batches 16"
+SINGLE = SPREAD + "--record-bytes 100 --batch-bytes 100"
+REQUEST_BYTES = {LARGE: 16_600, KEYED: 9_700, SINGLE: 170}
+# A run ends early after so many bytes on all replicas together. A topic that has more than KEPT_BYTES_MAX is emptied before the next run.
+RUN_BYTES_MAX = 8_000_000_000
+KEPT_BYTES_MAX = 1_500_000_000
+# The consumers' topic has so many bytes for each second of a run, up to KEPT_BYTES_MAX.
+FILL_BYTES = 200_000_000
+# Kafka's clients send so many records for each second of a run, divided by the replicas.
+CLIENT_RECORDS = 450_000
+PATIENCE_SECONDS = 120
+
+
+def wait_until(what: str, is_done: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not is_done():
+        if time.monotonic() > deadline:
+            raise LaneFailed(f"waited {PATIENCE_SECONDS} s for {what}")
+        time.sleep(0.2)
+
+
+@dataclasses.dataclass
+class Topic:
+    """A topic with a replica on each broker. Many runs use it, because Kafka creates and deletes partitions slowly."""
+
+    cluster: Cluster
+    partitions: int
+    flushes: bool = False
+
+    def __post_init__(self) -> None:
+        self.name, self.replicas = f"bench{self.partitions}", len(self.cluster.brokers)
+        create(self.cluster, self.name, self.partitions, self.replicas, PATIENCE_SECONDS)
+        wait_until(f"the leaders of {self.name}", lambda: len(self.ends()) == self.partitions)
+
+    def bench(self, verb: str, load: str, seconds: int) -> dict[str, str]:
+        words = f"{verb} --topic {self.name} --bootstrap {self.cluster.bootstrap} --warm-up 0 --seconds {seconds} {load}"
+        return bench(words.split(), None)
+
+    def configure(self, setting: str) -> None:
+        run_json(["config", "set", "--topic", self.name, setting, "--bootstrap", self.cluster.bootstrap], None)
+
+    def set_flushing(self, flushes: bool) -> None:
+        if flushes != self.flushes:
+            self.configure(f"flush.messages={1 if flushes else 2**63 - 1}")
+            self.flushes = flushes
+
+    def ends(self) -> dict[int, int]:
+        ends = {}
+        for broker in self.cluster.brokers:
+            with Connection(broker) as connection:
+                ends.update(connection.log_ends(self.name, range(self.partitions)))
+        return ends
+
+    def records(self) -> int:
+        ends = self.ends()
+        if len(ends) < self.partitions:
+            raise LaneFailed(f"{self.partitions - len(ends)} partitions of {self.name} have no leader")
+        return sum(ends.values())
+
+    def stored_bytes(self) -> int:
+        total = 0
+        for path in Path(self.cluster.folder).glob(f"data-*/{self.name}-*/*.log*"):
+            with contextlib.suppress(FileNotFoundError):
+                total += path.stat().st_size
+        return total
+
+    def empty(self, above_bytes: int = 0) -> None:
+        """Has retention delete the records, if they take more than so many bytes."""
+        # An empty log of Ottla keeps a few entries without records.
+        rest = 1000 * self.partitions * self.replicas
+        if self.stored_bytes() > max(above_bytes, rest):
+            self.configure("retention.ms=1")
+            try:
+                wait_until(f"retention to empty {self.name}", lambda: self.stored_bytes() <= rest)
+            finally:
+                self.configure("retention.ms=-1")
+
+    def prepare(self, run_bytes: float) -> None:
+        """Warms the memory for a run, wakes each partition, and leaves the disk idle."""
+        warm(self.cluster.folder, min(run_bytes, WARM_BYTES))
+        self.bench("produce", f"--all-partitions --batches 100 --batch-bytes 1 --record-bytes 1 --requests {self.partitions // 50 + 3}", 60)
+        os.sync()
+
+
+def device_bytes(folder: str) -> int | None:
+    """The bytes that all programs have written to the folder's device, if the kernel counts them."""
+    device = os.stat(folder).st_dev
+    counts = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(counts.read_text().split()[6]) * 512 if counts.exists() else None
+
+
+def bounded(topic: Topic, load: str) -> str:
+    return f"{load} --requests {RUN_BYTES_MAX // REQUEST_BYTES[load] // topic.replicas}"
+
+
+def produce(load: str, topic: Topic, seconds: int) -> Figures:
+    topic.prepare(seconds * (8e8 if load == LARGE else 2e8))
+    records, before = topic.records(), device_bytes(topic.cluster.folder)
+    row = topic.bench("produce", bounded(topic, load), seconds)
+    ended = time.monotonic()
+    os.sync()
+    write_back, after = time.monotonic() - ended, device_bytes(topic.cluster.folder)
+    rate, took = figure(row, "MB/s"), (topic.records() - records) / figure(row, "records/s")
+    figures = {"MB/s": rate, "MB/s with write-back": rate * took / (took + write_back)}
+    if before is not None and after is not None:
+        figures["disk bytes / byte"] = (after - before) / (rate * 1e6 * took * topic.replicas)
+    return figures
+
+
+def beside_group(topic: Topic, records: int, send: Callable[[], None]) -> Figures:
+    """Times a producer while a new group of librdkafka reads. The consumer prints one byte for each record."""
+    topic.empty()
+    topic.prepare(records * 120 * topic.replicas)
+    # These records fill the buffer of the consumer's output, which shows that the group reads.
+    topic.bench("produce", "--record-bytes 1 --batch-bytes 5000 --requests 1", PATIENCE_SECONDS)
+    before = topic.records()
+    words = ["kcat", "-b", topic.cluster.bootstrap, "-q", "-f", "x", "-X", "auto.offset.reset=earliest", "-G", uuid.uuid4().hex, topic.name]
+    with tempfile.TemporaryFile() as out, subprocess.Popen(words, stdout=out, preexec_fn=with_parent()) as consumer:
+        try:
+            wait_until("the group to read", lambda: out.tell() > 0)
+            begun, first = time.monotonic(), out.tell()
+            send()
+            took, read = time.monotonic() - begun, out.tell() - first
+        finally:
+            consumer.kill()
+    if topic.records() - before < records:
+        raise LaneFailed("the producer has not delivered all records")
+    return {"1,000 records/s": records / took / 1000, "1,000 records/s to the group": read / took / 1000}
+
+
+def java(tools: Tools, topic: Topic, seconds: int) -> Figures:
+    records = CLIENT_RECORDS * seconds // topic.replicas
+    words = f"--topic {topic.name} --num-records {records} --record-size 100 --throughput -1 --bootstrap-server {topic.cluster.bootstrap}"
+
+    def send() -> None:
+        status, out, errors = tools.call("ProducerPerformance", words.split())
+        if status != "0":
+            raise LaneFailed(f"kafka-producer-perf-test ended with {status}: {(out + errors)[-500:]}")
+
+    return beside_group(topic, records, send)
+
+
+def librdkafka(topic: Topic, seconds: int) -> Figures:
+    records = CLIENT_RECORDS * seconds // topic.replicas
+    lines = b"".join(b"%012d:%s\n" % (key, b"x" * 100) for key in range(10_000))
+    with tempfile.NamedTemporaryFile() as file:
+        file.writelines([lines] * (records // 10_000))
+        file.flush()
+
+        def send() -> None:
+            words = ["kcat", "-b", topic.cluster.bootstrap, "-P", "-t", topic.name, "-K", ":", "-l", file.name]
+            subprocess.run(words, check=True, timeout=seconds + PATIENCE_SECONDS)
+
+        return beside_group(topic, records, send)
+
+
+def fill(topic: Topic, seconds: int) -> None:
+    """Gives the topic records for consumers, unless it has them."""
+    if topic.records() == 0:
+        size = int(min(FILL_BYTES * seconds, 0.9 * KEPT_BYTES_MAX))
+        topic.bench("produce", f"{LARGE} --requests {size // REQUEST_BYTES[LARGE]}", PATIENCE_SECONDS)
+        os.sync()
+
+
+def fetch(topic: Topic, seconds: int) -> Figures:
+    fill(topic, seconds)
+    topic.bench("consume", "--once", PATIENCE_SECONDS)
+    return {"MB/s": figure(topic.bench("consume", "", seconds), "MB/s")}
+
+
+def cold_reader(old: Topic, topic: Topic, seconds: int) -> Figures:
+    def p99() -> float:
+        return figure(topic.bench("produce", STEADY + "all", seconds), "p99_us") / 1000
+
+    fill(old, seconds)
+    topic.prepare(seconds * 4e7)
+    calm, rates = p99(), []
+    evict(old.cluster.brokers[0], old.name)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        producer, until = pool.submit(p99), time.monotonic() + seconds
+        while (left := until - time.monotonic()) > 0:
+            rates.append(figure(old.bench("consume", "--once", int(left) + 1), "MB/s"))
+            evict(old.cluster.brokers[0], old.name)
+    # Only the first pass is sure to have the producer beside it all the time.
+    return {"p99 ms alone": calm, "p99 ms with the reader": producer.result(), "p99 with / alone": producer.result() / calm, "MB/s of the reader": rates[0]}
+
+
+def deciding_thread(load: str | None, topic: Topic, seconds: int) -> Figures:
+    """The CPU time of the brokers' main threads under a load, or under a consumer. At the ceiling, that thread fills one core."""
+    def cpu_seconds() -> float:
+        pids = (broker.process.pid for broker in topic.cluster.brokers)
+        return sum(int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) for pid in pids) / 1e9
+
+    if load:
+        topic.prepare(seconds * (8e8 if load == LARGE else 2e8))
+    else:
+        fill(topic, seconds)
+    records, before = topic.records(), cpu_seconds()
+    row = topic.bench("produce", bounded(topic, load), seconds) if load else topic.bench("consume", "", seconds)
+    cores = (cpu_seconds() - before) / ((topic.records() - records) / figure(row, "records/s") if load else seconds)
+    rate = figure(row, "MB/s")
+    return {"CPU ns / byte": cores * 1000 / rate, "CPU µs / request": cores * 1e6 / figure(row, "requests/s"), "estimated ceiling, MB/s": rate / cores}
