@@ -235,6 +235,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let credentials = ListenerCredentials::load(&node)?;
     let (plan, threads) = start_threads(&node, credentials.has_tls())?;
     let host = TokioHost::new().with_tls(credentials.between_nodes(&node).map(|tls| Some(PeerTls(tls?, threads.clone()))));
+    let host = host.with_link_threads(plan.serves_plain.then(|| threads.clone()));
     credentials.watch(log).map_err(|error| format!("The thread that watches certificates can't start: {error}."))?;
     let is_stranger = !node.voters.iter().any(|(id, _)| *id == node.broker) && cluster_id_of(&node.data[0]).is_none();
     let fresh_id = if is_stranger && node.cluster_id.is_none() {

@@ -199,7 +199,10 @@ fn proof(secret: &Secret, purpose: Purpose, parts: &[&[u8]]) -> Bytes {
 }
 
 /// The payload of the next frame; a heartbeat is empty. Calls `heard` for each part, because a large frame takes long on a slow link.
-pub(crate) async fn next_frame<R: Reader>(reader: &mut R, frames: &mut FrameBuffer, heard: impl Fn()) -> Result<Bytes, String> {
+///
+/// # Errors
+/// The stream has ended or is damaged, described in one sentence.
+pub async fn next_frame<R: Reader + ?Sized>(reader: &mut R, frames: &mut FrameBuffer, heard: impl Fn()) -> Result<Bytes, String> {
     loop {
         if let Some(frame) = frames.next_frame().map_err(|size| {
             format!(

@@ -36,7 +36,7 @@ const FLAG_CONTROLLER: u8 = 2;
 const FLAG_INTER_BROKER: u8 = 4;
 const FLAG_NEEDS_RETURN: u8 = 8;
 const FLAG_RETURN: u8 = 16;
-const CRC_BYTES: usize = 4;
+pub(crate) const CRC_BYTES: usize = 4;
 
 /// The versions that a broker speaks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

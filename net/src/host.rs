@@ -8,6 +8,9 @@
 //! - A task given to [`Host::spawn`] runs until it ends or the host shuts down.
 //! - Dropping a [`Writer`] closes the sending direction of its connection.
 
+use crate::frame::FrameBuffer;
+use crate::handshake::next_frame;
+use crate::hello::encode_frame;
 use bytes::{Bytes, BytesMut};
 use core::future::Future;
 use core::pin::pin;
@@ -57,6 +60,10 @@ pub trait Host: Clone + 'static {
     fn connect_inter_broker(&self, address: &str) -> impl Future<Output = io::Result<(Self::Reader, Self::Writer)>> {
         self.connect(address)
     }
+    /// Takes a stream between brokers after its handshake. A host with threads to spare moves the socket to one of them.
+    fn offload(&self, reader: Self::Reader, writer: Self::Writer) -> (Self::Reader, Self::Writer) {
+        (reader, writer)
+    }
     /// Resolves the name in `address`, `host:port`. May take long.
     fn resolve(&self, address: &str) -> impl Future<Output = io::Result<Vec<IpAddr>>>;
 }
@@ -66,6 +73,13 @@ pub trait Reader: 'static {
     /// Appends the next bytes to the spare capacity of `buffer`, which is not 0. Ready with 0 at the end of the stream. A poll and not a
     /// future, so that it borrows nothing from the caller while it waits.
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>>;
+
+    /// The checked payload of the next frame from another broker, or the reason why the stream has ended. `frames` has the bytes that
+    /// were read before. While a long frame arrives, the reader calls `heard` or returns empty payloads. After the first call, the
+    /// caller reads the stream in no other way, so that another thread can split it.
+    fn read_frame(&mut self, frames: &mut FrameBuffer, heard: impl Fn()) -> impl Future<Output = Result<Bytes, String>> {
+        next_frame(self, frames, heard)
+    }
 
     /// Whether the stream has TLS. Then the owner of an accepted stream awaits [`Reader::handshake`] before it reads or writes.
     fn is_encrypted(&self) -> bool {
@@ -83,6 +97,11 @@ pub trait Reader: 'static {
 pub trait Writer: 'static {
     /// Writes all slices one after the other, with vectored writes where the host has them.
     fn write_all(&mut self, slices: Vec<Bytes>) -> impl Future<Output = io::Result<()>>;
+
+    /// Writes each payload as a frame to another broker. If another thread does that, a later call reports its error.
+    fn write_frames(&mut self, payloads: Vec<Vec<Bytes>>) -> impl Future<Output = io::Result<()>> {
+        self.write_all(payloads.into_iter().flat_map(encode_frame).collect())
+    }
 }
 
 /// The data folders. Carries out disk operations and reports completions through the [`crate::Inbox`] with which it was created. Its

@@ -47,6 +47,7 @@ pub use client_limits::ClientLimits;
 pub use connection::{Connection, ConnectionFault};
 pub use event::{EVENT_KINDS, Event, EventKind, Field, Place};
 pub use event_line::Recorded;
+pub use handshake::next_frame;
 pub use hello::{decode_frame, encode_frame};
 pub use host::{Disk, Host, Reader, Writer};
 pub use inbox::{Inbox, InboxReceiver, Lookout};

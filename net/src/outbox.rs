@@ -2,7 +2,8 @@
 //! and one for data.
 
 use crate::bell::Bell;
-use crate::hello::encode_frame;
+use crate::frame::SIZE_BYTES;
+use crate::hello::CRC_BYTES;
 use crate::limits::{PEER_OUTBOX_BYTES_MAX, WRITE_BYTES, WRITE_SLICES};
 use bytes::Bytes;
 use core::cell::{Cell, RefCell};
@@ -10,7 +11,7 @@ use core::future::poll_fn;
 use core::task::Poll;
 use std::collections::VecDeque;
 
-/// The frames for one peer and class.
+/// The payloads of the frames for one peer and class. The writer adds sizes and checksums.
 #[derive(Default)]
 pub(crate) struct Outbox {
     is_open: Cell<bool>,
@@ -26,15 +27,14 @@ impl Outbox {
         if !self.is_open.get() {
             return false;
         }
-        let frame = encode_frame(payload);
-        let bytes = self.bytes.get() + length(&frame);
+        let bytes = self.bytes.get() + length(&payload);
         // One frame always fits: it may be larger than the bound.
         if bytes > PEER_OUTBOX_BYTES_MAX && self.bytes.get() > 0 {
             self.lost.set(true);
             return false;
         }
         self.bytes.set(bytes);
-        self.frames.borrow_mut().push_back(frame);
+        self.frames.borrow_mut().push_back(payload);
         self.bell.ring();
         true
     }
@@ -61,33 +61,35 @@ impl Outbox {
     }
 
     /// Waits for frames and takes as many as one write may have.
-    pub(crate) async fn next(&self) -> Vec<Bytes> {
+    pub(crate) async fn next(&self) -> Vec<Vec<Bytes>> {
         poll_fn(|cx| {
             self.bell.listen(cx);
-            let slices = self.take();
-            if slices.is_empty() { Poll::Pending } else { Poll::Ready(slices) }
+            let taken = self.take();
+            if taken.is_empty() { Poll::Pending } else { Poll::Ready(taken) }
         })
         .await
     }
 
     /// Takes the frames for one write; empty if there are none.
-    fn take(&self) -> Vec<Bytes> {
+    fn take(&self) -> Vec<Vec<Bytes>> {
         let mut frames = self.frames.borrow_mut();
-        let (mut slices, mut bytes) = (Vec::new(), 0);
+        let (mut taken, mut slices, mut bytes) = (Vec::new(), 0, 0);
         while bytes < WRITE_BYTES
-            && slices.len() < WRITE_SLICES
+            && slices < WRITE_SLICES
             && let Some(frame) = frames.pop_front()
         {
             bytes += length(&frame);
-            slices.extend(frame);
+            slices += 1 + frame.len();
+            taken.push(frame);
         }
         self.bytes.set(self.bytes.get() - bytes);
-        slices
+        taken
     }
 }
 
-fn length(frame: &[Bytes]) -> usize {
-    frame.iter().map(Bytes::len).sum()
+/// The bytes of a payload's frame.
+fn length(payload: &[Bytes]) -> usize {
+    SIZE_BYTES + CRC_BYTES + payload.iter().map(Bytes::len).sum::<usize>()
 }
 
 #[cfg(test)]
@@ -119,15 +121,15 @@ mod tests {
         for _ in 0..4 {
             assert!(pushed(&outbox, WRITE_BYTES / 2));
         }
-        assert!((WRITE_BYTES..2 * WRITE_BYTES).contains(&length(&outbox.take())));
+        assert!((WRITE_BYTES..2 * WRITE_BYTES).contains(&length(&outbox.take().concat())));
         let mut slices = 0;
         while !outbox.take().is_empty() {}
         for _ in 0..WRITE_SLICES {
             assert!(pushed(&outbox, 1));
             slices += 2; // the size, and what follows it
         }
-        let first = outbox.take().len();
+        let first = 2 * outbox.take().len();
         assert!((WRITE_SLICES..=WRITE_SLICES + 2).contains(&first), "{first} of {slices} slices");
-        assert_eq!(first + outbox.take().len(), slices);
+        assert_eq!(first + 2 * outbox.take().len(), slices);
     }
 }

@@ -31,9 +31,9 @@ pub use gateway::{Gateway, GatewaySettings, Question, Ticket};
 use crate::bell::Bell;
 use crate::client::Clients;
 use crate::complaints::Complaints;
-use crate::handshake::{Stream, next_frame};
-use crate::hello::{Hello, Role, Versions, encode_frame, is_same_cluster};
-use crate::host::{Host, Writer, within};
+use crate::handshake::Stream;
+use crate::hello::{Hello, Role, Versions, is_same_cluster};
+use crate::host::{Host, Reader, Writer, within};
 use crate::inbox::Inbox;
 use crate::limits::{
     HANDSHAKES_PER_PEER_MAX, HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MAX, PEER_RETRY_MS_MIN, PEER_SILENCE_MS_MAX,
@@ -489,12 +489,12 @@ async fn parting(peers: &Peers, link: &Link) -> String {
 
 /// Sends an outbox until the stream breaks; says why.
 async fn send<H: Host>(peers: &Peers, host: &H, peer: BrokerId, link: &Link, outbox: &Outbox, stream: Stream<H>) -> String {
-    let Stream { mut reader, mut writer, mut frames } = stream;
+    let ((mut reader, mut writer), mut frames) = (host.offload(stream.reader, stream.writer), stream.frames);
     let heard = Cell::new(host.now().monotonic);
     let writing = async {
         loop {
-            let slices = within(host, PEER_PING_MS, outbox.next()).await.unwrap_or_else(|| encode_frame(Vec::new()));
-            if let Err(error) = writer.write_all(slices).await {
+            let payloads = within(host, PEER_PING_MS, outbox.next()).await.unwrap_or_else(|| vec![Vec::new()]);
+            if let Err(error) = writer.write_frames(payloads).await {
                 return error.to_string();
             }
             if outbox.has_lost() {
@@ -506,7 +506,7 @@ async fn send<H: Host>(peers: &Peers, host: &H, peer: BrokerId, link: &Link, out
     };
     let listening = async {
         loop {
-            match next_frame(&mut reader, &mut frames, || ()).await {
+            match reader.read_frame(&mut frames, || ()).await {
                 Ok(_) => heard.set(host.now().monotonic),
                 Err(reason) => return reason,
             }

@@ -8,6 +8,7 @@
 use crate::background::Background;
 use crate::disk::Folders;
 use crate::sockets::{self, Listener, PeerTls, SocketReader, SocketWriter};
+use crate::threads::NetworkThreads;
 use crate::trouble::{self, Link, TroubledReader, TroubledWriter};
 use ottla_core::time::{Instant, Now, WallTime};
 use ottla_net::Host;
@@ -30,6 +31,8 @@ pub struct TokioHost {
     tls: Option<PeerTls>,
     /// The same for their inter-broker listeners.
     inter_broker_tls: Option<PeerTls>,
+    /// These threads also serve the connections to other brokers that have no TLS.
+    link_threads: Option<NetworkThreads>,
 }
 
 impl Default for TokioHost {
@@ -49,6 +52,7 @@ impl TokioHost {
             background: Background::default(),
             tls: None,
             inter_broker_tls: None,
+            link_threads: None,
         }
     }
 
@@ -56,6 +60,12 @@ impl TokioHost {
     #[must_use]
     pub fn with_tls(self, [tls, inter_broker_tls]: [Option<PeerTls>; 2]) -> TokioHost {
         TokioHost { tls, inter_broker_tls, ..self }
+    }
+
+    /// The same host, which moves its connections with other brokers to these threads. There must be one at least.
+    #[must_use]
+    pub fn with_link_threads(self, link_threads: Option<NetworkThreads>) -> TokioHost {
+        TokioHost { link_threads, ..self }
     }
 }
 
@@ -124,6 +134,13 @@ impl Host for TokioHost {
 
     async fn connect_inter_broker(&self, address: &str) -> io::Result<(SocketReader, SocketWriter)> {
         sockets::connect(address, &[sockets::BROKER_MARK], self.inter_broker_tls.as_ref()).await
+    }
+
+    fn offload(&self, reader: SocketReader, writer: SocketWriter) -> (SocketReader, SocketWriter) {
+        match &self.link_threads {
+            Some(threads) => sockets::offload((reader, writer), threads),
+            None => (reader, writer),
+        }
     }
 
     async fn resolve(&self, address: &str) -> io::Result<Vec<IpAddr>> {

@@ -14,6 +14,8 @@ mod host_identity_tests;
 mod host_limits_tests;
 #[cfg(test)]
 mod host_tests;
+#[cfg(all(test, target_os = "linux"))]
+mod host_thread_tests;
 #[cfg(test)]
 mod host_work_tests;
 pub mod http_users;

@@ -10,7 +10,8 @@ use crate::trouble::{self, TroubledReader, TroubledWriter};
 use bytes::{Bytes, BytesMut};
 use core::task::{Context, Poll};
 use ottla_core::security::Identity;
-use ottla_net::{Reader, Writer};
+use ottla_net::frame::FrameBuffer;
+use ottla_net::{Reader, Writer, encode_frame, next_frame};
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -61,7 +62,7 @@ pub enum SocketReader {
     Plain(OwnedReadHalf),
     /// This thread decrypts.
     Tls(TlsReader),
-    /// Another thread decrypts.
+    /// Another thread has the socket.
     Pumped(PumpReader),
     /// One of the others, in a broker of `ottla dev --plan`.
     Troubled(Box<TroubledReader>),
@@ -73,7 +74,7 @@ pub enum SocketWriter {
     Plain(OwnedWriteHalf),
     /// This thread encrypts.
     Tls(TlsWriter),
-    /// Another thread encrypts.
+    /// Another thread has the socket.
     Pumped(PumpWriter),
     /// One of the others, in a broker of `ottla dev --plan`.
     Troubled(Box<TroubledWriter>),
@@ -129,6 +130,14 @@ pub async fn connect(address: &str, mark: &'static [u8], tls: Option<&PeerTls>) 
     Ok((SocketReader::Pumped(reader), SocketWriter::Pumped(writer)))
 }
 
+/// Moves a socket without TLS to one of the threads. A socket with TLS is there from its start.
+pub(crate) fn offload(stream: (SocketReader, SocketWriter), threads: &NetworkThreads) -> (SocketReader, SocketWriter) {
+    let (SocketReader::Plain(reader), SocketWriter::Plain(writer)) = stream else { return stream };
+    let socket = reader.reunite(writer).expect("the halves of one stream").into_std();
+    let (reader, writer) = pump::start(threads, async move || plain(TcpStream::from_std(socket?)?));
+    (SocketReader::Pumped(reader), SocketWriter::Pumped(writer))
+}
+
 async fn marked(address: &str, mark: &[u8]) -> io::Result<TcpStream> {
     let mut socket = TcpStream::connect(address).await?;
     socket.write_all(mark).await?;
@@ -151,6 +160,13 @@ impl Reader for SocketReader {
             SocketReader::Pumped(reader) => reader.poll_read(cx, buffer),
             SocketReader::Troubled(reader) => reader.poll_read(cx, buffer),
         }
+    }
+
+    async fn read_frame(&mut self, frames: &mut FrameBuffer, heard: impl Fn()) -> Result<Bytes, String> {
+        if let SocketReader::Pumped(reader) = self {
+            return reader.read_frame(frames, heard).await;
+        }
+        next_frame(self, frames, heard).await
     }
 
     fn is_encrypted(&self) -> bool {
@@ -186,5 +202,12 @@ impl Writer for SocketWriter {
             SocketWriter::Pumped(writer) => writer.write_all(slices).await,
             SocketWriter::Troubled(writer) => writer.write_all(slices).await,
         }
+    }
+
+    async fn write_frames(&mut self, payloads: Vec<Vec<Bytes>>) -> io::Result<()> {
+        if let SocketWriter::Pumped(writer) = self {
+            return writer.write_frames(payloads).await;
+        }
+        self.write_all(payloads.into_iter().flat_map(encode_frame).collect()).await
     }
 }

@@ -15,7 +15,7 @@ use tokio::task::{LocalSet, spawn_local};
 pub struct Plan {
     /// The number of network threads.
     pub threads: usize,
-    /// Whether they serve clients without TLS, too. Otherwise the deciding thread does: with few cores, waking another thread costs more
+    /// Whether they serve connections without TLS, too. Otherwise the deciding thread does: with few cores, waking another thread costs more
     /// than it saves.
     pub serves_plain: bool,
 }

@@ -8,7 +8,7 @@ use super::route::{Greeted, NO_INTER_BROKER};
 use super::{Link, Peers, Process, Standing, silence, within};
 use crate::bell::yield_once;
 use crate::frame::FrameBuffer;
-use crate::handshake::{ANY_BROKER, Opening, Refusal, Stream, next_frame};
+use crate::handshake::{ANY_BROKER, Opening, Refusal, Stream};
 use crate::hello::{Hello, encode_frame};
 use crate::host::{Host, Reader, Writer};
 use crate::limits::{HELLO_MS_MAX, PEER_PING_MS, PEER_RETRY_MS_MIN, PEER_UNREAD_BYTES_MAX};
@@ -88,7 +88,8 @@ async fn receive_from<H: Host>(peers: Peers, host: H, mut stream: Stream<H>, fro
 
 /// Receives the peer's frames and answers with heartbeats, until the connection ends.
 pub(super) async fn receive_all<H: Host>(peers: &Peers, host: &H, link: &Link, greeted: Greeted<H>) {
-    let Greeted { stream: Stream { reader, mut writer, mut frames }, theirs: hello, is_only_for_metadata } = greeted;
+    let Greeted { stream: Stream { reader, writer, mut frames }, theirs: hello, is_only_for_metadata } = greeted;
+    let (reader, mut writer) = host.offload(reader, writer);
     frames.set_bytes_max(PEER_FRAME_BYTES_MAX);
     let incoming = link.incoming(hello.class);
     let generation = incoming.replace(Some(Process { boot: hello.boot, birth: hello.birth }));
@@ -234,7 +235,7 @@ async fn receive<H: Host>(
 ) {
     let incoming = link.incoming(hello.class);
     loop {
-        let mut reading = pin!(next_frame(&mut reader, &mut frames, || heard.set(host.now().monotonic)));
+        let mut reading = pin!(reader.read_frame(&mut frames, || heard.set(host.now().monotonic)));
         let next = poll_fn(|cx| {
             incoming.bell.listen(cx);
             if incoming.generation.get() != generation {
