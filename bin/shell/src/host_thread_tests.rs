@@ -28,10 +28,10 @@ async fn stream() -> (TcpStream, SocketReader, FrameBuffer) {
     (socket, host.offload(reader, writer).0, FrameBuffer::new(SizeOrder::Little, 1 << 20))
 }
 
-/// The bytes that this thread has written with system calls, as the kernel counts them.
-fn written_here() -> usize {
+/// The bytes that this thread has read (`rchar`) or written (`wchar`) with system calls, as the kernel counts them.
+pub(crate) fn thread_bytes(kind: &str) -> usize {
     let counts = std::fs::read_to_string("/proc/thread-self/io").expect("the kernel counts");
-    counts.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse().ok()).expect("a number")
+    counts.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(": ")?.parse().ok()).expect("a number")
 }
 
 #[test]
@@ -44,10 +44,10 @@ fn the_deciding_thread_writes_frames_only_without_network_threads() {
             let (_receiver, mut inbox) = broker(&host, "c", 2, second, &[(1, first_port)]);
             while !matches!(news.next().await, Some(Input::PeerUp { .. })) {}
             let sent: Vec<Bytes> = (1..=100).map(|number| vec![number; 1000 * usize::from(number)].into()).collect();
-            let before = written_here();
+            let before = thread_bytes("wchar");
             sent.iter().for_each(|frame| sender.send(BrokerId(2), PeerClass::Data, vec![frame.clone()]));
             assert!(frames(&mut inbox, sent.len()).await == sent);
-            assert_eq!((written_here() - before) / 1_000_000, megabytes);
+            assert_eq!((thread_bytes("wchar") - before) / 1_000_000, megabytes);
         });
     }
 }

@@ -6,6 +6,8 @@
 //! | any other in the page cache | a `read` thread, which also reads ahead of a consumer (`blocks.rs`) |
 //! | not in the page cache | a `cold-read` thread, which yields to fsyncs (`read_gate.rs`) |
 //!
+//! On one or two cores, a `read` thread often has to wait for a core. So the caller also loads a block that no thread has begun.
+//!
 //! Invariant: a read never returns stale bytes after a file is truncated, repaired, deleted or renamed.
 
 mod blocks;
@@ -16,7 +18,7 @@ mod tests;
 
 use super::{FileDisk, Handles, Report, Trouble};
 use crate::platform::{open_cached, read_cached};
-use blocks::Blocks;
+use blocks::{BLOCK_BYTES_MAX, Blocks};
 use bytes::Bytes;
 use ottla_core::disk::{DiskStage, FileName, ReadBytes};
 use ottla_core::ids::DiskId;
@@ -25,7 +27,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The largest read on the caller's thread.
+/// Reads up to this size need no block.
 const SMALL_BYTES_MAX: u32 = 128 << 10;
 /// Bytes that one pass of the main loop reads itself, plus one read.
 const ROUND_BYTES: u32 = 512 << 10;
@@ -39,6 +41,8 @@ const KEEP: Duration = Duration::from_secs(1);
 pub struct Reads {
     blocks: Blocks,
     readers: Readers,
+    /// Whether the caller loads blocks too.
+    has_few_cores: bool,
     round_bytes: u32,
     used_at: Option<Instant>,
 }
@@ -46,7 +50,9 @@ pub struct Reads {
 impl Reads {
     /// Starts the threads.
     pub(super) fn start(report: &Report, handles: &Arc<Mutex<Handles>>) -> io::Result<Reads> {
-        Ok(Reads { blocks: Blocks::default(), readers: Readers::start(report, handles)?, round_bytes: 0, used_at: None })
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let readers = Readers::start(report, handles, cores)?;
+        Ok(Reads { blocks: Blocks::default(), readers, has_few_cores: cores <= 2, round_bytes: 0, used_at: None })
     }
 
     /// Forgets the blocks of files that change.
@@ -86,6 +92,12 @@ impl FileDisk {
         // Later appends replace the zeros beyond the end, so no block may have them.
         let end = self.lengths.get(&name).copied().unwrap_or(u64::MAX);
         let (block, next) = reads.blocks.plan(name, read.range(), end, now);
+        if reads.has_few_cores && reads.round_bytes < ROUND_BYTES && u64::from(length) <= BLOCK_BYTES_MAX {
+            block.load(position, |range| {
+                reads.round_bytes += length;
+                reads.readers.read_here(&read.source, range)
+            });
+        }
         let ahead = next.map(|next| (read.source.clone(), block.clone(), next));
         match block.read(&read.range()) {
             Some(data) => self.report.all(std::iter::once((id, DiskStage::Read(data)))),

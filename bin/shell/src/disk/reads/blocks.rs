@@ -12,6 +12,7 @@ use ottla_core::log::CheckedBlock;
 use ottla_core::record::BatchHeader;
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -44,8 +45,9 @@ struct Recent {
 /// A part of a file that a thread has loaded or will load.
 #[derive(Debug)]
 pub(super) struct Block {
-    /// The planned part. The content may begin earlier, at a batch, and it ends earlier if the page cache lacks bytes.
+    /// The planned part. The content begins at a batch near its start, and ends earlier if the page cache lacks bytes.
     pub range: Range<u64>,
+    is_begun: AtomicBool,
     /// The position of the bytes, the bytes, and their check.
     content: OnceLock<(u64, Bytes, CheckedBlock)>,
 }
@@ -113,15 +115,15 @@ impl Blocks {
 
 impl Block {
     pub fn new(range: Range<u64>) -> Arc<Block> {
-        Arc::new(Block { range, content: OnceLock::new() })
+        Arc::new(Block { range, is_begun: AtomicBool::new(false), content: OnceLock::new() })
     }
 
-    /// Gets the bytes from `start` on and checks them, unless the block is loaded.
+    /// Gets the bytes from `start` on and checks them, unless a thread has begun to. Never waits for that thread.
     pub fn load(&self, start: u64, read: impl FnOnce(Range<u64>) -> Bytes) {
-        self.content.get_or_init(|| {
+        if !self.is_begun.swap(true, Ordering::Relaxed) {
             let data = read(start..self.range.end);
-            (start, data.clone(), CheckedBlock::new(data))
-        });
+            self.content.get_or_init(|| (start, data.clone(), CheckedBlock::new(data)));
+        }
     }
 
     /// A range of the file, if the block has loaded it.

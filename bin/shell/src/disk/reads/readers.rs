@@ -7,7 +7,7 @@ use super::super::read_gate::ReadGate;
 use super::super::{Handles, Report, Trouble, read_exact, salvage, uncached};
 use super::blocks::Block;
 use super::buffers::Buffers;
-use crate::platform::{disable_read_ahead, read_ahead, read_cached};
+use crate::platform::{disable_read_ahead, open_cached, read_ahead, read_cached};
 use bytes::Bytes;
 use ottla_core::disk::{DiskStage, FileName};
 use ottla_core::ids::DiskId;
@@ -72,7 +72,7 @@ impl Read {
 }
 
 impl Readers {
-    pub fn start(report: &Report, handles: &Arc<Mutex<Handles>>) -> io::Result<Readers> {
+    pub fn start(report: &Report, handles: &Arc<Mutex<Handles>>, cores: usize) -> io::Result<Readers> {
         let shared = Arc::new(Shared { report: report.clone(), handles: handles.clone(), buffers: Buffers::default() });
         let (device, reads) = channel();
         let reads = Arc::new(Mutex::new(reads));
@@ -81,12 +81,17 @@ impl Readers {
             thread::Builder::new().name(format!("cold-read-{number}")).spawn(move || shared.serve_device(&reads))?;
         }
         let mut cache = Vec::new();
-        for number in 0..thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, CACHE_THREADS_MAX)) {
+        for number in 0..(cores / 2).clamp(1, CACHE_THREADS_MAX) {
             let (shared, device, (sender, jobs)) = (shared.clone(), device.clone(), channel());
             thread::Builder::new().name(format!("read-{number}")).spawn(move || shared.serve_cache(&jobs, &device))?;
             cache.push(sender);
         }
         Ok(Readers { cache, device, shared })
+    }
+
+    /// Reads the start of a range on the caller's thread, as far as the page cache has it.
+    pub fn read_here(&self, source: &Source, range: Range<u64>) -> Bytes {
+        self.shared.cached(source, range).unwrap_or_default()
     }
 
     /// Loads a block and completes a read from it. Reads from the device if the page cache lacks the bytes.
@@ -124,7 +129,7 @@ impl Shared {
                 Job::Read(read, block) => {
                     let range = read.range();
                     let through = |block: &Block| {
-                        block.load(block.range.start, |range| self.cached(&read.source, range).unwrap_or_default());
+                        block.load(read.position, |range| self.cached(&read.source, range).unwrap_or_default());
                         block.read(&range)
                     };
                     let alone = || (block.range != range).then(|| through(&Block::new(range.clone())))?;
@@ -144,7 +149,11 @@ impl Shared {
     /// The start of a range, as far as the page cache has it.
     fn cached(&self, source: &Source, range: Range<u64>) -> Option<Bytes> {
         let yields = self.report.gate().piece_bytes().is_some();
-        let file = if yields { self.open_without_read_ahead(source) } else { self.open(source) }.ok()?;
+        let file = match open_cached(&source.path) {
+            Some(file) if yields => without_read_ahead(file),
+            Some(file) => Arc::new(file),
+            None => self.kept(source)?,
+        };
         let end = range.end.min(file.metadata().ok()?.len());
         // The kernel begins to load all missing bytes of a read, also of one that does not wait. So ask for a single byte first.
         (!yields || read_cached(&file, end.checked_sub(1)?, &mut [0]) == 1).then_some(())?;
@@ -179,7 +188,7 @@ impl Shared {
             if let Some(data) = cached.filter(|data| data.len() == read.length as usize) {
                 return Ok(data);
             }
-            let file = self.open_without_read_ahead(&read.source)?;
+            let file = File::open(&read.source.path).map(without_read_ahead).or_else(|_| self.open(&read.source))?;
             return in_pieces(self.report.gate(), read.length, |at, length| part(&file, read.position + u64::from(at), length));
         }
         let file = self.open(&read.source)?;
@@ -191,15 +200,19 @@ impl Shared {
     }
 
     fn open(&self, source: &Source) -> io::Result<Arc<File>> {
-        let kept = self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(source.name);
         // The cache keeps no read-only handles, because they can't append.
-        kept.map_or_else(|| File::open(&source.path).map(Arc::new), Ok)
+        self.kept(source).map_or_else(|| File::open(&source.path).map(Arc::new), Ok)
     }
 
-    /// The kernel's own large reads would get around the gate. The advice against them stays with a handle, so this opens a new one.
-    fn open_without_read_ahead(&self, source: &Source) -> io::Result<Arc<File>> {
-        File::open(&source.path).inspect(disable_read_ahead).map(Arc::new).or_else(|_| self.open(source))
+    fn kept(&self, source: &Source) -> Option<Arc<File>> {
+        self.handles.lock().unwrap_or_else(PoisonError::into_inner).get(source.name)
     }
+}
+
+/// The kernel's own large reads would get around the gate. The advice against them stays with a handle, so it needs a new one.
+fn without_read_ahead(file: File) -> Arc<File> {
+    disable_read_ahead(&file);
+    Arc::new(file)
 }
 
 /// Gets `length` bytes through the gate. `read` takes the start and the length of a piece.

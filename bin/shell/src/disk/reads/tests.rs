@@ -4,6 +4,7 @@ use super::super::flush::Kernel;
 use super::super::read_gate::ReadGate;
 use super::super::{META, tests::next};
 use super::*;
+use crate::host_thread_tests::thread_bytes;
 use crate::platform::drop_pages;
 use crate::scratch::Scratch;
 use ottla_core::disk::{DiskAction, DiskOp};
@@ -29,7 +30,8 @@ impl Fixture {
     fn new() -> Fixture {
         let (folder, (sender, inbox)) = (Scratch::new(), Inbox::new());
         fs::create_dir(folder.path().join(META)).expect("a fresh folder");
-        let disk = FileDisk::of_test(folder.path(), sender, Box::new(Kernel::default()));
+        let mut disk = FileDisk::of_test(folder.path(), sender, Box::new(Kernel::default()));
+        disk.reads.has_few_cores = false;
         let mut fixture = Fixture { disk, inbox, content: Bytes::new(), _folder: folder };
         fixture.write(b'a');
         fixture
@@ -77,10 +79,16 @@ impl Fixture {
 }
 
 #[test]
-fn large_reads_reach_the_core_with_checked_crcs() {
-    let mut fixture = Fixture::new();
-    assert_eq!(fixture.unchecked_reads(0..10), 0, "one consumer");
-    assert_eq!(fixture.unchecked_reads(0..10), 0, "a second one");
+fn large_reads_reach_the_core_checked_and_only_with_few_cores_the_caller_copies_them() {
+    for has_few_cores in [false, true] {
+        let mut fixture = Fixture::new();
+        fixture.disk.reads.has_few_cores = has_few_cores;
+        let file = open_cached(&fixture.disk.path(FILE).expect("it has a folder"));
+        let (can_skip_waits, before) = (file.is_some_and(|file| read_cached(&file, 0, &mut [0]) == 1), thread_bytes("rchar"));
+        assert_eq!(fixture.unchecked_reads(0..10), 0, "one consumer");
+        assert_eq!(fixture.unchecked_reads(0..10), 0, "a second one");
+        assert_eq!(thread_bytes("rchar") - before > SMALL_BYTES_MAX as usize, has_few_cores && can_skip_waits);
+    }
 }
 
 #[test]
