@@ -28,7 +28,11 @@ REQUEST_BYTES = {LARGE: 16_600, KEYED: 9_700, SINGLE: 170}
 RUN_BYTES_MAX = 8_000_000_000
 KEPT_BYTES_MAX = 1_500_000_000
 # The consumers' topic has so many bytes for each second of a run, up to KEPT_BYTES_MAX.
-FILL_BYTES = 200_000_000
+FILL_BYTES = 450_000_000
+# A fast reader needs about so long for that topic.
+COLD_SECONDS_MAX = 2
+# A virtual machine returns freed memory to its host within this time, which stalls its disk.
+EVICTION_SECONDS = 4
 # Kafka's clients send so many records for each second of a run, divided by the replicas.
 CLIENT_RECORDS = 450_000
 PATIENCE_SECONDS = 120
@@ -192,20 +196,21 @@ def fetch(topic: Topic, seconds: int) -> Figures:
 
 
 def cold_reader(old: Topic, topic: Topic, seconds: int) -> Figures:
-    def p99() -> float:
-        return figure(topic.bench("produce", STEADY + "all", seconds), "p99_us") / 1000
-
     fill(old, seconds)
-    topic.prepare(seconds * 4e7)
-    calm, rates = p99(), []
+    topic.prepare(0)
     evict(old.cluster.brokers[0], old.name)
+    time.sleep(EVICTION_SECONDS)
+    seconds = min(seconds, COLD_SECONDS_MAX)
+    alone = topic.bench("produce", STEADY + "all", seconds)
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        producer, until = pool.submit(p99), time.monotonic() + seconds
-        while (left := until - time.monotonic()) > 0:
-            rates.append(figure(old.bench("consume", "--once", int(left) + 1), "MB/s"))
-            evict(old.cluster.brokers[0], old.name)
-    # Only the first pass is sure to have the producer beside it all the time.
-    return {"p99 ms alone": calm, "p99 ms with the reader": producer.result(), "p99 with / alone": producer.result() / calm, "MB/s of the reader": rates[0]}
+        reader = pool.submit(old.bench, "consume", "--once", seconds)
+        beside = topic.bench("produce", STEADY + "all", seconds)
+    return {
+        "p99 ms alone": figure(alone, "p99_us") / 1000,
+        "p99 ms with the reader": figure(beside, "p99_us") / 1000,
+        **{f"{part} with / alone": figure(beside, f"{part}_us") / figure(alone, f"{part}_us") for part in ("p99", "p50")},
+        "MB/s of the reader": figure(reader.result(), "MB/s"),
+    }
 
 
 def deciding_thread(load: str | None, topic: Topic, seconds: int) -> Figures:

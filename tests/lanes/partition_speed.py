@@ -9,6 +9,7 @@ all cores. The systems take turns (A B C C B A). A cell has the median and the r
 
 - "with write-back" adds the time of a `sync` after the run, in which the kernel writes the rest of the records.
 - "disk bytes / byte" is all that the device has written until then, for each byte of batches on each replica.
+- The reader of old records runs for at most 2 s, after its topic has left the page cache.
 - Kafka's clients have their default settings, and send a fixed number of records.
 - The rows "deciding thread" have brokers with a network thread, as on a larger machine. Their ceiling is the rate of the
   clients of one broker at which that thread would fill a core.
