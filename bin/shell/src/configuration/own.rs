@@ -79,7 +79,7 @@ pub const FIRST_USERS: &str = "ottla.scram.first.users";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 26] = [
+pub const OWN_SETTINGS: [OwnSetting; 27] = [
     setting(
         CLUSTER_ID,
         None,
