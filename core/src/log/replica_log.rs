@@ -429,9 +429,24 @@ impl ReplicaLog {
         self.tail.check(self.written_index);
     }
 
-    /// Sets the budget of the entries in memory, and returns their bytes.
+    /// Sets the budget of the entries in memory at each tick, and returns their bytes.
     pub(crate) fn limit_tail(&mut self, bytes_max: usize) -> usize {
+        self.tail.tick();
         self.tail.limit(bytes_max, self.written_index)
+    }
+
+    /// Whether a consumer has read the log in the last seconds.
+    pub(crate) fn has_consumers(&self) -> bool {
+        self.tail.has_consumers()
+    }
+
+    /// Drops the entries before `replicated` from memory. Those in its row of the index stay, because a truncation reads their times.
+    pub(crate) fn drop_replicated(&mut self, replicated: Index) {
+        let last = replicated.min(self.written_index);
+        let Some(segment) = self.segments.last().filter(|_| last > self.tail.first()) else { return };
+        if let Some(row) = segment.rows.iter().rev().find(|row| row.index <= last) {
+            self.tail.drop_before(row.index);
+        }
     }
 
     /// Drops the written entries from memory, because the log is idle.

@@ -2,11 +2,18 @@
 //!
 //! The entries in memory (the *tail*) have no gaps, and end with the last entry of the log. If they exceed their memory budget,
 //! the broker drops the oldest ones, but never one that is not in the page cache yet.
+//!
+//! A log without consumers, such as most followers, also drops the entries that replication no longer needs. The next requests then
+//! reuse memory that is still in the processor's cache.
 
 use crate::ids::{Index, Offset};
 use crate::limits::TAIL_ENTRIES_MAX;
 use bytes::Bytes;
+use core::cell::Cell;
 use std::collections::VecDeque;
+
+/// A log has no consumers if none has read it for so many ticks.
+const UNREAD_TICKS: u8 = 30;
 
 #[derive(Debug)]
 pub(crate) struct TailEntry {
@@ -25,12 +32,14 @@ pub(crate) struct Tail {
     entries: VecDeque<TailEntry>,
     bytes: usize,
     bytes_max: usize,
+    /// Ticks since the last read by offset.
+    unread_ticks: Cell<u8>,
 }
 
 impl Tail {
     /// An empty run. The next entry has index `next` and base offset `start`.
     pub(crate) fn new(next: Index, start: Offset, bytes_max: usize) -> Tail {
-        Tail { first: next.0, start, entries: VecDeque::new(), bytes: 0, bytes_max }
+        Tail { first: next.0, start, entries: VecDeque::new(), bytes: 0, bytes_max, unread_ticks: Cell::new(0) }
     }
 
     pub(crate) fn bytes_max(&self) -> usize {
@@ -42,6 +51,27 @@ impl Tail {
         self.bytes_max = bytes_max;
         self.evict(written);
         self.bytes
+    }
+
+    pub(crate) fn tick(&mut self) {
+        self.unread_ticks.update(|ticks| ticks.saturating_add(1));
+    }
+
+    pub(crate) fn has_consumers(&self) -> bool {
+        self.unread_ticks.get() < UNREAD_TICKS
+    }
+
+    /// Drops the entries before `kept`, which are in the page cache.
+    pub(crate) fn drop_before(&mut self, kept: Index) {
+        while self.first < kept.0 && self.drop_first() {}
+    }
+
+    fn drop_first(&mut self) -> bool {
+        let Some(entry) = self.entries.pop_front() else { return false };
+        self.bytes -= entry.data.len();
+        self.start = entry.end;
+        self.first += 1;
+        true
     }
 
     /// Drops all entries up to `written`, and frees their places. The budget stays.
@@ -65,12 +95,10 @@ impl Tail {
 
     /// Drops the oldest entries while the run exceeds its budget. Entries up to `written` are in the page cache.
     pub(crate) fn evict(&mut self, written: Index) {
-        while (self.bytes > self.bytes_max || self.entries.len() > TAIL_ENTRIES_MAX) && self.first <= written.0 {
-            let Some(entry) = self.entries.pop_front() else { break };
-            self.bytes -= entry.data.len();
-            self.start = entry.end;
-            self.first += 1;
-        }
+        while (self.bytes > self.bytes_max || self.entries.len() > TAIL_ENTRIES_MAX)
+            && self.first <= written.0
+            && self.drop_first()
+        {}
     }
 
     /// Checks the bound of the module doc.
@@ -109,6 +137,7 @@ impl Tail {
 
     /// Entries from the one with `offset` on. `None` if that is not in memory.
     pub(crate) fn at_offset(&self, offset: Offset) -> Option<impl Iterator<Item = &TailEntry>> {
+        self.unread_ticks.set(0);
         if offset < self.start {
             return None;
         }

@@ -2,7 +2,8 @@
 //!
 //! Under load, the leader's next append request carries the commit index, and this module sends nothing. After the last append
 //! request, followers would learn of the commit only with the next heartbeat. So the leader then sends an empty append request to
-//! each voter that has acknowledged all entries sent to it, and has not confirmed the commit.
+//! each voter that has acknowledged all entries sent to it, and has not confirmed the commit. With very many busy partitions,
+//! that takes up to a tick longer.
 
 use super::RaftGroup;
 use crate::ids::BrokerId;

@@ -2,7 +2,7 @@
 //! committed entries, and metadata records.
 
 use super::{LogEvent, RaftGroup, Role, Round, Shown};
-use crate::ids::Index;
+use crate::ids::{Index, LogId};
 use crate::mutant::Mutant;
 
 impl RaftGroup {
@@ -57,6 +57,7 @@ impl RaftGroup {
             self.high_watermark = self.high_watermark.max(offset_end);
             self.events.push(LogEvent::Committed { index: commit, offset_end: self.high_watermark });
             self.log_mut().settle(committed);
+            self.drop_replicated(committed);
         }
         self.go_on_compacting(round);
         self.decide_start(round);
@@ -64,6 +65,15 @@ impl RaftGroup {
         if leads && !self.is_serving && (self.log().term(committed) == shown.term || self.leads_without_entry()) {
             self.is_serving = true;
             self.events.push(LogEvent::Serving);
+        }
+    }
+
+    /// Frees the memory of entries that neither a follower nor a consumer is about to read.
+    fn drop_replicated(&mut self, committed: Index) {
+        if self.id != LogId::CONTROLLER && !self.log().has_consumers() {
+            let followers = self.members.brokers().filter(|broker| *broker != self.me && self.is_leader());
+            let replicated = followers.map(|follower| self.confirmed(follower).unwrap_or(Index(0))).fold(committed, Index::min);
+            self.log_mut().drop_replicated(replicated);
         }
     }
 }

@@ -362,3 +362,30 @@ fn hostile_frames_are_dropped_and_counted() {
     assert_eq!(node.replicas.dropped().frames, 3);
     write(&mut cluster, 10);
 }
+
+#[test]
+fn entries_stay_in_memory_only_for_consumers_and_for_followers_that_lack_them() {
+    let mut cluster = Cluster::new(3, 3, Mutant::None);
+    (cluster.settings.tail_bytes_max, cluster.settings.idle_ticks, cluster.loses_frames) = (1 << 20, 1_000_000, false);
+    for number in 0..3 {
+        cluster.drain();
+        cluster.crash(number, false);
+        cluster.start(number).expect("its disk is fine");
+    }
+    let leader = cluster.elect();
+    let (read, unread) = ((leader + 1) % 3, (leader + 2) % 3);
+    let keepers = |cluster: &mut Cluster| {
+        let first = Index(cluster.group(leader).log().last_index().0 + 1);
+        for _ in 0..60 {
+            assert!(cluster.propose(leader));
+            cluster.wait(100);
+            cluster.drain();
+            let _ = cluster.group(read).log().plan_read(Offset(0), Offset(1), 1);
+        }
+        (0..3).filter(|number| cluster.nodes[*number].is_some() && cluster.group(*number).log().has_in_tail(first)).collect()
+    };
+    let _: SortedSet<usize> = keepers(&mut cluster);
+    assert_eq!(keepers(&mut cluster), [read].into());
+    cluster.crash(unread, false);
+    assert_eq!(keepers(&mut cluster), [leader, read].into());
+}
