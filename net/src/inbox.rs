@@ -11,6 +11,8 @@
 
 use crate::metrics::{Glance, Look, NodeMetrics};
 use futures_channel::{mpsc, oneshot};
+use ottla_core::disk::{DiskDone, DiskStage};
+use ottla_core::ids::DiskId;
 use ottla_core::input::Input;
 use ottla_core::security::Authorizer;
 use std::sync::Arc;
@@ -20,6 +22,8 @@ use std::sync::Arc;
 pub(crate) enum Fact {
     /// For the core.
     Input(Input),
+    /// Appends that one fsync has made durable. They share one entry, one wake-up and one round.
+    Durable(Vec<DiskId>),
     /// A request for the node's metrics.
     Look(Look),
     /// The same, after the broker has measured the lag of its groups.
@@ -38,18 +42,26 @@ pub struct Lookout(mpsc::UnboundedSender<Fact>);
 
 /// Takes facts out; the node owns it.
 #[derive(Debug)]
-pub struct InboxReceiver(pub(crate) mpsc::UnboundedReceiver<Fact>);
+pub struct InboxReceiver(pub(crate) mpsc::UnboundedReceiver<Fact>, std::vec::IntoIter<DiskId>);
+
+pub(crate) fn durable(id: DiskId) -> Input {
+    Input::Disk(DiskDone { id, stage: DiskStage::Durable })
+}
 
 impl Inbox {
     /// A new queue.
     #[must_use]
     pub fn new() -> (Inbox, InboxReceiver) {
         let (sender, receiver) = mpsc::unbounded();
-        (Inbox(sender), InboxReceiver(receiver))
+        (Inbox(sender), InboxReceiver(receiver, Vec::new().into_iter()))
     }
     /// Adds a fact. If the node has ended, drops the fact.
     pub fn send(&self, input: Input) {
         let _ = self.0.unbounded_send(Fact::Input(input));
+    }
+    /// Reports disk operations as durable, for less than each of them would cost with [`Inbox::send`].
+    pub fn send_durable(&self, ids: Vec<DiskId>) {
+        let _ = self.0.unbounded_send(Fact::Durable(ids));
     }
     /// A reader of the node's metrics.
     #[must_use]
@@ -92,8 +104,13 @@ impl InboxReceiver {
     /// The next input for the core; `None` if all senders are gone. For tests; the node takes facts itself.
     pub async fn next(&mut self) -> Option<Input> {
         loop {
-            if let Fact::Input(input) = self.0.recv().await.ok()? {
-                return Some(input);
+            if let Some(id) = self.1.next() {
+                return Some(durable(id));
+            }
+            match self.0.recv().await.ok()? {
+                Fact::Input(input) => return Some(input),
+                Fact::Durable(ids) => self.1 = ids.into_iter(),
+                Fact::Look(_) | Fact::Scrape(_) | Fact::Acls(..) => {}
             }
         }
     }

@@ -196,7 +196,7 @@ fn write_frames(shared: &Shared) {
         }
         // First, so that the round that these completions cause finds the frame complete.
         shared.lock().journal.frame_done();
-        shared.report.all(frame.entries.iter().map(|entry| (entry.id, DiskStage::Durable)));
+        shared.report.durable(frame.entries.iter().map(|entry| entry.id).collect());
     }
 }
 

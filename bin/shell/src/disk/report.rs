@@ -82,6 +82,17 @@ impl Report {
         }
     }
 
+    /// As [`Report::all`], for the many appends of a frame of the journal.
+    pub fn durable(&self, ids: Vec<DiskId>) {
+        let mut further = self.lock();
+        if !self.has_failed() {
+            if let Some(further) = &mut further {
+                ids.iter().for_each(|id| _ = further.open.remove(id));
+            }
+            self.inbox.send_durable(ids);
+        }
+    }
+
     /// Causes a round of the broker.
     pub fn wake(&self) {
         self.inbox.send(Input::Tick);
