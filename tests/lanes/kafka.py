@@ -38,7 +38,7 @@ class KafkaBroker(Broker):
 class Kafka(Cluster):
     """Brokers 1..n of Apache Kafka, as a context."""
 
-    def __init__(self, count, extra=()):
+    def __init__(self, count, extra=(), heap=None):
         replicas = min(count, 3)
         settings = ["process.roles=broker,controller", "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
                     "default.replication.factor=%d" % replicas, "offsets.topic.replication.factor=%d" % replicas,
@@ -48,7 +48,7 @@ class Kafka(Cluster):
         for b in self.brokers:
             b.__class__ = KafkaBroker
             b.classes = classes
-            b.heap = "1g" if count == 1 else "512m"
+            b.heap = heap or ("1g" if count == 1 else "512m")
 
     def __enter__(self):
         cluster = super().__enter__()

@@ -34,11 +34,14 @@ def install():
 class Tools:
     """The JVM, as a context."""
 
+    # These flags favour a quick start.
+    flags = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+
     def __init__(self):
         self.path, self.process = install(), None
 
     def __enter__(self):
-        argv = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+        argv = ["java", *self.flags, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
                 "-cp", self.path, "Tools"]
         self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         return self

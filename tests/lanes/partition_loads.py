@@ -35,6 +35,8 @@ COLD_SECONDS_MAX = 2
 EVICTION_SECONDS = 4
 # Kafka's clients send so many records for each second of a run, divided by the replicas.
 CLIENT_RECORDS = 450_000
+# Within this time, Ottla writes the last appends from its journal to their segments.
+SETTLE_SECONDS = 1.2
 PATIENCE_SECONDS = 120
 
 
@@ -126,7 +128,10 @@ def produce(load: str, topic: Topic, seconds: int) -> Figures:
     row = topic.bench("produce", bounded(topic, load), seconds)
     ended = time.monotonic()
     os.sync()
-    write_back, after = time.monotonic() - ended, device_bytes(topic.cluster.folder)
+    write_back = time.monotonic() - ended
+    time.sleep(max(0, SETTLE_SECONDS - write_back))
+    os.sync()
+    after = device_bytes(topic.cluster.folder)
     rate, took = figure(row, "MB/s"), (topic.records() - records) / figure(row, "records/s")
     figures = {"MB/s": rate, "MB/s with write-back": rate * took / (took + write_back)}
     if before is not None and after is not None:

@@ -8,7 +8,7 @@ All producers have acks=all. `ottla bench` opens 4 connections to each broker, w
 all cores. The systems take turns (A B C C B A). A cell has the median and the range of the repeats.
 
 - "with write-back" adds the time of a `sync` after the run, in which the kernel writes the rest of the records.
-- "disk bytes / byte" is all that the device has written until then, for each byte of batches on each replica.
+- "disk bytes / byte" is all that the device has written for the run, for each byte of batches on each replica.
 - The reader of old records runs for at most 2 s, after its topic has left the page cache.
 - Kafka's clients have their default settings, and send a fixed number of records.
 - The rows "deciding thread" have brokers with a network thread, as on a larger machine. Their ceiling is the rate of the
@@ -55,6 +55,8 @@ CEILINGS = [(1, "a consumer", None), (1, "one record of 100 B", SINGLE), (100, "
 # These settings only shorten the waits between two runs.
 SETTINGS = ["log.retention.check.interval.ms=1000", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"]
 KAFKA_SETTINGS = ["log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=0"]
+# As in kafka-producer-perf-test.sh.
+PERF_TEST_FLAGS = ["-Xmx512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
 
 
 class Run:
@@ -78,7 +80,7 @@ class Run:
 
     def start(self, system: str, *settings: str) -> Cluster:
         program = self.options.earlier if system == "earlier" else self.options.broker
-        cluster = Kafka(self.replicas, SETTINGS + KAFKA_SETTINGS) if system == "kafka" else Cluster(self.replicas, [*SETTINGS, *settings], program)
+        cluster = Kafka(self.replicas, SETTINGS + KAFKA_SETTINGS, "1g") if system == "kafka" else Cluster(self.replicas, [*SETTINGS, *settings], program)
         self.stack.enter_context(cluster)
         # A graceful stop would hand over each partition.
         for broker in cluster.brokers:
@@ -125,7 +127,9 @@ class Run:
 
     @functools.cached_property
     def tools(self) -> Tools:
-        return self.stack.enter_context(Tools())
+        tools = Tools()
+        tools.flags = PERF_TEST_FLAGS
+        return self.stack.enter_context(tools)
 
     def load(self, row: str, topic: Topic, seconds: int) -> Figures:
         if row == "fetch":
