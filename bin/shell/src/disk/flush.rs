@@ -316,8 +316,9 @@ fn sync_all<'a>(shared: &'a Shared, mut state: MutexGuard<'a, State>) -> MutexGu
     let covered: Vec<(FileName, usize)> = queued.into_iter().map(|name| (name, state.dirty[&name].appends.len())).collect();
     state.singles = usize::MAX;
     drop(state);
-    let begun = Instant::now();
+    let (begun, announced) = (Instant::now(), shared.report.gate().fsync());
     let is_durable = shared.syncs.all(covered.len());
+    drop(announced);
     if is_durable {
         shared.report.flushed(begun.elapsed(), shared.start.elapsed().as_secs());
     }

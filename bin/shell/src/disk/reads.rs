@@ -5,6 +5,7 @@
 //! | small, in the page cache | the caller's, up to [`ROUND_BYTES`] in a round, because a wake-up would cost it more |
 //! | any other in the page cache | a `read` thread, which also reads ahead of a consumer (`blocks.rs`) |
 //! | not in the page cache | a `cold-read` thread, which yields to fsyncs (`read_gate.rs`) |
+//! | for a replica that catches up | a `replica-read` thread, which does not yield, or the replica might stay behind for ever |
 //!
 //! On one or two cores, a `read` thread often has to wait for a core. So the caller also loads a block that no thread has begun.
 //!

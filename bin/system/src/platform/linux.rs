@@ -57,6 +57,13 @@ pub fn read_cached(file: &File, position: u64, buffer: &mut [u8]) -> usize {
     preadv2(file, &mut [IoSliceMut::new(buffer)], position, ReadWriteFlags::NOWAIT).unwrap_or(0)
 }
 
+/// Whether [`read_cached`] works on the file's file system.
+pub fn can_read_cached(file: &File) -> bool {
+    // A read beyond the end needs no page.
+    let read = |end| preadv2(file, &mut [IoSliceMut::new(&mut [0])], end, ReadWriteFlags::NOWAIT);
+    file.metadata().is_ok_and(|metadata| matches!(read(metadata.len()), Ok(_) | Err(rustix::io::Errno::AGAIN)))
+}
+
 /// Has the kernel read a range into the cache, for a consumer that will ask for it next.
 pub fn read_ahead(file: &File, position: u64, length: u32) {
     let Some(length) = std::num::NonZeroU64::new(length.into()) else { return };

@@ -41,6 +41,11 @@ pub fn read_cached(_: &File, _: u64, _: &mut [u8]) -> usize {
     0
 }
 
+/// False: [`read_cached`] always declines.
+pub fn can_read_cached(_: &File) -> bool {
+    false
+}
+
 /// Does nothing: macOS reads ahead as usual.
 pub fn disable_read_ahead(_: &File) {}
 

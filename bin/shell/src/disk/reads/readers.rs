@@ -7,7 +7,7 @@ use super::super::read_gate::ReadGate;
 use super::super::{Handles, Report, Trouble, read_exact, salvage, uncached};
 use super::blocks::Block;
 use super::buffers::Buffers;
-use crate::platform::{disable_read_ahead, open_cached, read_ahead, read_cached};
+use crate::platform::{can_read_cached, disable_read_ahead, open_cached, read_ahead, read_cached};
 use bytes::Bytes;
 use ottla_core::disk::{DiskStage, FileName};
 use ottla_core::ids::DiskId;
@@ -29,6 +29,7 @@ const DEVICE_THREADS: usize = 4;
 pub(super) struct Readers {
     cache: Vec<Sender<Job>>,
     device: Sender<Read>,
+    replicas: Sender<Read>,
     shared: Arc<Shared>,
 }
 
@@ -48,7 +49,7 @@ pub(super) struct Read {
     pub source: Source,
     pub position: u64,
     pub length: u32,
-    /// The bytes should stay out of the page cache.
+    /// The bytes are for a replica, and should stay out of the page cache.
     pub is_cold: bool,
 }
 
@@ -74,19 +75,14 @@ impl Read {
 impl Readers {
     pub fn start(report: &Report, handles: &Arc<Mutex<Handles>>, cores: usize) -> io::Result<Readers> {
         let shared = Arc::new(Shared { report: report.clone(), handles: handles.clone(), buffers: Buffers::default() });
-        let (device, reads) = channel();
-        let reads = Arc::new(Mutex::new(reads));
-        for number in 0..DEVICE_THREADS {
-            let (shared, reads) = (shared.clone(), reads.clone());
-            thread::Builder::new().name(format!("cold-read-{number}")).spawn(move || shared.serve_device(&reads))?;
-        }
+        let (device, replicas) = (start_pool("cold-read", &shared)?, start_pool("replica-read", &shared)?);
         let mut cache = Vec::new();
         for number in 0..(cores / 2).clamp(1, CACHE_THREADS_MAX) {
             let (shared, device, (sender, jobs)) = (shared.clone(), device.clone(), channel());
             thread::Builder::new().name(format!("read-{number}")).spawn(move || shared.serve_cache(&jobs, &device))?;
             cache.push(sender);
         }
-        Ok(Readers { cache, device, shared })
+        Ok(Readers { cache, device, replicas, shared })
     }
 
     /// Reads the start of a range on the caller's thread, as far as the page cache has it.
@@ -106,7 +102,7 @@ impl Readers {
 
     /// Completes a read that may have to wait for the device.
     pub fn read_device(&self, read: Read) -> Result<(), Trouble> {
-        self.device.send(read).map_err(gone)
+        if read.is_cold { &self.replicas } else { &self.device }.send(read).map_err(gone)
     }
 
     pub fn free_buffers(&self) {
@@ -116,6 +112,17 @@ impl Readers {
     fn thread_of(&self, name: FileName) -> &Sender<Job> {
         &self.cache[name.log_id().map_or(0, |log_id| usize::from(log_id.0.to_le_bytes()[0])) % self.cache.len()]
     }
+}
+
+/// Starts threads that may wait for the device.
+fn start_pool(name: &str, shared: &Arc<Shared>) -> io::Result<Sender<Read>> {
+    let (sender, reads) = channel();
+    let reads = Arc::new(Mutex::new(reads));
+    for number in 0..DEVICE_THREADS {
+        let (shared, reads) = (shared.clone(), reads.clone());
+        thread::Builder::new().name(format!("{name}-{number}")).spawn(move || shared.serve_device(&reads))?;
+    }
+    Ok(sender)
 }
 
 fn gone<E>(_: E) -> Trouble {
@@ -178,24 +185,19 @@ impl Shared {
     }
 
     fn stored(&self, read: &Read) -> io::Result<Bytes> {
-        let part = |file: &File, position, length| {
-            let data = read.is_cold.then(|| uncached::read(file, position, length)).flatten();
-            data.map_or_else(|| read_exact(file, position, length), Ok)
-        };
-        if self.report.gate().piece_bytes().is_some() {
-            // A follower that lags a little needs no device, and must not fall further behind at the gate.
-            let cached = read.is_cold.then(|| self.cached(&read.source, read.range())).flatten();
-            if let Some(data) = cached.filter(|data| data.len() == read.length as usize) {
-                return Ok(data);
-            }
-            let file = File::open(&read.source.path).map(without_read_ahead).or_else(|_| self.open(&read.source))?;
-            return in_pieces(self.report.gate(), read.length, |at, length| part(&file, read.position + u64::from(at), length));
+        let (file, gate) = (self.open(&read.source)?, self.report.gate());
+        if read.is_cold {
+            let data = uncached::read(&file, read.position, read.length);
+            return data.map_or_else(|| read_exact(&file, read.position, read.length), Ok);
         }
-        let file = self.open(&read.source)?;
-        let data = part(&file, read.position, read.length)?;
-        if !read.is_cold {
-            read_ahead(&file, read.range().end, read.length);
+        // Where the kernel can't tell old records from cached ones, the gate would hold up all consumers.
+        if gate.piece_bytes().is_some()
+            && let Some(file) = open_cached(&read.source.path).filter(can_read_cached).map(without_read_ahead)
+        {
+            return in_pieces(gate, read.length, |at, length| read_exact(&file, read.position + u64::from(at), length));
         }
+        let data = read_exact(&file, read.position, read.length)?;
+        read_ahead(&file, read.range().end, read.length);
         Ok(data)
     }
 

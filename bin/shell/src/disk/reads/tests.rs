@@ -102,6 +102,18 @@ fn old_records_arrive_checked_while_an_fsync_never_ends() {
 }
 
 #[test]
+fn a_replica_reads_old_records_while_a_consumer_has_the_gate() {
+    let mut fixture = Fixture::new();
+    let (file, report) = (fixture.write(b'b'), fixture.disk.report.clone());
+    file.sync_all().expect("a working disk");
+    drop_pages(&file);
+    let _fsync = report.gate().fsync();
+    let stage =
+        report.gate().pass(|| fixture.perform(DiskAction::Read { file: FILE, position: 0, length: 500_000, is_cold: true }));
+    assert!(matches!(stage, DiskStage::Read(read) if read.data()[..] == fixture.content[..500_000]));
+}
+
+#[test]
 fn a_truncation_discards_the_block_that_was_read_ahead() {
     let mut fixture = Fixture::new();
     fixture.unchecked_reads(0..3);
