@@ -34,6 +34,11 @@ impl Handles {
         Some(file.clone())
     }
 
+    /// Whether a file is kept. This does not count as a use.
+    pub fn has(&self, name: FileName) -> bool {
+        self.open.contains_key(&name)
+    }
+
     /// Keeps an open file.
     pub fn insert(&mut self, name: FileName, file: Arc<File>) {
         self.remove(name);

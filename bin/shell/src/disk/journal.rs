@@ -23,8 +23,13 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use std::{io, thread};
 
-/// A chore, with the paths of the segments that it names.
-type Job = (Chore, Vec<(FileName, PathBuf)>);
+#[derive(Debug)]
+struct Job {
+    chore: Chore,
+    /// The segments that it names.
+    paths: Vec<(FileName, PathBuf)>,
+    are_open: bool,
+}
 
 /// The journal of a running broker. Its threads end when it is dropped.
 #[derive(Debug)]
@@ -151,12 +156,12 @@ impl Host for Segments<'_> {
     }
 
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool {
-        while !self.disk.report.has_failed() {
+        if !self.disk.report.has_failed() {
             match self.disk.write(file, position, data, false) {
                 Ok(_) => return true,
-                Err(error) if !is_no_room(&error) => self.disk.report.broke(self.disk.unwritable(file, &error)),
-                Err(_) if self.folder.shared.files.free_ballast() => {}
-                Err(_) => break,
+                // The journal then writes all its tails, before new appends can take that space.
+                Err(error) if is_no_room(&error) => _ = self.folder.shared.files.free_ballast(),
+                Err(error) => self.disk.report.broke(self.disk.unwritable(file, &error)),
             }
         }
         false
@@ -169,8 +174,10 @@ impl Host for Segments<'_> {
     fn begin(&mut self, chore: Chore) {
         let files = if let Chore::Sync { files, .. } = &chore { files.as_slice() } else { &[] };
         let paths = files.iter().filter_map(|file| Some((*file, self.disk.layout.path(*file)?))).collect();
+        let handles = self.disk.handles.lock().unwrap_or_else(PoisonError::into_inner);
+        let are_open = files.iter().all(|file| handles.has(*file));
         // The thread ends only after a failure, which is reported.
-        let _ = self.folder.jobs.send((chore, paths));
+        let _ = self.folder.jobs.send(Job { chore, paths, are_open });
     }
 }
 
@@ -202,10 +209,10 @@ fn write_frames(shared: &Shared) {
 
 fn do_chores(shared: &Shared, jobs: Receiver<Job>) {
     // After a failed fsync, the journal may have the only durable copy of a record. It has to stay for the next start.
-    for (chore, paths) in jobs.into_iter().take_while(|_| !shared.report.has_failed()) {
+    for Job { chore, paths, are_open } in jobs.into_iter().take_while(|_| !shared.report.has_failed()) {
         let done = match &chore {
             Chore::Create(headers) => shared.files.create(*headers),
-            Chore::Sync { bytes, .. } => shared.syncs.segments(&paths, *bytes),
+            Chore::Sync { bytes, .. } => shared.syncs.segments(&paths, *bytes, are_open),
             Chore::Grow { file, range } => shared.files.grow(*file, range.clone()),
             Chore::Trim(header) => shared.files.trim(*header),
             Chore::Delete => shared.files.delete(),

@@ -9,6 +9,7 @@
 
 use crate::platform::{can_sync_file_system, sync_file_system, unwritten_kib};
 use std::fs::File;
+use std::io;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
@@ -17,21 +18,34 @@ pub const FILES_MIN: usize = 128;
 /// KiB of unwritten data that the machine may have for each waiting file. A disk writes them in the time of one fsync.
 const DIRTY_KIB_PER_FILE: usize = 64;
 
-/// The file system of one data folder. It has a handle of the folder while `syncfs` is safe.
+/// The file system of one data folder.
 #[derive(Debug, Default)]
-pub struct WholeVolume(Mutex<Option<File>>);
+pub struct WholeVolume {
+    /// A handle of the folder, while `syncfs` is safe.
+    folder: Mutex<Option<File>>,
+    was_safe: bool,
+}
 
 impl WholeVolume {
     /// Call this before the first write: `syncfs` reports the errors since then.
     pub fn of(folder: &Path) -> WholeVolume {
-        WholeVolume(Mutex::new(File::open(folder).ok().filter(can_sync_file_system)))
+        let folder = File::open(folder).ok().filter(can_sync_file_system);
+        WholeVolume { was_safe: folder.is_some(), folder: Mutex::new(folder) }
     }
 
     /// Makes all files and folders of the file system durable. False if the caller has to fsync them.
     pub fn sync(&self) -> bool {
-        let mut folder = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut folder = self.folder.lock().unwrap_or_else(PoisonError::into_inner);
         folder.take_if(|folder| !sync_file_system(folder));
         folder.is_some()
+    }
+
+    /// The same, but a failed `syncfs` is an error, also an earlier one.
+    pub fn sync_or_fail(&self) -> io::Result<bool> {
+        match self.sync() {
+            false if self.was_safe => Err(io::Error::other("its file system reports a failed write")),
+            is_durable => Ok(is_durable),
+        }
     }
 }
 
@@ -52,7 +66,8 @@ mod tests {
     #[test]
     fn after_a_failed_syncfs_the_broker_never_uses_it_again() {
         // This file can't be fsynced.
-        let volume = WholeVolume(Mutex::new(File::open("/dev/null").ok()));
-        assert!(!volume.sync() && volume.0.lock().expect("no test panics with it").is_none());
+        let volume = WholeVolume { folder: Mutex::new(File::open("/dev/null").ok()), was_safe: true };
+        assert!(!volume.sync() && volume.folder.lock().expect("no test panics with it").is_none());
+        assert!(volume.sync_or_fail().is_err() && matches!(WholeVolume::default().sync_or_fail(), Ok(false)));
     }
 }
