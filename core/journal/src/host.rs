@@ -16,6 +16,8 @@ pub trait Host {
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool;
     /// Reports an append as written.
     fn report_written(&mut self, id: DiskId);
+    /// Counts an append for which the journal has no space.
+    fn count_overflow(&mut self) {}
     /// Begins a chore. Only one runs at a time.
     fn begin(&mut self, chore: Chore);
 }

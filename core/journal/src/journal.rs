@@ -150,7 +150,7 @@ impl Journal {
         }
         self.is_wanted = true;
         let bytes = encoded_length(file, position, length);
-        if position == 0 || self.excluded.contains(&log_id) || host.is_behind(log_id) || !self.make_space(bytes) {
+        if position == 0 || self.excluded.contains(&log_id) || host.is_behind(log_id) || !self.make_space(bytes, host) {
             return Some(operation);
         }
         // An answer to acks=1 promises that the records survive `kill -9`, so they can't wait in memory.
@@ -168,10 +168,15 @@ impl Journal {
     }
 
     /// Whether the journal can take an entry of this size, if need be in its other file.
-    fn make_space(&mut self, bytes: usize) -> bool {
+    fn make_space(&mut self, bytes: usize, host: &mut dyn Host) -> bool {
         let Some(generations) = self.generations.as_ref().filter(|_| !self.is_closing()) else { return false };
-        generations.queued_bytes() + bytes <= self.rules.queued_bytes_max
-            && (generations.fits(bytes) || self.begin_checkpoint() && self.make_space(bytes))
+        let fits = |journal: &Journal| journal.generations.as_ref().is_some_and(|generations| generations.fits(bytes));
+        let has_space = generations.queued_bytes() + bytes <= self.rules.queued_bytes_max
+            && (fits(self) || self.begin_checkpoint() && fits(self));
+        if !has_space {
+            host.count_overflow();
+        }
+        has_space
     }
 
     fn keep_in_tail(&mut self, log_id: LogId, place: (FileName, u64), data: &[Bytes], host: &mut dyn Host) -> bool {

@@ -3,6 +3,7 @@
 //! The broker's thread routes the operations, and writes to the segments. The thread `journal` writes and fsyncs one frame after
 //! the other, and the thread `checkpoint` does the chores. Neither holds the lock while it waits for the disk.
 
+pub(super) mod counts;
 mod files;
 mod replay;
 #[cfg(test)]
@@ -13,11 +14,13 @@ pub use replay::{OnDamage, has_journal, replay_journal};
 use super::flush::{OtherSyncs, REST};
 use super::{FileDisk, Report, is_no_room};
 use bytes::Bytes;
+use counts::JOURNAL_COUNTS;
 use files::{Buffer, JournalFiles};
 use ottla_core::disk::{DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use ottla_journal::{Chore, Host, Journal, Rules};
 use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -171,6 +174,10 @@ impl Host for Segments<'_> {
         self.disk.report.all(std::iter::once((id, DiskStage::Written)));
     }
 
+    fn count_overflow(&mut self) {
+        JOURNAL_COUNTS.overflows.fetch_add(1, Relaxed);
+    }
+
     fn begin(&mut self, chore: Chore) {
         let files = if let Chore::Sync { files, .. } = &chore { files.as_slice() } else { &[] };
         let paths = files.iter().filter_map(|file| Some((*file, self.disk.layout.path(*file)?))).collect();
@@ -201,6 +208,7 @@ fn write_frames(shared: &Shared) {
         if let Err(error) = shared.files.write_frame(frame.file(), frame.position, sectors, &shared.syncs) {
             return shared.report.broke(format!("{} can't be flushed: {error}", shared.files.path(frame.file()).display()));
         }
+        JOURNAL_COUNTS.appends.fetch_add(frame.entries.len() as u64, Relaxed);
         // First, so that the round that these completions cause finds the frame complete.
         shared.lock().journal.frame_done();
         shared.report.durable(frame.entries.iter().map(|entry| entry.id).collect());
@@ -214,7 +222,7 @@ fn do_chores(shared: &Shared, jobs: Receiver<Job>) {
             Chore::Create(headers) => shared.files.create(*headers),
             Chore::Sync { bytes, .. } => shared.syncs.segments(&paths, *bytes, are_open),
             Chore::Grow { file, range } => shared.files.grow(*file, range.clone()),
-            Chore::Trim(header) => shared.files.trim(*header),
+            Chore::Trim(header) => shared.files.trim(*header).inspect(|()| _ = JOURNAL_COUNTS.checkpoints.fetch_add(1, Relaxed)),
             Chore::Delete => shared.files.delete(),
         };
         match done {

@@ -35,6 +35,7 @@ mod whole_volume;
 pub use flush::sync_folder;
 pub use folders::{FolderSpec, Folders};
 pub use found::FoundDisk;
+pub use journal::counts::{JOURNAL_COUNTS, JournalCounts};
 pub use journal::{OnDamage, has_journal, replay_journal};
 pub use layout::{Layout, META, partitions_in};
 pub use links::Links;

@@ -37,18 +37,30 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     summary(
         &mut page,
         "kafka_log_logflushstats_logflushrateandtimems",
-        "Duration of an fsync of a segment, ms.",
+        "Duration of an fsync of a segment or the journal, ms.",
         &[],
         flushes,
         true,
     );
-    histogram(&mut page, "ottla_log_flush_seconds", "Duration of an fsync of a segment.", &[(None, flushes)]);
+    histogram(&mut page, "ottla_log_flush_seconds", "Duration of an fsync of a segment or the journal.", &[(None, flushes)]);
+    journals(&mut page);
     ours(node, &mut page);
     damage(&node.broker.damage, &mut page);
     let help = "Lines that the broker's log dropped because stderr was read too slowly.";
     page.single("ottla_log_lines_dropped_total", Kind::Counter, help, lines_dropped);
     super::process::ProcessMetrics::look().write(started, &mut page);
     page.into_text()
+}
+
+fn journals(page: &mut Exposition) {
+    let crate::disk::JournalCounts { appends, overflows, checkpoints } = &crate::disk::JOURNAL_COUNTS;
+    for (name, help, count) in [
+        ("ottla_journal_appends_total", "Appends that shared an fsync of the journal.", appends),
+        ("ottla_journal_overflows_total", "Appends that needed their own fsync, because the journal was full.", overflows),
+        ("ottla_journal_checkpoints_total", "Checkpoints that have emptied a file of the journal.", checkpoints),
+    ] {
+        page.single(name, Kind::Counter, help, count.load(std::sync::atomic::Ordering::Relaxed));
+    }
 }
 
 fn traffic(broker: &BrokerMetrics, page: &mut Exposition) {
