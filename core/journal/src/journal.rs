@@ -155,7 +155,11 @@ impl Journal {
         }
         // An answer to acks=1 promises that the records survive `kill -9`, so they can't wait in memory.
         if !(is_awaited && self.keep_in_tail(log_id, (file, position), data, host)) {
-            if !(self.write_tail(log_id, host) && host.write(file, position, data)) {
+            if !self.write_tail(log_id, host) {
+                return Some(operation);
+            }
+            if !host.write(file, position, data) {
+                self.close_on_full_volume(host);
                 return Some(operation);
             }
             host.report_written(operation.id);
@@ -184,16 +188,22 @@ impl Journal {
         let bytes_max = self.generations.as_ref().map_or(0, |generations| Rules::tail_bytes_max(generations.file_bytes()));
         let add = |tails: &mut Tails| tails.bytes() + length <= bytes_max && tails.add(log_id, place, data, piece_bytes);
         let may_wait = length < piece_bytes / 8 && !self.is_stuck && self.traffic.is_busy(&self.rules);
-        may_wait && (add(&mut self.tails) || self.write_tail(log_id, host) && add(&mut self.tails))
+        may_wait && (add(&mut self.tails) || self.write_tail(log_id, host) && !self.is_closing() && add(&mut self.tails))
     }
 
     fn write_tail(&mut self, log_id: LogId, host: &mut dyn Host) -> bool {
-        let is_written = self.tails.write(log_id, host);
-        if !is_written {
-            self.is_stuck = true;
+        self.tails.write(log_id, host) || self.close_on_full_volume(host)
+    }
+
+    /// Gives the host's last space to the tails: one that stays holds up the checkpoint, and so the deletion of any topic with
+    /// entries. Returns whether all are written.
+    fn close_on_full_volume(&mut self, host: &mut dyn Host) -> bool {
+        self.spare_bytes = 0;
+        self.is_stuck = self.is_stuck || !self.tails.logs().into_iter().all(|log_id| self.tails.write(log_id, host));
+        if self.is_stuck {
             self.retry_at_us.get_or_insert(self.now_us + RETRY_US);
         }
-        is_written
+        !self.is_stuck
     }
 
     /// Whether a replay of the present entries would undo the operation.
@@ -291,8 +301,10 @@ impl Journal {
             return Some(Chore::Delete);
         }
         let may_create = std::mem::take(&mut self.is_wanted) && self.spare_bytes >= (GROWTH * self.rules.file_bytes_min) as u64;
+        // Growth can take a second, and a log that is held serves nobody meanwhile.
+        let growth_bytes = if self.held.is_empty() { self.spare_bytes } else { 0 };
         match &self.generations {
-            Some(generations) => generations.next_chore(&self.rules, self.spare_bytes),
+            Some(generations) => generations.next_chore(&self.rules, growth_bytes),
             None => may_create.then(|| Chore::Create(Generations::first_headers(&self.rules))),
         }
     }

@@ -43,14 +43,7 @@ impl Replay {
     #[must_use]
     pub fn of(files: [&[u8]; 2], mutant: Mutant) -> Replay {
         let mut replay = Replay::default();
-        let mut headers = Vec::new();
-        for (file, content) in files.into_iter().enumerate() {
-            match Header::read(file, content) {
-                Some(header) => headers.push(header),
-                None => replay.damage = Some(Damage { file, position: 0 }),
-            }
-        }
-        headers.sort_by_key(|header| header.generation);
+        let headers = replay.read_headers(files);
         let skipped = usize::from(mutant.is(Mutant::ReplaySkipsOlderFile));
         let mut torn = None;
         for header in headers.into_iter().skip(skipped) {
@@ -59,6 +52,26 @@ impl Replay {
         replay.is_torn = torn.is_some();
         replay.damage.take_if(|_| mutant.is(Mutant::JournalDamageTakenForTorn));
         replay
+    }
+
+    /// The generations to read, the older one first.
+    fn read_headers(&mut self, files: [&[u8]; 2]) -> Vec<Header> {
+        let mut headers: Vec<Header> = (0..2).filter_map(|file| Header::read(file, files[file])).collect();
+        headers.sort_by_key(|header| header.generation);
+        match headers[..] {
+            [older, newer] if newer.generation - older.generation == 1 => headers,
+            // The other header is lost or outdated. Older frames in its file may be trimmed, but those of the next generation are not.
+            [.., known] => {
+                let file = 1 - known.file();
+                self.damage = Some(Damage { file, position: 0 });
+                let next = known.generation.checked_add(1).map(|generation| Header { generation, bytes: files[file].len() });
+                [known].into_iter().chain(next).collect()
+            }
+            [] => {
+                self.damage = Some(Damage { file: 0, position: 0 });
+                headers
+            }
+        }
     }
 
     /// Returns the place of a torn frame. `end` is that of the older file.

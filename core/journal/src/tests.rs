@@ -19,6 +19,7 @@ struct Memory {
     written: usize,
     chore: Option<Chore>,
     is_full: bool,
+    has_ballast: bool,
 }
 
 impl Host for Memory {
@@ -29,8 +30,10 @@ impl Host for Memory {
         false
     }
     fn write(&mut self, _: FileName, _: u64, data: &[Bytes]) -> bool {
-        self.pieces.extend((!self.is_full).then(|| data.concat().len()));
-        !self.is_full
+        let has_space = !self.is_full;
+        self.pieces.extend(has_space.then(|| data.concat().len()));
+        self.is_full &= !self.has_ballast;
+        has_space
     }
     fn report_written(&mut self, _: DiskId) {
         self.written += 1;
@@ -218,6 +221,75 @@ fn on_a_full_volume_the_journal_stays_until_its_tails_are_written() {
     (fixture.host.is_full, fixture.now_us) = (false, 1_000_000);
     fixture.settle();
     assert!(fixture.journal.is_gone() && fixture.host.pieces == [100] && fixture.host.performed.len() == 1);
+}
+
+#[test]
+fn the_tails_get_the_last_space_of_a_volume_before_any_new_append() {
+    for log in [1, 4] {
+        let mut fixture = Fixture::new(Rules { busy_appends: 0, ..small() });
+        (1..=3).for_each(|log| fixture.append(log, 100));
+        (fixture.host.is_full, fixture.host.has_ballast) = (true, true);
+        fixture.append(log, 5_000);
+        assert!(fixture.host.pieces.starts_with(&[100; 3]), "{:?}", fixture.host.pieces);
+        (fixture.host.is_full, fixture.host.has_ballast) = (true, false);
+        fixture.append(2, 100);
+        fixture.submit(DiskAction::RemoveLog { log_id: LogId(3) });
+        fixture.settle();
+        assert_eq!(fixture.host.performed.last(), Some(&DiskAction::RemoveLog { log_id: LogId(3) }));
+    }
+}
+
+#[test]
+fn a_truncation_does_not_wait_for_a_file_to_grow() {
+    let mut fixture = Fixture::new(Rules { file_bytes_min: 2 * BLOCK, ..small() });
+    fixture.append(1, 100);
+    fixture.submit(DiskAction::Truncate { file: segment(1), length: 5 });
+    assert!(matches!([fixture.step(), fixture.step()], [Some(Chore::Sync { .. }), Some(Chore::Trim(_))]));
+}
+
+#[test]
+fn a_log_may_move_only_when_the_journal_has_nothing_of_it() {
+    let mut fixture = Fixture::new(Rules { busy_appends: 0, ..small() });
+    fixture.append(1, 100);
+    for _ in ["fsync", "trim"] {
+        assert!(!fixture.journal.exclude(LogId(1)) && fixture.step().is_some());
+        fixture.append(1, 10);
+    }
+    assert!(fixture.journal.exclude(LogId(1)));
+    assert_eq!((fixture.commit(), fixture.host.performed.len(), fixture.host.pieces.as_slice()), (0, 2, &[100][..]));
+    fixture.journal.include(LogId(1));
+    fixture.append(1, 10);
+    assert_eq!(fixture.commit(), 1);
+}
+
+/// The files after each of four generations has got its only frame, which is for the log 1, 2, 3 or 4.
+fn four_generations() -> [[Vec<u8>; 2]; 4] {
+    let mut fixture = Fixture::new(small());
+    [1, 2, 3, 4].map(|log| {
+        fixture.settle();
+        fixture.now_us += small().checkpoint_us;
+        fixture.step();
+        fixture.append(log, 100);
+        fixture.commit();
+        fixture.files.clone()
+    })
+}
+
+#[test]
+fn a_file_from_an_earlier_time_is_damage_and_brings_nothing_back() {
+    let [[old, _], .., [_, new]] = four_generations();
+    let Replay { segments, damage, .. } = replay(&[old, new]);
+    assert_eq!((segments.into_keys().collect(), damage), (vec![segment(4)], Some(Damage { file: 0, position: 0 })));
+}
+
+#[test]
+fn frames_behind_a_lost_header_are_read_only_if_no_trim_can_have_dropped_them() {
+    for (file, kept) in [(0, vec![segment(4)]), (1, vec![segment(3), segment(4)])] {
+        let [.., mut files] = four_generations();
+        files[file][..BLOCK].fill(0);
+        let Replay { segments, damage, .. } = replay(&files);
+        assert_eq!((segments.into_keys().collect(), damage), (kept, Some(Damage { file, position: 0 })));
+    }
 }
 
 /// The files before and after the second of two frames. The first has one block, and the second has two.
