@@ -34,6 +34,13 @@ pub(super) struct SimJournal {
     syncing: Vec<(FileName, u64)>,
     reports: VecDeque<DiskDone>,
     timer_at: Option<u64>,
+    /// The journal closes in each fourth period of this length, as it does before a stop. With 0, it stays.
+    closing_us: u64,
+    /// Whether a full volume has space for the tails, in the moment in which a write has failed.
+    has_ballast: bool,
+    refused_at: Option<u64>,
+    /// Appends that are reported as written, and not as durable yet.
+    written: Vec<DiskId>,
     now: u64,
     steps: u64,
     news: JournalNews,
@@ -72,6 +79,8 @@ impl SimDisk {
             mutant: self.mutant,
             ..Rules::with_size(index(self.settings.journal_bytes))
         };
+        self.journal.closing_us = if dice.chance(1, 4) { dice.log_between(50_000, 2_000_000) } else { 0 };
+        self.journal.has_ballast = dice.chance(1, 2);
         self.journal.machine = Some(Box::new(Journal::new(rules)));
     }
 
@@ -96,7 +105,8 @@ impl SimDisk {
     fn run_journal(&mut self, now: u64, step: impl FnOnce(&mut Journal, &mut SimDisk)) {
         let Some(mut journal) = self.journal.machine.take_if(|_| self.broken.is_none()) else { return };
         self.journal.now = now;
-        journal.set_spare_bytes(self.spare_bytes());
+        let is_closing = now.checked_div(self.journal.closing_us).is_some_and(|period| period % 4 == 3);
+        journal.set_spare_bytes(if is_closing { 0 } else { self.spare_bytes() });
         step(&mut journal, self);
         if let Some(at) = journal.attend(now, self).filter(|at| self.journal.timer_at.is_none_or(|timer| *at < timer)) {
             self.journal.timer_at = Some(at);
@@ -162,6 +172,9 @@ impl SimDisk {
         frame.write(&mut files[frame.file()][frame.position..][..frame.bytes()]);
         for entry in frame.entries {
             let end = self.show(entry.file, entry.position, &entry.data);
+            if self.journal.written.extract_if(.., |id| *id == entry.id).count() > 0 && self.cached(entry.file) < end {
+                self.breach(format!("reports append {} as written, although `kill -9` would have lost it", entry.id));
+            }
             if let Some(slot) = self.files.get_mut(&entry.file) {
                 slot.save_in_journal(entry.position, end);
                 self.journal
@@ -273,7 +286,8 @@ impl Host for SimDisk {
     }
 
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool {
-        if self.journal.now < self.full_until {
+        let SimJournal { now, has_ballast, ref mut refused_at, .. } = self.journal;
+        if now < self.full_until && !(has_ballast && refused_at.replace(now) == Some(now)) {
             return false;
         }
         if self.cached(file) != position {
@@ -285,6 +299,7 @@ impl Host for SimDisk {
     }
 
     fn report_written(&mut self, id: DiskId) {
+        self.journal.written.push(id);
         self.report(id, DiskStage::Written);
     }
 
