@@ -71,6 +71,7 @@ pub struct Folders {
     are_logs_new: bool,
     /// From the start of a graceful stop: the reports of the folders that were online then, with their paths.
     stopping: Option<Vec<(String, Report)>>,
+    stopping_since: Option<Instant>,
     inbox: Inbox,
     log: Logger,
 }
@@ -136,6 +137,7 @@ impl Folders {
             measured_at: Instant::now(),
             are_logs_new: true,
             stopping: None,
+            stopping_since: None,
             inbox,
             log,
         };
@@ -342,12 +344,14 @@ impl Disk for Folders {
     fn begin_stop(&mut self) {
         let online = self.places.iter().filter_map(|place| Some((place.spec.path.clone(), place.disk.as_ref()?.report.clone())));
         self.stopping.get_or_insert_with(|| online.collect());
+        self.stopping_since.get_or_insert_with(Instant::now);
         self.measure();
     }
 
     fn is_synced(&self) -> Result<bool, String> {
+        let waited = self.stopping_since.map(|since| since.elapsed()).unwrap_or_default();
         // In this order, because a flusher reports a failure before it becomes idle.
-        if !self.places.iter().filter_map(|place| place.disk.as_ref()).all(FileDisk::is_at_rest) {
+        if !self.places.iter().filter_map(|place| place.disk.as_ref()).all(|disk| disk.is_at_rest(waited)) {
             return Ok(false);
         }
         let failed =

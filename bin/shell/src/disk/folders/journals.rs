@@ -5,6 +5,10 @@ use crate::disk::FileDisk;
 use ottla_core::controller::JOURNAL_LEVEL;
 use ottla_core::ids::LogId;
 use ottla_journal::Rules;
+use std::time::Duration;
+
+/// A graceful stop waits so long for the checkpoints. The records are durable without them, so a slow disk is no failure.
+pub(super) const STOP_PATIENCE: Duration = Duration::from_millis(ottla_net::limits::STOP_SYNC_MS_MAX / 2);
 
 impl Folders {
     /// Gives each folder a journal of at most `bytes` (`ottla.journal.bytes`). With 0, they get none.
@@ -17,6 +21,10 @@ impl Folders {
         let Some(rules) = self.journal_rules.take_if(|_| level >= JOURNAL_LEVEL) else { return };
         for disk in self.places.iter_mut().filter_map(|place| place.disk.as_mut()) {
             disk.start_journal(rules).unwrap_or_else(|error| disk.report.broke(format!("its journal can't start: {error}")));
+        }
+        // A move that began without a journal has not excluded its log, and its copy would lack the tail.
+        if let Some(log_id) = self.moves.copying() {
+            self.exclude(log_id);
         }
         self.measure();
     }
@@ -39,9 +47,11 @@ impl FileDisk {
         !self.backlog.is_empty() || self.is_journal_stuck
     }
 
-    /// Whether a graceful stop may end. A journal that can't be emptied stays for the next start.
-    pub(super) fn is_at_rest(&self) -> bool {
-        let is_settled = self.with_journal(|journal| journal.is_gone() || journal.is_stuck() && !journal.is_writing());
+    /// Whether a graceful stop may end. A journal that can't be emptied in time stays for the next start.
+    pub(super) fn is_at_rest(&self, waited: Duration) -> bool {
+        let is_late = waited >= STOP_PATIENCE;
+        let is_settled =
+            self.with_journal(|journal| journal.is_gone() || (is_late || journal.is_stuck()) && !journal.is_writing());
         (is_settled.unwrap_or(true) || self.report.has_failed()) && self.flusher.is_idle()
     }
 }

@@ -93,6 +93,11 @@ impl Moves {
         Some(operation)
     }
 
+    /// The log of the running move, until it is in its new folder.
+    pub fn copying(&self) -> Option<LogId> {
+        self.running.as_ref().filter(|running| !matches!(running.stage, Stage::Deleting(_))).map(|running| running.log_id)
+    }
+
     #[cfg(test)]
     pub fn is_idle(&self) -> bool {
         self.wanted.is_empty() && self.running.is_none()
