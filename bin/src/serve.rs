@@ -452,7 +452,7 @@ fn recover(
 ) -> Result<(Layout, (Broker, Outputs)), String> {
     let began = std::time::Instant::now();
     let attempt = |folders: &DataFolders| {
-        let (layout, inventory) = folders.replay_and_scan()?;
+        let (layout, inventory) = folders.replay_and_scan(log)?;
         let mut disk = FoundDisk::settle(&layout, &inventory)?;
         let mut recovery = Recovery::new(config.clone(), inventory);
         let outcome = disk.recover(&mut recovery, Recovery::poll, Recovery::read_done)?;

@@ -11,6 +11,7 @@ use crate::disk::{FolderSpec, Layout, Links, OnDamage, PathError, partitions_in,
 use crate::entropy::entropy;
 use ottla_core::disk::Inventory;
 use ottla_core::ids::BrokerId;
+use slog::{Logger, info};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -88,11 +89,14 @@ impl DataFolders {
     }
 
     /// Replays the journals that a crash has left, and then scans the folders.
-    pub fn replay_and_scan(&self) -> io::Result<(Layout, Inventory)> {
-        let (layout, inventory) = self.scan()?;
-        let online = self.specs.iter().filter(|spec| spec.lock.is_some());
-        let segments = online.map(|spec| replay_journal(&layout, &spec.root, OnDamage::Refuse)).sum::<io::Result<usize>>()?;
-        if segments == 0 { Ok((layout, inventory)) } else { self.scan() }
+    pub fn replay_and_scan(&self, log: &Logger) -> io::Result<(Layout, Inventory)> {
+        for spec in self.specs.iter().filter(|spec| spec.lock.is_some()) {
+            if let Some(replayed) = replay_journal(&spec.root, OnDamage::Refuse)? {
+                info!(log, "the broker has replayed the journal of data folder {}", spec.path;
+                    "restored_bytes" => replayed.restored_bytes, "segments" => replayed.segments);
+            }
+        }
+        self.scan()
     }
 
     /// Takes the further folder offline in which an error happened.

@@ -9,7 +9,7 @@ mod replay;
 #[cfg(test)]
 mod tests;
 
-pub use replay::{OnDamage, has_journal, replay_journal};
+pub use replay::{OnDamage, Replayed, has_journal, replay_journal};
 
 use super::flush::{OtherSyncs, REST};
 use super::{FileDisk, Report, is_no_room};

@@ -70,10 +70,11 @@ pub enum LogCommand {
     ///
     /// A start does the same by itself. Use this command before you read the segments of a crashed broker, or if a broker refuses a
     /// damaged journal.
-    #[command(after_help = "Example:\n  ottla log replay /disk1/data")]
+    #[command(after_help = "Example:\n  ottla log replay /disk1/data /disk2/data")]
     Replay {
-        /// The first folder in the broker's log.dirs setting. The command finds the others.
-        first: PathBuf,
+        /// The data folders: all of the broker's log.dirs setting, or those of several brokers.
+        #[arg(required = true)]
+        folders: Vec<PathBuf>,
         /// Go on without the damaged parts of a journal. This can lose acknowledged records.
         #[arg(long)]
         skip_damage: bool,
@@ -96,15 +97,15 @@ pub fn run(command: &LogCommand) -> ExitCode {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let outcome = match command {
         LogCommand::Dump { path, records, print } => {
-            replay::warn_of_journal(path);
+            replay::warn_of_journals(path);
             dump::dump(path, dump::Wanted { with_records: *records, format: print.output }, &mut out)
         }
         LogCommand::Verify { folders, print } => {
-            folders.iter().for_each(|folder| replay::warn_of_journal(folder));
+            folders.iter().for_each(|folder| replay::warn_of_journals(folder));
             verify::verify(folders, print.output, &mut out)
         }
-        LogCommand::Replay { first, skip_damage } => {
-            replay::replay(first, if *skip_damage { OnDamage::Skip } else { OnDamage::Refuse }, &mut out)
+        LogCommand::Replay { folders, skip_damage } => {
+            replay::replay(folders, if *skip_damage { OnDamage::Skip } else { OnDamage::Refuse }, &mut out)
         }
         LogCommand::Repair { folders } => repair::repair(folders, &mut out),
         LogCommand::GiveUp { first, lost } => crate::data_folders::give_up(first, lost).map(|replicas| {

@@ -1,5 +1,6 @@
 //! Tests a broker with several data folders on a real file system.
 
+mod journals;
 mod races;
 
 use super::*;

@@ -99,8 +99,13 @@ impl JournalFiles {
         file.sync_data()
     }
 
-    /// Also completes a creation or deletion that a crash has interrupted.
+    /// Waits for space, which even a rename can need. A full volume is the usual reason for a deletion.
     pub fn delete(&self) -> io::Result<()> {
+        self.with_room(|| self.try_delete())
+    }
+
+    /// Also completes a creation or deletion that a crash has interrupted.
+    pub fn try_delete(&self) -> io::Result<()> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner).clear();
         self.free_ballast();
         self.delete_unused()?;

@@ -1,9 +1,9 @@
 //! Tests the journal on real files, and counts its fsyncs.
 
 use super::*;
+use crate::disk::META;
 use crate::disk::flush::Syncs;
 use crate::disk::tests::next;
-use crate::disk::{Layout, META};
 use crate::scratch::Scratch;
 use ottla_core::disk::DiskAction;
 use ottla_core::ids::{Index, Offset};
@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 struct Counted {
     fsyncs: AtomicUsize,
     fails_segments: AtomicBool,
+    fails_all: AtomicBool,
 }
 
 impl Syncs for Arc<Counted> {
@@ -28,7 +29,7 @@ impl Syncs for Arc<Counted> {
     }
     fn journal(&self, _: &File) -> io::Result<()> {
         self.fsyncs.fetch_add(1, SeqCst);
-        Ok(())
+        if self.fails_all.load(SeqCst) { Err(io::Error::other("a worn disk")) } else { Ok(()) }
     }
 }
 
@@ -107,7 +108,7 @@ impl Fixture {
     /// As the start after a kill.
     fn replay(&mut self, on_damage: OnDamage) -> io::Result<usize> {
         self.disk.journal = None;
-        replay_journal(&Layout::scan(self.folder.path())?.0, self.folder.path(), on_damage)
+        Ok(replay_journal(self.folder.path(), on_damage)?.map_or(0, |replayed| replayed.segments))
     }
 }
 
@@ -153,6 +154,14 @@ fn the_journal_stays_if_a_checkpoint_fails() {
 }
 
 #[test]
+fn a_failed_fsync_of_a_frame_acknowledges_nothing() {
+    let mut fixture = Fixture::new(3);
+    fixture.syncs.fails_all.store(true, SeqCst);
+    fixture.disk.submit(fixture.appends(b"third"));
+    assert!(matches!(fixture.completion(), DiskStage::Failed(reason) if reason.contains("ottla-journal/0 can't be flushed")));
+}
+
+#[test]
 fn a_damaged_last_frame_is_refused_until_the_operator_gives_it_up() {
     let mut fixture = Fixture::new(3);
     fixture.round(b"third");
@@ -165,4 +174,19 @@ fn a_damaged_last_frame_is_refused_until_the_operator_gives_it_up() {
     assert!(refused.contains("ottla-journal/0 is damaged at byte 8192") && has_journal(fixture.folder.path()), "{refused}");
     fixture.replay(OnDamage::Skip).expect("the rest is whole");
     assert_eq!(fixture.file(1).expect("it exists"), b"firstsecondthird");
+}
+
+#[test]
+fn an_interrupted_replay_runs_again() {
+    let mut fixture = Fixture::new(3);
+    fixture.round(b"third");
+    let path = fixture.disk.layout.path(segment(2)).expect("it exists");
+    fs::remove_file(&path).and_then(|()| fs::create_dir(&path)).expect("writable");
+    fixture.replay(OnDamage::Refuse).expect_err("the second segment can't be opened");
+    // A crash between the hole and the write leaves zeros. The timeline's older file has the name of log 1.
+    fs::remove_dir(&path).and_then(|()| fs::write(&path, b"firstsecond\0\0")).expect("writable");
+    fs::write(fixture.folder.path().join("events.jsonl.1"), "").expect("writable");
+    let replayed = replay_journal(fixture.folder.path(), OnDamage::Refuse).expect("it is whole");
+    assert_eq!(replayed, Some(Replayed { segments: 3, restored_bytes: 10, has_skipped_damage: false }));
+    assert!((1..=3).all(|log| fixture.file(log).as_ref() == Some(&fixture.content)));
 }

@@ -5,7 +5,7 @@
 //! `core/src/raft/term_repair.rs` chooses the new terms, and this module does the reading and writing.
 
 use crate::data_folder::lock;
-use crate::disk::{FoundDisk, Layout, META, OnDamage, sync_folder};
+use crate::disk::{FoundDisk, Layout, META, sync_folder};
 use crate::entropy::entropy;
 use ottla_core::raft::{RepairedTerms, TermRepair};
 use std::fs::File;
@@ -20,6 +20,9 @@ pub(super) fn repair(folders: &[PathBuf], out: &mut impl Write) -> Result<(), St
             return Err(format!("{shown} is no data folder of a broker."));
         }
         let _lock = lock(folder)?;
+        if let Some(root) = super::replay::with_journals(folder).first() {
+            return Err(format!("{shown} can't be repaired yet; run `ottla log replay {}` first.", root.display()));
+        }
         let failed = |error: io::Error| format!("{shown} can't be repaired: {error}.");
         let told = match examine(folder).map_err(failed)? {
             None => format!("{shown}: nothing to repair"),
@@ -38,7 +41,6 @@ pub(super) fn repair(folders: &[PathBuf], out: &mut impl Write) -> Result<(), St
 
 /// The new meta log and its path; `None` if nothing is wrong.
 fn examine(folder: &Path) -> io::Result<Option<(RepairedTerms, PathBuf)>> {
-    super::replay::replay_all(folder, OnDamage::Refuse)?;
     let (layout, inventory) = Layout::scan(folder)?;
     let mut disk = FoundDisk::settle(&layout, &inventory)?;
     let [seed] = entropy()?;
