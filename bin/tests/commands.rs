@@ -103,6 +103,7 @@ const FOR_PEOPLE: &[&str] = &[
     "completions",
     "log give-up",
     "log repair",
+    "log replay",
     "cluster add-controller",
     "cluster remove-controller",
     "cluster unregister",

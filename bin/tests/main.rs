@@ -34,6 +34,7 @@ mod full_disks;
 mod golden_folders;
 mod groups;
 mod http_login;
+mod journal;
 mod kafka_commands;
 mod kafka_commands_access;
 mod kafka_commands_golden;

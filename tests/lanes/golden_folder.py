@@ -10,8 +10,9 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 
-from brokers import ROOT, Cluster, LaneFailed, binary, main
+from brokers import ROOT, Broker, Cluster, LaneFailed, binary, main
 
 SECURED = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
            "ottla.cluster.secret=the secret of a golden folder"]
@@ -47,6 +48,20 @@ def fill(cluster, level):
         ottla("topic create gone --partitions 1 --config cleanup.policy=compact --config segment.ms=100 --config delete.retention.ms=0")
         ottla("produce gone --key-separator : --null-marker NULL", "tea:1\ntea:NULL\n")
     time.sleep(2)
+    if level >= 4:
+        crash_with_journal(cluster.brokers[0], ottla)
+
+
+def crash_with_journal(broker: Broker, ottla: Callable[..., None]) -> None:
+    """Leaves records that only the journal has, as a power cut does."""
+    ottla("topic create spread --partitions 4")
+    for value in ("first", "second", "only in the journal"):
+        time.sleep(0.5)
+        sizes = {path: os.path.getsize(path) for path in glob.glob(os.path.join(broker.data, "spread-*", "*.log"))}
+        ottla("produce spread --key-separator :", "".join("%d:%s\n" % (key, value) for key in range(20)))
+    broker.kill()
+    for path, size in sizes.items():
+        os.truncate(path, size)
 
 
 def write():
@@ -54,6 +69,8 @@ def write():
     settings = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "log.retention.ms=-1", "log.cleaner.backoff.ms=500"]
     if level >= 2:
         settings += SECURED
+    if level >= 4:
+        settings.append("ottla.journal.bytes=131072")
     with Cluster(1, settings) as cluster:
         fill(cluster, level)
         cluster.brokers[0].kill()

@@ -183,6 +183,7 @@ impl Cluster {
     fn finish(mut self) -> String {
         self.wait_in_sync();
         self.end("KILL");
+        self.log_tool("replay", self.brokers.len()).unwrap();
         self.log_tool("verify", self.brokers.len()).unwrap()
     }
 }
@@ -211,7 +212,7 @@ fn batches(file: &Path) -> Vec<(Range<usize>, BatchHeader)> {
 }
 
 /// Changes each of these bytes of a file.
-fn change(file: &Path, range: Range<usize>, mut new: impl FnMut(u8) -> u8) {
+pub fn change(file: &Path, range: Range<usize>, mut new: impl FnMut(u8) -> u8) {
     let (file, mut bytes) = (File::options().read(true).write(true).open(file).unwrap(), vec![0; range.len()]);
     file.read_exact_at(&mut bytes, range.start as u64).unwrap();
     bytes.iter_mut().for_each(|byte| *byte = new(*byte));
@@ -224,6 +225,6 @@ fn flip(file: &Path, batch: &Range<usize>) {
 }
 
 #[track_caller]
-fn has(text: &str, part: &str) {
+pub fn has(text: &str, part: &str) {
     assert!(text.contains(part), "no {part:?} in {text}");
 }
