@@ -10,6 +10,7 @@ With --previous, the cluster begins with that earlier release. It is first upgra
 finalized. Needs confluent-kafka.
 """
 import argparse
+import os
 import subprocess
 import time
 
@@ -41,6 +42,12 @@ def restart(cluster, broker, program):
     wait_in_sync(cluster)
 
 
+def expect_journals(cluster: Cluster, count: int) -> None:
+    found = sum(os.path.exists(os.path.join(broker.data, "ottla-journal")) for broker in cluster.brokers)
+    if found != count:
+        raise LaneFailed("%d brokers have a journal, instead of %d" % (found, count))
+
+
 def upgrade(args, cluster):
     for program in (binary(), args.previous, binary()):
         for broker in cluster.brokers:
@@ -49,10 +56,12 @@ def upgrade(args, cluster):
             restart(cluster, broker, program)
             time.sleep(args.pause)
         say("all brokers run %s" % program)
+        expect_journals(cluster, 0)
     retry("finalize", lambda: operate(cluster, "finalize"))
+    retry("the journals", lambda: expect_journals(cluster, len(cluster.brokers)))
     time.sleep(1)
     first = cluster.brokers[0]
-    first.stop()
+    first.kill()  # The earlier release meets a journal.
     refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20)
     if refused.returncode == 0 or "level" not in refused.stderr:
         raise LaneFailed("the earlier release must refuse the finalized format level:\n%s" % refused.stderr)

@@ -4,6 +4,7 @@ Three producer processes send numbered messages with acks=all to one topic, and 
 acknowledged message must be in the log: once, in order, at the acknowledged offset. Every message that the reader saw must still be
 there, and all replicas must be byte-equal. Needs confluent-kafka.
 """
+import glob
 import json
 import os
 import signal
@@ -235,6 +236,9 @@ def verify(cluster):
     """Kills the brokers and compares the replicas of all logs; findings."""
     for b in cluster.brokers:
         b.kill()
+    folders = [folder for b in cluster.brokers for folder in [b.data, *glob.glob(b.data + "-*")]]
+    if subprocess.run([binary(), "log", "replay", *folders]).returncode:
+        return ["`ottla log replay` of the data folders has failed"]
     done = subprocess.run([binary(), "log", "verify"] + [b.data for b in cluster.brokers], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     say(done.stdout.rstrip())
     return ["`ottla log verify` of the data folders ended with status %d" % done.returncode] if done.returncode else []

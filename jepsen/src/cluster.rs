@@ -18,13 +18,15 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 pub const RESERVE_BYTES: u64 = 16 << 20;
 
 /// The settings of every broker, unless the plan has others. The timeouts are short, so that they run out during a fault.
-const SETTINGS: [(&str, &str); 20] = [
+const SETTINGS: [(&str, &str); 21] = [
     ("cluster.id", "b3R0bGEtamVwc2VuLXJ1bg"),
     ("controller.listener.names", "CONTROLLER"),
     ("ottla.cluster.secret", "only inside the namespaces of jepsen"),
     ("ottla.console.listener", "off"),
     ("ottla.registry.listener", "off"),
     ("ottla.scrub.pause.ms", "5000"),
+    // A checkpoint begins every few seconds.
+    ("ottla.journal.bytes", "2097152"),
     ("auto.create.topics.enable", "false"),
     ("log.segment.bytes", "1048576"),
     ("replica.lag.time.max.ms", "5000"),
@@ -158,9 +160,12 @@ impl<'a> Cluster<'a> {
         taken.into_iter().try_for_each(|(broker, process)| broker.end(process, Ending::Kill))
     }
 
-    /// Checks all segments and compares the replicas byte for byte. The brokers must be down.
+    /// Replays the journals, checks all segments and compares the replicas byte for byte. The brokers must be down.
     pub fn verify(&self) -> Result<String> {
-        output(Command::new(&self.lab.binary).args(["log", "verify"]).args(self.brokers.iter().map(|broker| &broker.data)))
+        let run = |verb| {
+            output(Command::new(&self.lab.binary).args(["log", verb]).args(self.brokers.iter().map(|broker| &broker.data)))
+        };
+        run("replay").and_then(|_| run("verify"))
     }
 
     /// Moves the brokers' output so far into a folder.

@@ -1,5 +1,6 @@
 //! Counts the injected faults and the checked results of all test rounds, for the table that `jepsen run` prints at its end.
 
+use crate::journal::Replays;
 use crate::workload::Successes;
 use ottla_history::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +52,10 @@ impl fmt::Display for Outcome {
 pub struct Figures {
     /// The work of the clients during the faults.
     pub successes: Successes,
+    /// The replays of journals during the faults.
+    pub replays: Replays,
+    /// The volumes that filled up while they had a journal.
+    pub full_journals: u64,
     faults: BTreeMap<String, [u64; 4]>,
     reasons: BTreeSet<(String, String)>,
     evidence: Vec<(&'static str, u64)>,
@@ -110,7 +115,9 @@ impl Figures {
 
     /// The kinds of faults in the plans that never bit. The run says nothing about them.
     pub fn untried(&self) -> Vec<&str> {
-        self.faults.iter().filter(|(_, counts)| counts[0] == 0).map(|(name, _)| name.as_str()).collect()
+        let lacks_replay = self.replays.needed == 0 && self.faults.keys().any(|name| name.ends_with("power-cut"));
+        let names = self.faults.iter().filter(|(_, counts)| counts[0] == 0).map(|(name, _)| name.as_str());
+        names.chain(lacks_replay.then_some("a power cut that leaves records only in a journal")).collect()
     }
 }
 
@@ -122,7 +129,12 @@ impl fmt::Display for Figures {
             writeln!(f, "{name:<24}{}", counts.map(|count| format!("{count:>11}")).concat())?;
         }
         writeln!(f)?;
-        for (name, count) in &self.evidence {
+        let journals = [
+            ("journals replayed", self.replays.all),
+            ("replays that restored records", self.replays.needed),
+            ("full disks with a journal", self.full_journals),
+        ];
+        for (name, count) in self.evidence.iter().chain(&journals) {
             writeln!(f, "{name:<36}{count:>10}")?;
         }
         for (name, count) in &self.allowed {
@@ -139,6 +151,18 @@ impl fmt::Display for Figures {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn power_cuts_say_nothing_about_the_journal_until_a_replay_restores_records() {
+        let mut figures = Figures::default();
+        figures.add_fault("crash power-cut".to_string(), Outcome::Bit);
+        for (bytes, untried) in [(0, 1), (70, 0)] {
+            figures
+                .replays
+                .add(&format!("the broker has replayed the journal of data folder d, segments: 3, restored_bytes: {bytes}"));
+            assert_eq!(figures.untried().len(), untried);
+        }
+    }
 
     #[test]
     fn a_run_in_which_no_fault_bit_proves_nothing() {

@@ -17,6 +17,7 @@ mod disk;
 mod draw;
 mod figures;
 mod full_disk;
+mod journal;
 mod kernel;
 mod lab;
 mod nemesis;

@@ -32,6 +32,8 @@ pub struct Struck {
     pub outcomes: Vec<(String, Outcome)>,
     /// Their beginnings and ends.
     pub history: History,
+    /// The volumes that filled up while they had a journal.
+    pub full_journals: u64,
 }
 
 /// Strikes until the plan's `heal`. Time 0 of the plan is now. An error is a failure of this program, not of a broker.
@@ -115,6 +117,8 @@ impl<'a> Nemesis<'a> {
             Strike::FillDisk(id, left_bytes) => {
                 // The broker meets its reserve first, and then maybe the end of the volume.
                 let volume = self.volume(id)?;
+                let has_journal = self.broker(id).data.join("ottla-journal").exists();
+                locked(&self.struck).full_journals += u64::from(has_journal);
                 volume.fill(RESERVE_BYTES / 2)?;
                 self.wait(us / 2);
                 let free = volume.fill(left_bytes)?;

@@ -32,6 +32,9 @@ impl Round {
         std::fs::write(folder.join("round.plan"), plan.to_string()).doing("write the plan")?;
         let mut round = Round::default();
         let played = round.play(cluster, plan, folder, figures).and_then(|()| cluster.kill());
+        for broker in &cluster.brokers {
+            figures.replays.add(&String::from_utf8_lossy(&std::fs::read(&broker.log).unwrap_or_default()));
+        }
         cluster.move_logs(folder);
         played?;
         round.expect(cluster.verify().map(drop));
@@ -55,6 +58,7 @@ impl Round {
         let workloads = Workloads::start(plan, &cluster.bootstrap(), folder)?;
         let struck = nemesis::strike(cluster, plan)?;
         struck.outcomes.into_iter().for_each(|(name, outcome)| figures.add_fault(name, outcome));
+        figures.full_journals += struck.full_journals;
         figures.successes.add(workloads.take_successes());
 
         cluster.heal()?;
