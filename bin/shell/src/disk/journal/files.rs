@@ -115,8 +115,13 @@ impl JournalFiles {
 
     fn delete_unused(&self) -> io::Result<()> {
         let unused = self.root.join(UNUSED);
-        // The name has to be durable first, or a power cut could bring the journal back without its files.
-        if unused.try_exists()? { sync_folder(&self.root).and_then(|()| fs::remove_dir_all(unused)) } else { Ok(()) }
+        if !unused.try_exists()? {
+            return Ok(());
+        }
+        // The name has to be durable first, or a power cut could bring the journal back without its files. A second fsync would
+        // prove nothing, so a lack of space is a failure like any other.
+        sync_folder(&self.root).map_err(io::Error::other)?;
+        fs::remove_dir_all(unused)
     }
 
     /// Twice the waiting bytes, because each segment may need a further block. Not every file system can do this.
