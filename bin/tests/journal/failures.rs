@@ -72,7 +72,10 @@ fn a_full_volume_gets_the_space_of_the_journal_back_and_loses_no_record() {
         let mut spread = on_small_volume(100);
         spread.produce_until_journalled();
         spread.produce(90);
+        // Otherwise the filler could also take the space that the broker frees meanwhile.
+        spread.broker.signal("STOP");
         fill(&spread.data);
+        spread.broker.signal("CONT");
         let is_freed = || !spread.has_journal() && free_bytes(&spread.data) > 2 * MIB;
         eventually(|| spread.broker.log(), is_freed);
         let answer = Client::connect(&spread.broker).ask(&spread.request(), 9);

@@ -70,7 +70,7 @@ pub enum LogCommand {
     ///
     /// A start does the same by itself. Use this command before you read the segments of a crashed broker, or if a broker refuses a
     /// damaged journal.
-    #[command(after_help = "Example:\n  ottla log replay /disk1/data /disk2/data")]
+    #[command(after_help = "Example:\n  ottla log replay ottla-data/broker-1 ottla-data/broker-2")]
     Replay {
         /// The data folders: all of the broker's log.dirs setting, or those of several brokers.
         #[arg(required = true)]
