@@ -17,7 +17,7 @@ pub struct Package {
     pub features: Vec<String>,
 }
 
-/// Our packages, and the ones among them that each may depend on.
+/// Our packages, and the ones among them that each may depend on. It may also depend on all that those may.
 pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
     ("ottla-plan", &[]),
@@ -26,216 +26,27 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-formats", &[]),
     ("ottla-registry", &["ottla-formats"]),
     ("ottla-core", &["ottla-protocol"]),
-    ("ottla-journal", &["ottla-core", "ottla-protocol"]),
-    ("ottla-net", &["ottla-core", "ottla-protocol"]),
-    (
-        "ottla-sim",
-        &[
-            "ottla-journal",
-            "ottla-plan",
-            "ottla-history",
-            "ottla-registry",
-            "ottla-formats",
-            "ottla-net",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    ("ottla-system", &["ottla-regex", "ottla-core", "ottla-protocol"]),
-    (
-        "ottla-records",
-        &["ottla-regex", "ottla-system", "ottla-registry", "ottla-formats", "ottla-net", "ottla-core", "ottla-protocol"],
-    ),
-    ("ottla-client-core", &["ottla-core", "ottla-protocol"]),
-    (
-        "ottla-client",
-        &["ottla-regex", "ottla-client-core", "ottla-system", "ottla-registry", "ottla-formats", "ottla-core", "ottla-protocol"],
-    ),
-    ("ottla-shell", &["ottla-journal", "ottla-regex", "ottla-system", "ottla-plan", "ottla-net", "ottla-core", "ottla-protocol"]),
-    (
-        "ottla-web",
-        &[
-            "ottla-journal",
-            "ottla-regex",
-            "ottla-shell",
-            "ottla-client",
-            "ottla-client-core",
-            "ottla-records",
-            "ottla-system",
-            "ottla-plan",
-            "ottla-registry",
-            "ottla-formats",
-            "ottla-net",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    (
-        "ottla-tools",
-        &[
-            "ottla-journal",
-            "ottla-regex",
-            "ottla-shell",
-            "ottla-client",
-            "ottla-client-core",
-            "ottla-records",
-            "ottla-system",
-            "ottla-plan",
-            "ottla-registry",
-            "ottla-formats",
-            "ottla-net",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
+    ("ottla-journal", &["ottla-core"]),
+    ("ottla-net", &["ottla-core"]),
+    ("ottla-sim", &["ottla-journal", "ottla-plan", "ottla-history", "ottla-registry", "ottla-net"]),
+    ("ottla-system", &["ottla-regex", "ottla-core"]),
+    ("ottla-records", &["ottla-system", "ottla-registry", "ottla-net"]),
+    ("ottla-client-core", &["ottla-core"]),
+    ("ottla-client", &["ottla-client-core", "ottla-system", "ottla-registry"]),
+    ("ottla-shell", &["ottla-journal", "ottla-system", "ottla-plan", "ottla-net"]),
+    ("ottla-web", &["ottla-shell", "ottla-client", "ottla-records"]),
+    ("ottla-tools", &["ottla-shell", "ottla-client", "ottla-records"]),
     ("ottla-sql-language", &["ottla-regex"]),
-    ("ottla-sql-formats", &["ottla-regex", "ottla-sql-language", "ottla-formats"]),
-    (
-        "ottla-sql-engine",
-        &[
-            "ottla-client-core",
-            "ottla-core",
-            "ottla-protocol",
-            "ottla-regex",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-formats",
-        ],
-    ),
-    (
-        "ottla-sql-runtime",
-        &[
-            "ottla-regex",
-            "ottla-sql-engine",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-formats",
-            "ottla-client-core",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    (
-        "ottla-sql-flink",
-        &[
-            "ottla-client-core",
-            "ottla-regex",
-            "ottla-sql-engine",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-formats",
-            "ottla-system",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    (
-        "ottla-sql-server",
-        &[
-            "ottla-journal",
-            "ottla-web",
-            "ottla-shell",
-            "ottla-records",
-            "ottla-plan",
-            "ottla-net",
-            "ottla-regex",
-            "ottla-sql-flink",
-            "ottla-sql-runtime",
-            "ottla-sql-engine",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-formats",
-            "ottla-client",
-            "ottla-client-core",
-            "ottla-system",
-            "ottla-registry",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    (
-        "ottla-sql-tester",
-        &[
-            "ottla-regex",
-            "ottla-sql-engine",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-formats",
-            "ottla-client-core",
-            "ottla-system",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    (
-        "ottla-sql-cli",
-        &[
-            "ottla-journal",
-            "ottla-web",
-            "ottla-shell",
-            "ottla-records",
-            "ottla-plan",
-            "ottla-net",
-            "ottla-regex",
-            "ottla-sql-tester",
-            "ottla-sql-server",
-            "ottla-sql-flink",
-            "ottla-sql-runtime",
-            "ottla-sql-engine",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-formats",
-            "ottla-client",
-            "ottla-client-core",
-            "ottla-system",
-            "ottla-registry",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
-    (
-        "ottla",
-        &[
-            "ottla-journal",
-            "ottla-regex",
-            "ottla-sql-cli",
-            "ottla-sql-tester",
-            "ottla-sql-server",
-            "ottla-sql-flink",
-            "ottla-sql-runtime",
-            "ottla-sql-engine",
-            "ottla-sql-formats",
-            "ottla-sql-language",
-            "ottla-tools",
-            "ottla-web",
-            "ottla-shell",
-            "ottla-client",
-            "ottla-client-core",
-            "ottla-records",
-            "ottla-system",
-            "ottla-plan",
-            "ottla-registry",
-            "ottla-formats",
-            "ottla-net",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
+    ("ottla-sql-formats", &["ottla-sql-language", "ottla-formats"]),
+    ("ottla-sql-engine", &["ottla-client-core", "ottla-sql-formats"]),
+    ("ottla-sql-runtime", &["ottla-sql-engine"]),
+    ("ottla-sql-flink", &["ottla-sql-engine", "ottla-system"]),
+    ("ottla-sql-server", &["ottla-web", "ottla-sql-flink", "ottla-sql-runtime"]),
+    ("ottla-sql-tester", &["ottla-sql-engine", "ottla-system"]),
+    ("ottla-sql-cli", &["ottla-sql-tester", "ottla-sql-server"]),
+    ("ottla", &["ottla-sql-cli", "ottla-tools"]),
     ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
-    (
-        "ottla-tests",
-        &[
-            "ottla-journal",
-            "ottla-plan",
-            "ottla-history",
-            "ottla-sim",
-            "ottla-registry",
-            "ottla-formats",
-            "ottla-net",
-            "ottla-core",
-            "ottla-protocol",
-        ],
-    ),
+    ("ottla-tests", &["ottla-sim"]),
     // These two have dependencies only in their tests.
     ("ottla-core-tests", &[]),
     ("ottla-oracle", &[]),
@@ -303,7 +114,7 @@ pub fn wrong_directions(package: &str, resolved: &[Package]) -> Findings {
     };
     for other in resolved.iter().filter(|other| other.name != package) {
         let ours = DIRECTIONS.iter().any(|(name, _)| *name == other.name);
-        if ours && !allowed.contains(&other.name.as_str()) {
+        if ours && !reaches(allowed, &other.name) {
             findings.push(format!("{package} depends on {}", other.name));
         }
         let runtime = RUNTIMES.iter().find(|(name, _)| other.name == *name || other.name.starts_with(&format!("{name}-")));
@@ -312,6 +123,10 @@ pub fn wrong_directions(package: &str, resolved: &[Package]) -> Findings {
         }
     }
     findings
+}
+
+fn reaches(allowed: &[&str], package: &str) -> bool {
+    allowed.contains(&package) || DIRECTIONS.iter().any(|(name, lower)| allowed.contains(name) && reaches(lower, package))
 }
 
 /// madsim has crates with tokio's names. They are its own replacements, or plain utilities.
@@ -338,6 +153,10 @@ mod tests {
         assert_eq!(wrong_directions("ottla-core", &planted(&["ottla-core", "ottla-net"])), ["ottla-core depends on ottla-net"]);
         assert_eq!(wrong_directions("ottla", &planted(&["ottla-tests"])).len(), 1);
         assert_eq!(wrong_directions("ottla-net", &planted(&["ottla-core", "bytes"])), Findings::new());
+        assert_eq!(
+            wrong_directions("ottla-shell", &planted(&["ottla-protocol", "ottla-web"])),
+            ["ottla-shell depends on ottla-web"]
+        );
         assert_eq!(wrong_directions("newcomer", &[]).len(), 1);
     }
 
