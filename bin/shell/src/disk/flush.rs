@@ -54,9 +54,9 @@ pub(super) trait Syncs: Debug + Send + Sync {
     fn checkpoint(&self, _files: usize, _bytes: usize) -> bool {
         false
     }
-    /// The same at any cost, and with an error if any write to the file system has failed since the start.
-    fn closed_files(&self) -> io::Result<bool> {
-        Ok(false)
+    /// Fails if the file system knows of a failed write to any file since the start.
+    fn closed_files(&self) -> io::Result<()> {
+        Ok(())
     }
     /// Makes a frame of the journal durable.
     fn journal(&self, file: &File) -> io::Result<()> {
@@ -88,7 +88,7 @@ impl Syncs for Kernel {
     fn checkpoint(&self, files: usize, bytes: usize) -> bool {
         files >= FILES_MIN && !crate::trouble::is_allowed() && is_cheap_beside(files, bytes) && self.0.sync()
     }
-    fn closed_files(&self) -> io::Result<bool> {
+    fn closed_files(&self) -> io::Result<()> {
         self.0.sync_or_fail()
     }
 }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 pub struct Handles {
     handles_max: usize,
     clock: u64,
+    evictions: u64,
     open: BTreeMap<FileName, (Arc<File>, u64)>,
     by_use: BTreeMap<u64, FileName>,
 }
@@ -21,7 +22,7 @@ impl Handles {
     /// Keeps at most `handles_max`.
     #[must_use]
     pub fn new(handles_max: usize) -> Handles {
-        Handles { handles_max, clock: 0, open: BTreeMap::new(), by_use: BTreeMap::new() }
+        Handles { handles_max, clock: 0, evictions: 0, open: BTreeMap::new(), by_use: BTreeMap::new() }
     }
 
     /// The open file, if it is kept.
@@ -34,9 +35,9 @@ impl Handles {
         Some(file.clone())
     }
 
-    /// Whether a file is kept. This does not count as a use.
-    pub fn has(&self, name: FileName) -> bool {
-        self.open.contains_key(&name)
+    /// How many files it has closed to make room for others.
+    pub fn evictions(&self) -> u64 {
+        self.evictions
     }
 
     /// Keeps an open file.
@@ -46,6 +47,7 @@ impl Handles {
             && let Some((_, oldest)) = self.by_use.pop_first()
         {
             self.open.remove(&oldest);
+            self.evictions += 1;
         }
         self.clock += 1;
         self.by_use.insert(self.clock, name);

@@ -12,7 +12,7 @@ mod tests;
 pub use replay::{OnDamage, Replayed, has_journal, replay_journal};
 
 use super::flush::{OtherSyncs, REST};
-use super::{FileDisk, Report, is_no_room};
+use super::{FileDisk, Handles, Report, is_no_room};
 use bytes::Bytes;
 use counts::JOURNAL_COUNTS;
 use files::{Buffer, JournalFiles};
@@ -26,13 +26,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use std::{io, thread};
 
-#[derive(Debug)]
-struct Job {
-    chore: Chore,
-    /// The segments that it names.
-    paths: Vec<(FileName, PathBuf)>,
-    are_open: bool,
-}
+/// A chore, with the paths of the segments that it names.
+type Job = (Chore, Vec<(FileName, PathBuf)>);
 
 /// The journal of a running broker. Its threads end when it is dropped.
 #[derive(Debug)]
@@ -48,6 +43,7 @@ struct Shared {
     has_frame: Condvar,
     files: JournalFiles,
     syncs: OtherSyncs,
+    handles: Arc<Mutex<Handles>>,
     report: Report,
 }
 
@@ -88,6 +84,7 @@ impl FileDisk {
             has_frame: Condvar::new(),
             files: JournalFiles::new(self.layout.root()),
             syncs: self.flusher.for_others(),
+            handles: self.handles.clone(),
             report: self.report.clone(),
         });
         let ((jobs, waiting), for_frames, for_chores) = (channel(), shared.clone(), shared.clone());
@@ -181,10 +178,8 @@ impl Host for Segments<'_> {
     fn begin(&mut self, chore: Chore) {
         let files = if let Chore::Sync { files, .. } = &chore { files.as_slice() } else { &[] };
         let paths = files.iter().filter_map(|file| Some((*file, self.disk.layout.path(*file)?))).collect();
-        let handles = self.disk.handles.lock().unwrap_or_else(PoisonError::into_inner);
-        let are_open = files.iter().all(|file| handles.has(*file));
         // The thread ends only after a failure, which is reported.
-        let _ = self.folder.jobs.send(Job { chore, paths, are_open });
+        let _ = self.folder.jobs.send((chore, paths));
     }
 }
 
@@ -216,11 +211,14 @@ fn write_frames(shared: &Shared) {
 }
 
 fn do_chores(shared: &Shared, jobs: Receiver<Job>) {
+    let mut evictions = [0; 2];
     // After a failed fsync, the journal may have the only durable copy of a record. It has to stay for the next start.
-    for Job { chore, paths, are_open } in jobs.into_iter().take_while(|_| !shared.report.has_failed()) {
+    for (chore, paths) in jobs.into_iter().take_while(|_| !shared.report.has_failed()) {
         let done = match &chore {
             Chore::Create(headers) => shared.files.create(*headers),
-            Chore::Sync { bytes, .. } => shared.syncs.segments(&paths, *bytes, are_open),
+            Chore::Sync { bytes, .. } => {
+                shared.syncs.segments(&paths, *bytes).and_then(|()| check_closed_files(shared, &mut evictions))
+            }
             Chore::Grow { file, range } => shared.files.grow(*file, range.clone()),
             Chore::Trim(header) => shared.files.trim(*header).inspect(|()| _ = JOURNAL_COUNTS.checkpoints.fetch_add(1, Relaxed)),
             Chore::Delete => shared.files.delete(),
@@ -236,4 +234,12 @@ fn do_chores(shared: &Shared, jobs: Receiver<Job>) {
         }
         shared.report.wake();
     }
+}
+
+/// The kernel may forget that it has failed to write a closed file, and only `syncfs` still reports that. `evictions` has the counts
+/// at the last two checkpoints. The generation of this one began between them.
+fn check_closed_files(shared: &Shared, evictions: &mut [u64; 2]) -> io::Result<()> {
+    let (before, now) = (evictions[0], shared.handles.lock().unwrap_or_else(PoisonError::into_inner).evictions());
+    *evictions = [evictions[1], now];
+    if now == before { Ok(()) } else { shared.syncs.closed_files() }
 }

@@ -2,7 +2,7 @@
 //!
 //! The broker replaces many fsyncs with one `syncfs` only on ext4 and XFS, from Linux 5.17 on. Elsewhere, `syncfs` may skip
 //! files or hide write errors. Even on those systems it reports each error only once, and does not name the file. So after one
-//! failed `syncfs`, the broker always fsyncs each file separately.
+//! failed `syncfs`, the broker always fsyncs each file separately. A checkpoint of closed segments can't do that, and fails.
 //!
 //! One `syncfs` call can replace the fsyncs of many files, but it also waits for the dirty pages of other programs. So the
 //! broker calls it only if the machine has few dirty pages: at most 64 KiB for each file that needs an fsync.
@@ -41,11 +41,8 @@ impl WholeVolume {
     }
 
     /// The same, but a failed `syncfs` is an error, also an earlier one.
-    pub fn sync_or_fail(&self) -> io::Result<bool> {
-        match self.sync() {
-            false if self.was_safe => Err(io::Error::other("its file system reports a failed write")),
-            is_durable => Ok(is_durable),
-        }
+    pub fn sync_or_fail(&self) -> io::Result<()> {
+        if self.sync() || !self.was_safe { Ok(()) } else { Err(io::Error::other("its file system reports a failed write")) }
     }
 }
 
@@ -68,6 +65,6 @@ mod tests {
         // This file can't be fsynced.
         let volume = WholeVolume { folder: Mutex::new(File::open("/dev/null").ok()), was_safe: true };
         assert!(!volume.sync() && volume.folder.lock().expect("no test panics with it").is_none());
-        assert!(volume.sync_or_fail().is_err() && matches!(WholeVolume::default().sync_or_fail(), Ok(false)));
+        assert!(volume.sync_or_fail().is_err() && WholeVolume::default().sync_or_fail().is_ok());
     }
 }

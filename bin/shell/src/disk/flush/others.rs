@@ -27,12 +27,15 @@ impl OtherSyncs {
         Ok(())
     }
 
+    /// Fails if the file system knows of a failed write to any file.
+    pub fn closed_files(&self) -> io::Result<()> {
+        self.0.syncs.closed_files()
+    }
+
     /// Fsyncs segments that have about `bytes` to write. The caller then has to look whether the folder has failed.
-    pub fn segments(&self, paths: &[(FileName, PathBuf)], bytes: usize, are_open: bool) -> io::Result<()> {
+    pub fn segments(&self, paths: &[(FileName, PathBuf)], bytes: usize) -> io::Result<()> {
         let syncs = self.0.syncs.as_ref();
-        // The kernel may forget that it has failed to write a closed file. Only `syncfs` still reports that.
-        let is_durable = if are_open { syncs.checkpoint(paths.len(), bytes) } else { syncs.closed_files()? };
-        if !is_durable {
+        if !syncs.checkpoint(paths.len(), bytes) {
             // A segment that has vanished is damage, which the core repairs.
             let sync = |(name, path): &(FileName, PathBuf)| {
                 ignore_missing(File::open(path).and_then(|file| syncs.data(*name, &file)))

@@ -18,6 +18,7 @@ struct Counted {
     fsyncs: AtomicUsize,
     fails_segments: AtomicBool,
     fails_all: AtomicBool,
+    fails_closed_files: AtomicBool,
 }
 
 impl Syncs for Arc<Counted> {
@@ -26,6 +27,9 @@ impl Syncs for Arc<Counted> {
     }
     fn folder(&self, folder: &Path) -> io::Result<()> {
         self.journal(&File::open(folder)?)
+    }
+    fn closed_files(&self) -> io::Result<()> {
+        if self.fails_closed_files.load(SeqCst) { Err(io::Error::other("a forgotten write")) } else { Ok(()) }
     }
     fn journal(&self, _: &File) -> io::Result<()> {
         self.fsyncs.fetch_add(1, SeqCst);
@@ -139,6 +143,18 @@ fn a_replay_brings_back_no_truncated_suffix_and_no_deleted_log() {
     assert_eq!(fixture.perform(DiskAction::RemoveLog { log_id: LogId(2) }), DiskStage::Durable);
     fixture.replay(OnDamage::Refuse).expect("it is whole");
     assert_eq!([1, 2, 3].map(|log| fixture.file(log)), [Some(b"first".to_vec()), None, Some(fixture.content.clone())]);
+}
+
+#[test]
+fn a_checkpoint_asks_the_file_system_for_errors_only_if_segments_were_closed() {
+    // The disk of a test keeps four files open.
+    for (partitions, fails) in [(3, false), (9, true)] {
+        let mut fixture = Fixture::new(partitions);
+        fixture.round(b"third");
+        fixture.syncs.fails_closed_files.store(true, SeqCst);
+        let stage = fixture.perform(DiskAction::Truncate { file: segment(1), length: 5 });
+        assert_eq!(matches!(stage, DiskStage::Failed(reason) if reason.contains("a forgotten write")), fails);
+    }
 }
 
 #[test]
