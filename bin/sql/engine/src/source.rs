@@ -32,6 +32,8 @@ pub struct Source {
     pub value_format: Encoding,
     /// The window that follows each key.
     pub window: Option<KeyWindow>,
+    /// The stream time for which a copy of a windowed table keeps a window; `None` for ever.
+    pub(crate) retention_ms: Option<i64>,
     /// The column that replaces a record's timestamp.
     pub timestamp: Option<TimestampColumn>,
     /// `CREATE SOURCE` has made it.

@@ -16,6 +16,7 @@ mod group;
 mod pipeline;
 mod projection;
 mod query;
+mod result_table;
 mod row;
 mod running_aggregate;
 mod sessions;

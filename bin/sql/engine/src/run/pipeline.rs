@@ -14,6 +14,7 @@ use super::backlog::{Action, Job};
 use super::flat_map::FlatMap;
 use super::foreign_key_join::ForeignKeyJoin;
 use super::group::Grouper;
+use super::result_table::ResultTable;
 use super::row::{Row, Side};
 use super::running_aggregate::RunningAggregate;
 use super::sessions::Sessions;
@@ -26,6 +27,7 @@ use crate::failure::Failure;
 use crate::limits::{PAGE_ENTRIES_MAX, WORK_PER_CALL_MAX};
 use crate::plan::{JoinMethod, Operator, Plan};
 use crate::source::{SourceField, WindowKind};
+use crate::state::key::QUERY;
 
 pub struct Pipeline {
     pub sink: Sink,
@@ -81,23 +83,32 @@ impl Pipeline {
     /// Runs jobs until none is left, or until the turn has done its share.
     pub fn run(&mut self, jobs: &mut Vec<Job>, turn: &mut Turn<'_>) -> Result<(), Failure> {
         while let Some(job) = jobs.pop_if(|_| turn.work < WORK_PER_CALL_MAX) {
-            let found = self.processors.get(usize::from(job.operator).wrapping_sub(1));
-            let (processor, step) = found.map(|(processor, step)| (processor, *step)).ok_or_else(Failure::damaged_state)?;
-            match job.action {
-                Action::Accept => processor.accept(job.side, job.row, turn)?,
-                Action::Expand | Action::Close => processor.resume(job, turn)?,
-                Action::Delete => delete(job, turn)?,
-            }
             let older = jobs.len();
-            let mut rows = take(&mut turn.space.rows);
-            rows.drain(..).try_for_each(|row| self.forward(step, row, jobs, turn))?;
-            turn.space.rows = rows;
+            if job.operator == QUERY {
+                ResultTable::expire(job, turn)?;
+            } else {
+                self.run_operator(job, jobs, turn)?;
+            }
             jobs.append(&mut turn.space.jobs);
             jobs[older..].reverse();
         }
         if self.sink.is_complete() {
             jobs.clear();
         }
+        Ok(())
+    }
+
+    fn run_operator(&mut self, job: Job, jobs: &mut Vec<Job>, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        let operator = job.operator;
+        let &(ref processor, step) = self.processors.get(usize::from(operator) - 1).ok_or_else(Failure::damaged_state)?;
+        match job.action {
+            Action::Accept => processor.accept(job.side, job.row, turn)?,
+            Action::Expand | Action::Close => processor.resume(job, turn)?,
+            Action::Delete => delete(job, turn)?,
+        }
+        let mut rows = take(&mut turn.space.rows);
+        rows.drain(..).try_for_each(|row| self.forward(step, row, jobs, turn))?;
+        turn.space.rows = rows;
         Ok(())
     }
 }

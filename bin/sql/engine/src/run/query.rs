@@ -82,6 +82,7 @@ impl Query {
         for (step, row) in self.decoded.drain(..) {
             self.pipeline.forward(step, row, jobs, &mut turn)?;
         }
+        jobs.append(&mut turn.space.jobs);
         jobs.reverse();
         self.pipeline.run(jobs, &mut turn)?;
         if self.is_busy() {

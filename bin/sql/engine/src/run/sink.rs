@@ -8,19 +8,20 @@ use ottla_sql_language::ast::SourceKind;
 
 use super::encoder::Encoder;
 use super::projection::Projection;
+use super::result_table::ResultTable;
 use super::row::Row;
 use super::timestamp::TimestampReader;
 use super::turn::Turn;
 use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::record::ResultRow;
-use crate::state::key::{Key, QUERY, Store};
 
 pub struct Sink {
     plan: Arc<Plan>,
     encoder: Option<Encoder>,
     timestamp: Option<TimestampReader>,
     projection: Projection,
+    table: ResultTable,
     /// The state has the result's rows. An aggregate needs no such copy: pull queries read its groups.
     stores_rows: bool,
     /// `WHERE` makes a tombstone of each row that fails it. Only those for rows of the result go out.
@@ -36,6 +37,7 @@ impl Sink {
             encoder: plan.sink.as_ref().map(|sink| Encoder::new(sink, registry)).transpose()?,
             timestamp: plan.sink.as_deref().map_or(Ok(None), TimestampReader::of)?,
             projection: Projection::new(plan),
+            table: ResultTable::new(plan),
             stores_rows: is_plain_table && plan.is_materialized,
             is_filtered_table: is_plain_table && plan.steps.iter().any(|step| step.operator.predicate().is_some()),
             rows_left: plan.limit,
@@ -59,9 +61,8 @@ impl Sink {
             row.timestamp = time;
         }
         if self.stores_rows || self.is_filtered_table {
-            let key = row.state_key(Key::new(QUERY, Store::Result), self.plan.result().window);
             let values = row.present().map(|values| if self.stores_rows { values } else { &[] });
-            if !turn.set_row(&key, row.timestamp, values)? && self.is_filtered_table {
+            if !self.table.set(&row, values, turn)? && self.is_filtered_table {
                 return Ok(());
             }
         }

@@ -18,7 +18,8 @@
 //!  9 OpenSessions    key │ task │ -start                          group, whose timestamp is the end
 //! 10 ClosedSessions  key │ task │ start │ end                     group
 //! 11 CloseTimers     task │ end │ key │ start                     1
-//! 12 ExpiryTimers    task │ end │ key │ start                     1
+//! 12 ExpiryTimers    of sessions:  task │ end │ key │ start       1
+//!                    of Result:    task │ end │ key               1
 //! ```
 //!
 //! Stores that expire begin with a time or have timers, so that expiry reads one range. Tables do not depend on stream time, so all

@@ -7,7 +7,7 @@ use ottla_sql_language::ast::{ColumnDefinition, Constraint, CreateSource, Name, 
 use ottla_sql_language::{Column, Error, SqlType};
 
 use super::formats::{Origin, property};
-use super::topic::topic_name;
+use super::topic::{declared_retention_ms, topic_name};
 use super::with::{CREATE_PROPERTIES, With};
 use super::{Planned, Planner, replace};
 use crate::catalog::Edit;
@@ -84,6 +84,7 @@ impl Planner<'_, '_> {
             key_format: self.encoding(with, Part::Key, None)?,
             value_format: self.encoding(with, Part::Value, None)?,
             window: with.window()?,
+            retention_ms: declared_retention_ms(with)?,
             timestamp: None,
             is_read_only: create.is_source,
             statement: self.resolver.command.statement.clone(),

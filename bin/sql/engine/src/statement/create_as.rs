@@ -83,6 +83,7 @@ impl Planner<'_, '_> {
             key_format: self.sink_key_format(create, with, plan)?,
             value_format: self.encoding(with, Part::Value, plan.sources().next().map(|first| &first.value_format))?,
             window: result.window,
+            retention_ms: plan.aggregate().and_then(|(_, it)| it.window).map(|window| window.retention_ms),
             timestamp: None,
             is_read_only: false,
             statement: self.resolver.command.statement.clone(),

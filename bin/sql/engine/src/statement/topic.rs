@@ -70,6 +70,12 @@ pub fn topic_name(with: &With<'_>, default: Option<String>) -> Result<String, Er
     Ok(name)
 }
 
+/// [`Source::retention_ms`] for a topic that other programs write. The default keeps at least the newest complete window.
+pub fn declared_retention_ms(with: &With<'_>) -> Result<Option<i64>, Error> {
+    let default_ms = RETENTION_MS_DEFAULT.max(with.window()?.and_then(|window| window.size_ms).unwrap_or(0));
+    Ok(Some(with.number("RETENTION_MS", -1..=i64::MAX)?.unwrap_or(default_ms)).filter(|retention_ms| *retention_ms >= 0))
+}
+
 fn configs(source: &Source, with: &With<'_>, plan: Option<&Plan>) -> Result<Vec<(String, String)>, Error> {
     let policy = match (source.kind, source.window) {
         (SourceKind::Stream, _) => "delete",
@@ -82,7 +88,7 @@ fn configs(source: &Source, with: &With<'_>, plan: Option<&Plan>) -> Result<Vec<
     if given.is_some() && policy == "compact" {
         return Err(with.error("RETENTION_MS", "A table without windows keeps its rows.").with_hint("Remove RETENTION_MS."));
     }
-    let of_window = plan.and_then(|plan| plan.aggregate()?.1.window).map(|window| window.retention_ms);
+    let of_window = plan.and(source.retention_ms);
     let retention_ms = given.or(of_window.filter(|retention_ms| *retention_ms > RETENTION_MS_DEFAULT));
     let mut configs = vec![("cleanup.policy".to_owned(), policy.to_owned())];
     configs.extend(retention_ms.map(|retention_ms| ("retention.ms".to_owned(), retention_ms.to_string())));

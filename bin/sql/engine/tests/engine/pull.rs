@@ -1,6 +1,6 @@
 //! Pull queries over each kind of state.
 
-use ottla_sql_engine::Planned;
+use ottla_sql_engine::{Plan, Planned};
 
 use crate::windows::counting;
 use crate::world::World;
@@ -55,4 +55,59 @@ fn a_source_table_answers_without_a_sink() {
 fn a_pull_query_over_a_stream_reads_the_whole_topic() {
     let Ok(Planned::Push(plan)) = World::new("").plan("SELECT * FROM rides") else { panic!("no plan") };
     assert!(plan.is_bounded && plan.inputs[0].from_start);
+}
+
+/// A record whose key has a window. Each number is below 128, and stands for so many milliseconds.
+pub fn windowed(topic: &str, bounds: &[u8], value: &str, time: i64) -> String {
+    let window = bounds.iter().flat_map(|bound| u64::from(*bound).to_be_bytes()).map(char::from);
+    format!("{topic} a{} {value} @{time}", String::from_iter(window))
+}
+
+pub fn windowed_table(with: &str) -> String {
+    format!("CREATE SOURCE TABLE o (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='docks', KEY_FORMAT='KAFKA', {with});")
+}
+
+#[test]
+fn a_source_table_expires_its_windows() {
+    for (retention, expected) in
+        [(", RETENTION_MS=10", "60; 70"), (", RETENTION_MS=-1", "40; 50; 60; 70"), ("", "40; 50; 60; 70")]
+    {
+        let mut world = World::new(&windowed_table(&format!("WINDOW_TYPE='TUMBLING', WINDOW_SIZE='10 MILLISECONDS'{retention}")));
+        for start in [50, 60, 70, 40] {
+            world.send(&windowed("docks", &[start], "1", 1_000_000));
+        }
+        assert_eq!(world.pull("SELECT WINDOWSTART FROM o"), expected, "{retention}");
+    }
+}
+
+#[test]
+fn a_key_without_a_window_expires_nothing() {
+    let mut world = World::new(&windowed_table("WINDOW_TYPE='TUMBLING', WINDOW_SIZE='10 MILLISECONDS'"));
+    world.send_all([&windowed("docks", &[50], "1", 50), "docks plain-words 2 @51"]).unwrap();
+    assert_eq!(world.pull("SELECT n FROM o WHERE k = 'a'"), "1");
+}
+
+#[test]
+fn old_sessions_leave_a_source_table_and_a_push_query() {
+    for query in ["", "SELECT * FROM o WHERE n > 0 EMIT CHANGES"] {
+        let mut world = World::new(&(windowed_table("WINDOW_TYPE='SESSION', RETENTION_MS=10") + query));
+        for (end, start, value) in [(41, 40, "1"), (70, 70, "1"), (70, 70, "-"), (71, 70, "2")] {
+            world.send(&windowed("docks", &[end, start], value, end.into()));
+        }
+        assert_eq!(world.state.len(), 3, "the clock, one row and its timer");
+    }
+}
+
+#[test]
+fn the_copy_of_a_table_on_flink_has_the_windows_of_an_embedded_table() {
+    let statement = counting("TUMBLING (SIZE 10 MILLISECONDS, RETENTION 20 MILLISECONDS)", "");
+    let (mut embedded, mut copy) = (World::new(&statement), World::new(""));
+    copy.properties.insert("ottla.engine".into(), "flink".into());
+    copy.run(&statement);
+    copy.running = Some(Plan::materialize(copy.catalog.source("O").unwrap()).into());
+    for start in [40, 50, 60, 70] {
+        embedded.send(&format!("rides a x,1 @{}", start + 3));
+        copy.send(&windowed("O", &[start], "1", (start + 3).into()));
+    }
+    assert_eq!([embedded, copy].map(|mut world| world.pull("SELECT * FROM o")), ["a,50,60,1; a,60,70,1; a,70,80,1"; 2]);
 }

@@ -2,6 +2,7 @@
 
 use ottla_sql_engine::{Catalog, Command, Context, Failure, State, StateRead};
 
+use crate::pull::{windowed, windowed_table};
 use crate::windows::counting;
 use crate::world::{Results, World};
 
@@ -58,6 +59,11 @@ fn each_store_keeps_its_bytes() {
         "SELECT km FROM rides r LEFT JOIN fares f WITHIN 1 MILLISECOND GRACE PERIOD 0 SECONDS ON r.bike = f.bike EMIT CHANGES",
         &["rides a x,5 @2"],
         "010180=8102808102 010380800f620081028102=810203810507810161 01058081038102=00808102808000810107810161810203810507810161",
+    );
+    check(
+        &windowed_table("WINDOW_TYPE='SESSION'"),
+        &[&windowed("docks", &[3, 2], "5", 3)],
+        "000180=8103808101 00020f620081028103=81038101038105 000c8081030f620081028103=01",
     );
     check(
         "CREATE TABLE o AS SELECT id, COUNT(*) FROM bikes JOIN docks ON home = id GROUP BY id",
