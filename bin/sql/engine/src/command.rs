@@ -8,8 +8,8 @@
 //!   "schemas": { SUBJECT: [[COLUMN, SQL TYPE]] } }
 //! ```
 //!
-//! The version also fixes the plan of the statement and the layout of its state. A build that changes either of them, or refuses
-//! more statements, must do so only for a higher version.
+//! The version also fixes the plan of the statement and the layout of its state. A build that changes either of them must do so
+//! only for a higher version. A replay never refuses a statement that an earlier build has accepted.
 
 use std::collections::BTreeMap;
 
@@ -84,6 +84,11 @@ impl<'a> Resolver<'a> {
             return Err(Error::new(message).with_hint("Run the build that wrote it, or a newer one."));
         }
         Ok(Self { command: command.clone(), cluster: None })
+    }
+
+    /// Whether the statement is new. A rule that version 1 lacked applies only then, so that stored commands still replay.
+    pub fn is_live(&self) -> bool {
+        self.cluster.is_some()
     }
 
     /// The registry, except in a replay.

@@ -6,6 +6,9 @@ pub const DEFINITIONS_MAX: usize = 10_000;
 /// Columns of a stream, a table or a result, and expressions in a key. Planning compares them in pairs.
 pub const COLUMNS_MAX: usize = 2_000;
 
+/// Columns of a source or a result, with the fields and elements in them. Types share their parts, but formats prepare each one.
+pub const FIELDS_MAX: usize = 100_000;
+
 /// Joins in a query. One byte numbers the operators that have state.
 pub const JOINS_MAX: usize = 32;
 
@@ -30,5 +33,5 @@ pub const WORK_PER_CALL_MAX: usize = 4_096;
 /// Keys that a pull query looks up. With more keys, it scans the table.
 pub const LOOKUP_KEYS_MAX: usize = 10_000;
 
-/// Bytes that a projection computes or copies for one row. Further columns fail, and so are null.
+/// Bytes that a step computes or copies for one row. Further columns fail, and so are null. A larger group stops its query.
 pub const ROW_BYTES_MAX: usize = 16 << 20;

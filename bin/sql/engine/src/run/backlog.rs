@@ -48,6 +48,8 @@ pub enum Action {
     Close = 2,
     /// The entries in the ranges have expired.
     Delete = 3,
+    /// The row leaves the operator.
+    Emit = 4,
 }
 
 impl Job {
@@ -67,7 +69,7 @@ impl Job {
     }
 
     fn read(cursor: &mut Cursor<'_>) -> Result<Self, Failure> {
-        let actions = [Action::Accept, Action::Expand, Action::Close, Action::Delete];
+        let actions = [Action::Accept, Action::Expand, Action::Close, Action::Delete, Action::Emit];
         Ok(Self {
             operator: cursor.byte()?,
             action: *actions.get(usize::from(cursor.byte()?)).ok_or_else(Failure::damaged_state)?,

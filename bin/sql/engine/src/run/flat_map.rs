@@ -4,6 +4,7 @@ use ottla_sql_language::{TableFunction, Value};
 
 use super::backlog::{Action, Job};
 use super::row::{Row, Side};
+use super::row_budget::RowBudget;
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
 
@@ -20,9 +21,10 @@ impl Processor for FlatMap {
         if row.is_null {
             return Ok(());
         }
+        let mut budget = RowBudget::default();
         for call in &self.calls {
-            let results = call.evaluate(&row.values, &mut turn.space.context);
-            row.values.push(Value::array(turn.or_default(results)));
+            let results = budget.spend(|| call.evaluate(&row.values, &mut turn.space.context).map(Value::array));
+            row.values.push(turn.or_default(results));
         }
         self.resume(Job { operator: self.operator, action: Action::Expand, row, ..Job::default() }, turn)
     }

@@ -7,6 +7,7 @@ use ottla_sql_language::{Column, Expr, Value};
 
 use super::backlog::{Action, Job};
 use super::row::{Row, Side, copies_per_page};
+use super::row_budget::RowBudget;
 use super::table_join::Joiner;
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
@@ -53,7 +54,7 @@ impl ForeignKeyJoin {
         let joiner = &self.joiner;
         let key = joiner.table_key(Side::Left, &row);
         let old = turn.get_row(&key, 1)?.map(|(_, foreign_key)| foreign_key);
-        let new = row.present().map(|values| vec![turn.evaluate(&self.foreign_key, values)]);
+        let new = row.present().map(|values| vec![turn.evaluate(&self.foreign_key, values, &mut RowBudget::default())]);
         if old != new {
             turn.set_row(&key, 0, new.as_deref())?;
         }

@@ -5,8 +5,10 @@
 use ottla_sql_language::{Column, Expr, Value};
 
 use super::row::Row;
+use super::row_budget::RowBudget;
 use super::turn::Turn;
 use crate::failure::Failure;
+use crate::limits::ROW_BYTES_MAX;
 use crate::plan::{Aggregate, Plan};
 use crate::state::codec::{Cursor, write_list, write_number};
 
@@ -70,8 +72,9 @@ impl Grouper {
         if row.is_null {
             return None;
         }
+        let budget = &mut RowBudget::default();
         row.key.clear();
-        row.key.extend(self.aggregate.group_by.iter().map(|part| turn.evaluate(part, &row.values)));
+        row.key.extend(self.aggregate.group_by.iter().map(|part| turn.evaluate(part, &row.values, budget)));
         if row.key.iter().any(Value::is_null) {
             turn.space.counters.null_keys += 1;
             return None;
@@ -93,9 +96,16 @@ impl Grouper {
     /// `order` is the row's place in its task. Only sessions need it, to merge.
     pub fn add(&self, group: &mut Group, row: &Row, order: i64, turn: &mut Turn<'_>) -> Result<(), Failure> {
         group.timestamp = group.timestamp.max(row.timestamp);
+        let mut bytes = 0;
         for (call, state) in self.aggregate.calls.iter().zip(&mut group.states) {
             let result = call.add(state, &row.values, order, &mut turn.space.context);
             turn.check(result)?;
+            bytes += state.size_bytes();
+            if bytes > ROW_BYTES_MAX {
+                // Leaving out the further functions would make their results wrong for ever.
+                let hint = "Use fewer functions that keep large values.";
+                return Err(Failure::Fatal(format!("The aggregates of one group have more than {ROW_BYTES_MAX} bytes. {hint}")));
+            }
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ mod projection;
 mod query;
 mod result_table;
 mod row;
+mod row_budget;
 mod running_aggregate;
 mod sessions;
 mod sink;

@@ -1,6 +1,6 @@
 //! Moves rows from step to step, and works through the backlog.
 //!
-//! A row passes filters and new keys at once, and waits only before an operator with state. So a stored backlog stays valid when
+//! A row passes filters and new keys at once, and waits only at an operator with state. So a stored backlog stays valid when
 //! `CREATE OR REPLACE` changes a filter or the projection.
 
 use std::mem::take;
@@ -16,6 +16,7 @@ use super::foreign_key_join::ForeignKeyJoin;
 use super::group::Grouper;
 use super::result_table::ResultTable;
 use super::row::{Row, Side};
+use super::row_budget::RowBudget;
 use super::running_aggregate::RunningAggregate;
 use super::sessions::Sessions;
 use super::sink::Sink;
@@ -105,9 +106,18 @@ impl Pipeline {
             Action::Accept => processor.accept(job.side, job.row, turn)?,
             Action::Expand | Action::Close => processor.resume(job, turn)?,
             Action::Delete => delete(job, turn)?,
+            Action::Emit => turn.emit(job.row),
         }
         let mut rows = take(&mut turn.space.rows);
-        rows.drain(..).try_for_each(|row| self.forward(step, row, jobs, turn))?;
+        // Headers and the projection can make each of these rows far larger than the operator knows.
+        let work_end = turn.work + WORK_PER_CALL_MAX;
+        for row in rows.drain(..) {
+            if turn.work < work_end {
+                self.forward(step, row, jobs, turn)?;
+            } else {
+                jobs.push(Job { operator, action: Action::Emit, row, ..Job::default() });
+            }
+        }
         turn.space.rows = rows;
         Ok(())
     }
@@ -146,9 +156,10 @@ fn processor(plan: &Plan, step: usize) -> Option<(Box<dyn Processor>, usize)> {
 /// For a record without a value, only expressions over its key have a result.
 fn rekey(row: &mut Row, key: &[Expr], fields: &[SourceField], turn: &mut Turn<'_>) {
     let reads_only_key = |part: &Expr| part.columns().iter().all(|at| fields.get(*at).is_some_and(|field| field.is_key()));
+    let budget = &mut RowBudget::default();
     row.key.clear();
     for part in key {
-        row.key.push(if !row.is_null || reads_only_key(part) { turn.evaluate(part, &row.values) } else { Value::Null });
+        row.key.push(if !row.is_null || reads_only_key(part) { turn.evaluate(part, &row.values, budget) } else { Value::Null });
     }
 }
 

@@ -5,7 +5,7 @@ use std::mem::{swap, take};
 
 use ottla_sql_language::{Context, Expr, Failure, Value};
 
-use crate::limits::ROW_BYTES_MAX;
+use super::row_budget::RowBudget;
 use crate::plan::Plan;
 
 #[derive(Debug)]
@@ -28,15 +28,14 @@ impl Projection {
 
     /// Replaces `values` by the results. Returns the failures, each of which has left a null.
     pub fn apply(&mut self, values: &mut Vec<Value>, context: &mut Context) -> Vec<Failure> {
-        let (mut failures, mut bytes) = (Vec::new(), 0);
+        let (mut failures, mut budget) = (Vec::new(), RowBudget::default());
         self.spare.clear();
         self.spare.extend(self.columns.iter().map(|(expression, moved)| {
             let result = match moved {
                 Some(column) => return take(&mut values[*column]),
-                None if bytes >= ROW_BYTES_MAX => Err(Failure::new(format!("The row has more than {ROW_BYTES_MAX} bytes."))),
-                None => expression.evaluate(values, context),
+                None => budget.spend(|| expression.evaluate(values, context)),
             };
-            result.inspect(|value| bytes += value.size_bytes()).map_err(|failure| failures.push(failure)).unwrap_or_default()
+            result.map_err(|failure| failures.push(failure)).unwrap_or_default()
         }));
         swap(values, &mut self.spare);
         failures

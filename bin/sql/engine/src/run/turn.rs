@@ -7,6 +7,7 @@ use ottla_sql_language::{Context, Expr, Value};
 use super::backlog::Job;
 use super::clock::{Clock, Clocks};
 use super::row::{Row, Side};
+use super::row_budget::RowBudget;
 use crate::failure::Failure;
 use crate::record::{Header, Output, partition_of};
 use crate::state::State;
@@ -80,8 +81,8 @@ impl Turn<'_> {
     }
 
     /// The value of an expression; null if it fails.
-    pub fn evaluate(&mut self, expression: &Expr, row: &[Value]) -> Value {
-        let result = expression.evaluate(row, &mut self.space.context);
+    pub fn evaluate(&mut self, expression: &Expr, row: &[Value], budget: &mut RowBudget) -> Value {
+        let result = budget.spend(|| expression.evaluate(row, &mut self.space.context));
         self.or_default(result)
     }
 
@@ -137,7 +138,7 @@ impl Turn<'_> {
     pub fn put(&mut self, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) -> Result<(), Failure> {
         self.space.buffer.clear();
         write(&mut self.space.buffer);
-        self.work += (key.len() + self.space.buffer.len()) / 1024;
+        self.work += 1 + (key.len() + self.space.buffer.len()) / 1024;
         Ok(self.state.put(key, &self.space.buffer)?)
     }
 

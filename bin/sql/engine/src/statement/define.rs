@@ -1,16 +1,17 @@
 //! The names in the catalog: their rules, `DROP`, and custom types.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_sql_formats::Part;
-use ottla_sql_language::Error;
 use ottla_sql_language::ast::{Name, SourceKind, TypeName};
+use ottla_sql_language::{Column, Error, SqlType};
 
 use super::{Change, Planned, Planner};
 use crate::catalog::Edit;
 use crate::insert::check_writable;
-use crate::limits::{DEFINITIONS_MAX, NAME_LENGTH_MAX};
+use crate::limits::{DEFINITIONS_MAX, FIELDS_MAX, NAME_LENGTH_MAX};
 use crate::source::{Source, listed, noun};
 
 impl Planner<'_, '_> {
@@ -22,6 +23,16 @@ impl Planner<'_, '_> {
             check_room(name, self.catalog.sources().len(), "streams and tables")?;
         }
         Ok(existing)
+    }
+
+    pub(super) fn check_fields<'c>(&self, mut columns: impl Iterator<Item = &'c Column>) -> Result<(), Error> {
+        let count = Cell::new(0);
+        let is_excess = |_: &SqlType| count.replace(count.get() + 1) >= FIELDS_MAX;
+        if self.resolver.is_live() && columns.any(|column| column.sql_type.contains(&is_excess)) {
+            let error = Error::new(format!("The columns have more than {FIELDS_MAX} fields and elements together."));
+            return Err(error.with_hint("Leave out the fields that no query reads."));
+        }
+        Ok(())
     }
 
     pub(super) fn source_of_kind(&self, kind: SourceKind, name: &Name) -> Result<&Arc<Source>, Error> {

@@ -85,6 +85,7 @@ impl Planner<'_, '_> {
     /// Checks that the formats can hold the columns. A replay registers nothing, and checks nothing again.
     pub(super) fn schemas(&self, source: &Source, with: &With<'_>, origin: Origin) -> Result<Vec<NewSchema>, Error> {
         let Some(registry) = self.resolver.registry() else { return Ok(Vec::new()) };
+        self.check_fields(source.columns())?;
         let mut schemas = Vec::new();
         for part in [Part::Key, Part::Value] {
             let (encoding, columns) = source.part(part);

@@ -110,7 +110,9 @@ impl Planner<'_, '_> {
             let reads_state = !purpose.is_persistent() && query.emit.is_none() && source.kind == SourceKind::Table;
             sources.push(if reads_state { source.clone() } else { self.current_source(&relation.name)? });
         }
-        select::plan(self.catalog, self.properties(), query, sources, purpose)
+        let plan = select::plan(self.catalog, self.properties(), query, sources, purpose)?;
+        plan.steps.iter().try_for_each(|step| self.check_fields(step.key.iter().chain(&step.columns)))?;
+        Ok(plan)
     }
 
     fn insert_values(&mut self, row: &ast::RowValues) -> Result<Planned, Error> {

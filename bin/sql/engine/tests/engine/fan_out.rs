@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use ottla_sql_engine::Context;
 use ottla_sql_engine::limits::{PAGE_ENTRIES_MAX, WORK_PER_CALL_MAX};
 
 use crate::windows::counting;
-use crate::world::World;
+use crate::world::{Results, World};
 
 const ROWS: usize = WORK_PER_CALL_MAX + 3 * PAGE_ENTRIES_MAX;
 
@@ -50,4 +51,22 @@ fn a_table_function_gives_many_rows() {
 #[test]
 fn a_record_is_in_many_hopping_windows() {
     check(&counting(&format!("HOPPING (SIZE {ROWS} SECONDS, ADVANCE BY 1 SECOND)"), ""), None, "rides b x,1 @90000000");
+}
+
+#[test]
+fn large_results_leave_a_few_at_a_time_and_in_order() {
+    static HEADER: [u8; 1 << 20] = [0; 1 << 20];
+    let mut world = World::new(&counting("HOPPING (SIZE 30 SECONDS, ADVANCE BY 1 SECOND)", ""));
+    world.headers = vec![(b"trace", Some(&HEADER))];
+    let results = world.send("rides b x,1 @29000");
+    assert_eq!(results.lines, Vec::from_iter((0..30).map(|at| format!("b[{}..{}] 1 @29000", at * 1000, (at + 30) * 1000))));
+    assert!(results.burst * HEADER.len() <= 2 * 1024 * WORK_PER_CALL_MAX, "{}", results.burst);
+}
+
+#[test]
+fn updates_without_results_count_as_work() {
+    let mut world = World::new(&counting(&format!("HOPPING (SIZE {ROWS} SECONDS, ADVANCE BY 1 SECOND)"), "EMIT FINAL"));
+    let (mut query, record) = (world.open(), world.record("rides b x,1 @90000000"));
+    query.process(&record, &mut Context { state: &mut world.state, output: &mut Results::default(), now_ms: 0 }).unwrap();
+    assert!(query.is_busy() && world.state.len() <= WORK_PER_CALL_MAX);
 }

@@ -59,3 +59,36 @@ fn columns_beyond_the_size_of_a_row_are_null() {
     let first_nulls: Vec<_> = pages.iter().map(|page| page[0].iter().position(|value| value.is_null())).collect();
     assert_eq!(first_nulls, [Some(64); 2]);
 }
+
+#[test]
+fn keys_table_functions_and_groups_have_the_size_of_a_row() {
+    let send = |query: &str, part: &str| {
+        let parts = repeated(65, &part.replace('V', "CASE WHEN k > # THEN v END"));
+        let source = "CREATE STREAM s (k INT KEY, v STRING) WITH (KAFKA_TOPIC='docks', VALUE_FORMAT='KAFKA')";
+        World::new(&format!("{source}; SELECT {} EMIT CHANGES", query.replace('#', &parts)))
+            .send_all([format!("docks 99 {} @1", "x".repeat(ROW_BYTES_MAX / 64))])
+    };
+    for (query, part) in [
+        ("k FROM s PARTITION BY k#", ", V"),
+        ("COUNT(*) FROM s GROUP BY k#", ", V"),
+        ("k# FROM s", ", EXPLODE(ARRAY[V]) IS NULL"),
+    ] {
+        assert_eq!(send(query, part).unwrap().warnings, [format!("The row has more than {ROW_BYTES_MAX} bytes.")], "{query}");
+    }
+    assert!(send("k# FROM s GROUP BY k", ", MAX(V)").is_err_and(|failure| failure.to_string().contains("one group")));
+}
+
+#[test]
+fn a_short_statement_cannot_name_millions_of_fields() {
+    let mut world = World::new(&format!("CREATE TYPE big AS STRUCT<a INT{}>", repeated(998, ", f# INT")));
+    let stream = |last| {
+        format!(
+            "CREATE STREAM s ({}{last}) WITH (KAFKA_TOPIC='rides', FORMAT='JSON')",
+            repeated(FIELDS_MAX / 1000 - 1, "c# big, ")
+        )
+    };
+    world.refuses(&stream("z big, n INT"), &FIELDS_MAX.to_string());
+    world.run(&stream("z big"));
+    world.refuses("ALTER STREAM s ADD COLUMN n INT", &FIELDS_MAX.to_string());
+    world.refuses("SELECT *, 1 FROM s", &FIELDS_MAX.to_string());
+}
