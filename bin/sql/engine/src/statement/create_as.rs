@@ -41,6 +41,7 @@ impl Planner<'_, '_> {
         change.create_topics.extend(topic);
         let sink = Arc::new(sink);
         plan.sink = Some(sink.clone());
+        self.check_feedback(name, &plan)?;
         change.edit = Some(Edit::PutSource(sink));
         let mut query = self.new_query(if *kind == SourceKind::Stream { "CSAS" } else { "CTAS" }, Some(name), plan);
         if let Some(running) = self.catalog.creator(name) {
@@ -59,6 +60,7 @@ impl Planner<'_, '_> {
         let mut plan = self.select(&insert.query, Purpose::Insert(&sink))?;
         check_fit(name, &plan, &sink)?;
         plan.sink = Some(sink);
+        self.check_feedback(name, &plan)?;
         let mut query = self.new_query("INSERTQUERY", None, plan);
         if let Some(id) = with.text("QUERY_ID") {
             query.id = self.custom_id(&id)?;

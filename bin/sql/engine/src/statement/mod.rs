@@ -4,6 +4,7 @@ mod change;
 mod create;
 mod create_as;
 mod define;
+mod feedback;
 mod formats;
 mod queries;
 mod replace;

@@ -110,3 +110,15 @@ fn a_replaced_join_keeps_the_columns_that_it_stores() {
     world.run(&statement.replace('#', ", km"));
     world.check("rides a zoo,5 @2 => a pier,5 @2");
 }
+
+#[test]
+fn queries_cannot_copy_records_in_a_circle() {
+    let mut world = World::new("CREATE STREAM a AS SELECT * FROM rides; CREATE STREAM b AS SELECT * FROM a");
+    world.refuses("INSERT INTO rides SELECT * FROM rides", "without end");
+    world.refuses("INSERT INTO rides SELECT * FROM b", "without end");
+    world.refuses("CREATE STREAM c WITH (KAFKA_TOPIC='rides') AS SELECT * FROM b", "without end");
+    world.run("INSERT INTO b SELECT * FROM rides; INSERT INTO rides SELECT bike, dock, km - 1 AS km FROM b WHERE km > 0");
+    let mut stored = world.changes.last().unwrap().command.clone();
+    stored.statement = "INSERT INTO rides SELECT * FROM b;".into();
+    assert!(world.catalog.apply(&stored).is_ok(), "a stored command still replays");
+}
