@@ -64,6 +64,12 @@ impl Decoder {
         self.timestamp.is_some()
     }
 
+    /// The time at which a row is due among other partitions. A stream's row without a value moves no stream time, and has only
+    /// its producer's clock. Waiting for that time would make the rest of its partition late.
+    pub fn merge_time(&self, row: &Row) -> i64 {
+        if row.is_null && self.source.kind == SourceKind::Stream { 0 } else { row.timestamp }
+    }
+
     pub fn decode(&mut self, record: &InputRecord<'_>) -> Result<Row, Failure> {
         self.read_key(record.key).map_err(|error| self.unreadable("key", error))?;
         self.decoded.values.clear();

@@ -68,7 +68,7 @@ impl Query {
         if head.as_ref().is_none_or(|(offset, _)| *offset != record.offset) {
             *head = decoder.decode(record).ok().map(|row| (record.offset, row));
         }
-        head.as_ref().map_or(0, |(_, row)| row.timestamp)
+        head.as_ref().map_or(0, |(_, row)| decoder.merge_time(row))
     }
 
     /// Takes a record, and does a bounded part of its work. A busy query first does all the work of the record before.

@@ -88,3 +88,20 @@ fn expired_windows_and_rows_leave_the_state() {
         assert!(world.state.len() < 8, "{statement} keeps {} entries", world.state.len());
     }
 }
+
+#[test]
+fn a_record_without_a_value_does_not_hold_up_its_partition() {
+    let mut world = World::new(
+        "CREATE STREAM paid (bike STRING KEY, ms BIGINT) WITH (KAFKA_TOPIC='fares', TIMESTAMP='ms'); SELECT * FROM paid EMIT CHANGES",
+    );
+    assert_eq!(["fares a 5 @900", "fares a - @900"].map(|line| world.open().event_time(&world.record(line))), [5, 0]);
+}
+
+#[test]
+fn grouping_by_a_copy_of_the_key_unites_its_partitions() {
+    let statement = counting("TUMBLING (SIZE 1 SECOND)", "");
+    for (key, count) in [("bike", 1), ("AS_VALUE(bike)", 2)] {
+        World::with_partitions(2, &statement.replace("bike", key))
+            .check(&format!("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] {count} @2"));
+    }
+}
