@@ -15,8 +15,8 @@ from collections.abc import Iterable
 from typing import Any
 
 import sql_flink_cases as cases
-from brokers import Cluster, LaneFailed, main, say
-from containers import expect
+from brokers import Cluster, LaneFailed, binary, main, say
+from containers import call, expect
 from flink import LocalFlink, http, wait_for
 from sql_engines import BROKER_SETTINGS, Progress, Refused, group_of, ksql, last_failure, started_flink
 from sql_server import SqlServer
@@ -117,6 +117,8 @@ class Pair:
         # The last watermark can follow the last offset. If rows stay missing, the comparison names them.
         with contextlib.suppress(LaneFailed):
             wait_for("Flink's last rows", lambda: len(self.result("flink")) >= len(ours))
+        if self.query.kind == "TABLE":
+            self.check_pull()
         for query_id, engine in ((self.embedded_id, "embedded"), (self.flink_id, "flink")):
             wait_for(f"SHOW QUERIES to list {query_id}", lambda: (query_id, engine, "RUNNING") in self.listed())
             ksql(self.server, f"TERMINATE {query_id};")
@@ -125,6 +127,18 @@ class Pair:
         theirs = self.result("flink")
         expect(ours and ours == theirs, f"{self.name} has {len(ours)} records embedded, and {len(theirs)} on Flink{differences(ours, theirs)}")
         say(f"{self.name}: {len(ours)} equal records")
+
+    def check_pull(self) -> None:
+        """The server's copy of Flink's table answers as the embedded table does."""
+        def pull(engine: str) -> list[str]:
+            statement = f"SELECT *, ROWTIME FROM {self.name}_{engine};"
+            return sorted(call(binary(), "sql", self.server, "--output", "json", feed=statement).splitlines())
+
+        with contextlib.suppress(LaneFailed):
+            wait_for("the copy of Flink's table", lambda: pull("flink") == pull("embedded"))
+        ours, theirs = pull("embedded"), pull("flink")
+        expect(ours and ours == theirs, f"pull queries over {self.name} differ in {sorted(set(ours) ^ set(theirs))[:4]}")
+        say(f"{self.name}: {len(ours)} equal rows in a pull query")
 
     def listed(self) -> list[tuple[str, str, str]]:
         return [(query["id"], query["engine"], query["state"]) for query in ksql(self.server, "SHOW QUERIES;")["queries"]]

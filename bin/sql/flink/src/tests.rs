@@ -1,11 +1,13 @@
 //! Refusals, secrets and the text of translations. The lane `sqlflink` compares their results on a real Flink.
 
 use crate::limits::{DECIMAL_DIGITS_MAX, INTERVAL_DAYS_MAX, STATEMENT_BYTES_MAX, VIEWS_MAX};
+use crate::record::Layout;
 use crate::settings::GATEWAY_URL;
+use crate::view::Views;
 use crate::{Job, Refusal, Request, Settings, translate};
 use ottla_sql_engine::{Catalog, Facts, Planned, Properties, TopicFacts};
-use ottla_sql_formats::{MemoryRegistry, Registry};
-use ottla_sql_language::{parse, quote_name, quote_string};
+use ottla_sql_formats::{Encoding, Format, MemoryRegistry, Part, Registry};
+use ottla_sql_language::{Column, parse, quote_name, quote_string};
 
 const SOURCES: &str = "
     CREATE STREAM s (k STRING KEY, n INT, d DECIMAL(4, 2), x STRING, a ARRAY<INT>) WITH (kafka_topic='s', value_format='JSON');
@@ -105,6 +107,20 @@ fn a_translation_has_limits() {
 fn nested_calls_do_not_multiply_the_text() {
     let nested = format!("{}x{}", "SUBSTRING(".repeat(30), ", n / n, n)".repeat(30));
     assert!(job(&format!("CREATE STREAM r AS SELECT k, {nested} FROM s;")).unwrap().insert.len() < 60_000);
+}
+
+#[test]
+fn nested_structs_do_not_multiply_the_text_of_a_watermark() {
+    let nested = format!("{}INT{}", "STRUCT<a ".repeat(6), ">".repeat(6));
+    let columns = [Column::new("N", nested.parse().unwrap())];
+    let layout = Layout::new(Part::Value, &Encoding::new(Format::Json), &columns).unwrap();
+    let length = layout.read("v", &mut Views::inline()).unwrap().is_valid.len();
+    assert!(length < 1000, "{length}");
+}
+
+#[test]
+fn a_long_translation_ends_before_its_last_column() {
+    check_refused(&format!("STREAM r AS SELECT k, '{}', EXP(n) FROM s", "\t".repeat(STATEMENT_BYTES_MAX / 5)), "bytes");
 }
 
 #[test]

@@ -19,6 +19,8 @@ pub struct Views {
     layer_of_name: BTreeMap<String, usize>,
     name_of_value: BTreeMap<String, String>,
     names: usize,
+    /// The bytes of all named values.
+    bytes: usize,
     is_inline: bool,
 }
 
@@ -30,6 +32,11 @@ impl Views {
 
     pub fn is_inline(&self) -> bool {
         self.is_inline
+    }
+
+    /// Refuses a translation that is too long already, before it takes more memory.
+    pub fn check_room(&self) -> Result<()> {
+        check_length(self.bytes)
     }
 
     /// A name that the whole statement has only once, so that joins need no qualified names.
@@ -53,6 +60,7 @@ impl Views {
             value.split(|character: char| !character.is_ascii_alphanumeric()).filter_map(|word| self.layer_of_name.get(word));
         let layer = used.max().map_or(0, |layer| layer + 1);
         let name = self.fresh_name();
+        self.bytes += value.len();
         self.layers.resize(self.layers.len().max(layer + 1), Vec::new());
         self.layers[layer].push(format!("{} AS {name}", opaque(value)));
         self.layer_of_name.insert(name.clone(), layer);
@@ -107,9 +115,10 @@ impl Views {
         if self.written.len() > VIEWS_MAX {
             return refuse(format!("so many nested steps and expressions that it needs more than {VIEWS_MAX} subqueries"));
         }
-        if text.len() > STATEMENT_BYTES_MAX {
-            return refuse(format!("a translation of more than {STATEMENT_BYTES_MAX} bytes"));
-        }
-        Ok(text)
+        check_length(text.len()).map(|()| text)
     }
+}
+
+fn check_length(bytes: usize) -> Result<()> {
+    if bytes > STATEMENT_BYTES_MAX { refuse(format!("a translation of more than {STATEMENT_BYTES_MAX} bytes")) } else { Ok(()) }
 }

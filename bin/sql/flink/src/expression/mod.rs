@@ -47,6 +47,7 @@ impl<'a> Translator<'a> {
     }
 
     fn term(&mut self, expression: &Expr) -> Result<Term> {
+        self.views.check_room()?;
         type_name(&expression.sql_type)?;
         let mut failures = Vec::new();
         let mut sql = self.translate(expression, &mut failures)?;

@@ -55,6 +55,11 @@ pub fn read_object(text: &str, fields: &[Field], views: &mut Views) -> Decoded {
 
 /// `text` is a string without its quotes, or any other JSON value.
 pub fn read(text: &str, of: &SqlType, views: &mut Views) -> Result<String> {
+    if views.is_inline() && of.is_compound() {
+        // A watermark reads no such column, and each level of a struct would multiply the inline text.
+        return Ok(text.to_owned());
+    }
+    views.check_room()?;
     let name = type_name(of)?;
     let plain = format!("TRY_CAST({text} AS {name})");
     let number_or = |iso: String| format!("COALESCE({plain}, CAST({iso} AS {name}))");
