@@ -140,16 +140,25 @@ impl Value {
     }
 
     /// About the memory that the value would take if it shared nothing.
+    #[inline]
     pub fn size_bytes(&self) -> usize {
         let content = match self {
-            Self::Decimal(value) => size_of::<BigDecimal>() + value.as_bigint_and_scale().0.bits() as usize / 8,
+            Self::Null | Self::Boolean(_) | Self::Integer(_) | Self::Bigint(_) | Self::Double(_) => 0,
             Self::String(text) => text.len(),
+            _ => self.shared_bytes(),
+        };
+        size_of::<Self>() + content
+    }
+
+    /// The recursive part of [`Value::size_bytes`], which the compiler can't inline.
+    fn shared_bytes(&self) -> usize {
+        match self {
+            Self::Decimal(value) => size_of::<BigDecimal>() + value.as_bigint_and_scale().0.bits() as usize / 8,
             Self::Bytes(bytes) => bytes.len(),
             Self::Array(values) | Self::Struct(values) => values.iter().map(Self::size_bytes).sum(),
             Self::Map(entries) => entries.iter().map(|(key, value)| key.size_bytes() + value.size_bytes()).sum(),
             _ => 0,
-        };
-        size_of::<Self>() + content
+        }
     }
 
     fn rank(&self) -> u8 {
@@ -173,6 +182,7 @@ impl Value {
 }
 
 /// Fails for a result of more than [`VALUE_BYTES_MAX`].
+#[inline]
 pub(crate) fn check_bytes(bytes: usize) -> Result<(), Failure> {
     if bytes > VALUE_BYTES_MAX { Err(Failure::new(format!("The result has more than {VALUE_BYTES_MAX} bytes."))) } else { Ok(()) }
 }

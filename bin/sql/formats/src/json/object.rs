@@ -26,6 +26,8 @@ pub struct Object {
 
 struct Slot {
     name: String,
+    /// The usual spelling of a member for a name in upper case.
+    lower: Option<String>,
     shape: Shape,
     /// The other field whose name is the upper case of this one.
     upper: Option<usize>,
@@ -44,7 +46,9 @@ impl Object {
         let places: BTreeMap<String, usize> = fields.iter().enumerate().map(|(at, field)| (field.name.clone(), at)).collect();
         let slot = |(at, field): (usize, &Field)| {
             let upper = places.get(&field.name.to_uppercase()).copied().filter(|upper| *upper != at);
-            Slot { name: field.name.clone(), shape: Shape::of(&field.sql_type), upper }
+            let lower =
+                Some(field.name.to_lowercase()).filter(|lower| *lower != field.name && lower.to_uppercase() == field.name);
+            Slot { name: field.name.clone(), lower, shape: Shape::of(&field.sql_type), upper }
         };
         let slots: Vec<Slot> = fields.iter().enumerate().map(slot).collect();
         Object { is_unambiguous: slots.iter().all(|slot| slot.upper.is_none()), slots, places }
@@ -84,6 +88,9 @@ impl Object {
                 let known = &self.slots[at].name;
                 if known.len() != name.len() {
                     continue;
+                }
+                if self.slots[at].lower.as_deref() == Some(name) {
+                    return Match::Upper(at);
                 }
                 if known == name {
                     return Match::Exact(at);

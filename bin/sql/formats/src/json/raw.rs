@@ -15,9 +15,19 @@ pub fn text(json: &str) -> Result<Cow<'_, str>, Error> {
     at_level(json, 0)
 }
 
+#[inline]
 fn at_level(json: &str, level: usize) -> Result<Cow<'_, str>, Error> {
+    match json.as_bytes() {
+        // Without an early exit, the compiler tests many bytes at once.
+        [b'"', content @ .., b'"'] if content.iter().fold(true, |is_plain, byte| is_plain & (*byte != b'\\')) => {
+            Ok(json[1..=content.len()].into())
+        }
+        _ => rewritten(json, level),
+    }
+}
+
+fn rewritten(json: &str, level: usize) -> Result<Cow<'_, str>, Error> {
     Ok(match json.as_bytes() {
-        [b'"', content @ .., b'"'] if !content.contains(&b'\\') => json[1..=content.len()].into(),
         [b'"', ..] => serde_json::Deserializer::from_str(json).deserialize_bytes(Unescaped).map_err(Error::invalid)?.into(),
         [b'{', ..] => ottla_formats::json::compact(json).into(),
         [b'[', ..] if level == LEVELS_MAX => return Err(Error::Invalid(format!("The array has more than {LEVELS_MAX} levels."))),

@@ -3,6 +3,7 @@
 use crate::scalar::{self, BASE64};
 use crate::{Error, implied};
 use base64::Engine;
+use bigdecimal::{BigDecimal, ToPrimitive};
 use ottla_formats::json::quoted;
 use ottla_formats::outline::{Member, Outline, Presence};
 use ottla_sql_language::{SqlType, Value, double_to_text, time};
@@ -150,10 +151,27 @@ fn write_scalar(value: &Value, out: &mut Vec<u8>) {
         Value::Double(number) if (1e-3..1e7).contains(&number.abs()) => put(number, out),
         Value::Double(number) if number.is_finite() => out.extend_from_slice(double_to_text(*number).as_bytes()),
         Value::Double(number) => put(&double_to_text(*number), out),
-        Value::Decimal(number) => out.extend_from_slice(number.to_plain_string().as_bytes()),
+        Value::Decimal(number) => write_decimal(number, out),
         Value::String(text) => write_string(text, out),
         Value::Bytes(bytes) => write_string(&BASE64.encode(bytes), out),
         Value::Null | Value::Array(_) | Value::Map(_) | Value::Struct(_) => out.extend_from_slice(b"null"),
+    }
+}
+
+/// The library converts even a few digits with several allocations.
+fn write_decimal(number: &BigDecimal, out: &mut Vec<u8>) {
+    let (digits, scale) = number.as_bigint_and_scale();
+    let (Some(digits), Ok(scale @ ..=18)) = (digits.to_i64(), u32::try_from(scale)) else {
+        return out.extend_from_slice(number.to_plain_string().as_bytes());
+    };
+    let one = 10u64.pow(scale);
+    out.extend((digits < 0).then_some(b'-'));
+    put(&(digits.unsigned_abs() / one), out);
+    if scale > 0 {
+        // A leading 1 keeps the zeros of the fraction, and the point then takes its place.
+        let point = out.len();
+        put(&(one + digits.unsigned_abs() % one), out);
+        out[point] = b'.';
     }
 }
 

@@ -11,6 +11,7 @@ use ottla_regex::Finder;
 
 use super::resolve::Resolved;
 use super::{Body, Function, Outcome, regex};
+use crate::limits::PATTERN_BYTES_MAX;
 use crate::time::{DatePattern, Zone};
 use crate::value::{check_bytes, collect_bounded};
 use crate::{Context, Error, Expr, ExprKind, Failure, SqlType, Value};
@@ -70,10 +71,11 @@ impl Callable {
             Body::Strict(code) | Body::Table(code) if !values.iter().any(Value::is_null) => code,
             Body::Strict(_) | Body::Table(_) | Body::Aggregate(_) => return Ok(Value::Null),
         };
-        context.spend(if context.parameters.is_empty() { 0 } else { values.iter().map(Value::size_bytes).sum() })?;
+        if context.parameters.is_empty() {
+            context.steps = 0;
+        }
         let result = code(&mut Call { values, arguments, result_type, row, compiled: &self.compiled, context })?;
-        let bytes = result.size_bytes();
-        check_bytes(bytes).and(context.spend(bytes)).map(|()| result)
+        check_bytes(result.size_bytes()).map(|()| result)
     }
 }
 
@@ -92,21 +94,26 @@ impl fmt::Debug for Callable {
     }
 }
 
-/// The last regular expressions that came from rows.
+/// The last regular expressions that came from rows, also the refused ones.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RecentPatterns(VecDeque<(String, Arc<Finder>)>);
+pub(crate) struct RecentPatterns(VecDeque<(String, Result<Arc<Finder>, Failure>)>);
 
 impl RecentPatterns {
     const COUNT: usize = 8;
+    /// A small pattern compiles in about the time of so many steps of a lambda.
+    const COMPILE_STEPS: usize = 10_000;
 
-    fn get(&mut self, text: &str) -> Result<Arc<Finder>, Failure> {
-        if let Some((_, known)) = self.0.iter().find(|(known, _)| known == text) {
-            return Ok(known.clone());
+    fn find(&self, text: &str) -> Option<Result<Arc<Finder>, Failure>> {
+        self.0.iter().find(|(known, _)| known == text).map(|(_, compiled)| compiled.clone())
+    }
+
+    fn compile(&mut self, text: &str) -> Result<Arc<Finder>, Failure> {
+        let compiled = regex::compile(text);
+        if text.len() <= PATTERN_BYTES_MAX {
+            self.0.push_front((text.to_owned(), compiled.clone()));
+            self.0.truncate(Self::COUNT);
         }
-        let compiled = regex::compile(text)?;
-        self.0.push_front((text.to_owned(), compiled.clone()));
-        self.0.truncate(Self::COUNT);
-        Ok(compiled)
+        compiled
     }
 }
 
@@ -164,7 +171,13 @@ impl<'a> Call<'a> {
         let text = self.text(index);
         match self.compiled.get(index) {
             Some(Some(Compiled::Regex(regex))) => Ok(Cow::Borrowed(regex)),
-            _ => self.context.patterns.get(text).map(Cow::Owned),
+            _ => {
+                if let Some(known) = self.context.patterns.find(text) {
+                    return known.map(Cow::Owned);
+                }
+                self.context.spend(|| RecentPatterns::COMPILE_STEPS)?;
+                self.context.patterns.compile(text).map(Cow::Owned)
+            }
         }
     }
 
@@ -188,8 +201,7 @@ impl<'a> Call<'a> {
         let outer = self.context.parameters.len();
         self.context.parameters.extend(inputs.iter().copied().cloned());
         let result = self.arguments[index].evaluate(self.row, self.context);
-        let spent = self.context.spend(result.as_ref().map_or(0, Value::size_bytes));
         self.context.parameters.truncate(outer);
-        spent.and(result)
+        result
     }
 }

@@ -100,3 +100,12 @@ fn equal_values_have_equal_hashes() {
         assert_eq!((hasher.hash_one(&a), a), (hasher.hash_one(&b), b));
     }
 }
+
+#[test]
+fn one_part_of_a_text_is_the_element_of_its_array() {
+    for text in ["'/ä//b/'", "'a/b'", "''", "no_text"] {
+        for number in -1..7 {
+            assert_eq!(run(&format!("SPLIT({text}, '/')[{number}]")), run(&format!("SPLIT({text}, '/')[{number} + 0]")));
+        }
+    }
+}

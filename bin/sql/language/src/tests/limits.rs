@@ -79,3 +79,20 @@ fn long_work_fails() {
     check(&format!("PARSE_DATE(city, '{pattern}')"), "refused: more than");
     check(&format!("PARSE_DATE(city, '{}')", "[".repeat(NESTING_MAX + 1)), "refused: levels");
 }
+
+#[test]
+fn operators_in_a_lambda_count_as_its_steps() {
+    let repeated =
+        |count, test| format!("TRANSFORM(ARRAY[LPAD('', 999999, 'x')], s => FILTER(GENERATE_SERIES(1, {count}), n => {test}))");
+    for (count, test) in [
+        (999, "s <> s"),
+        (999, "s + s IS NULL"),
+        (20, "s LIKE '%y'"),
+        (2000, "CAST(REGEXP_EXTRACT('(' + CAST(n AS STRING), '') AS INT) = 1"),
+    ] {
+        check(&repeated(1, test), "[[]]");
+        check(&repeated(count, test), &format!("fails: more than {STEPS_MAX} steps"));
+    }
+    check(&format!("{0} = {0}", repeated(100, "s <> s")), "true");
+    check("TRANSFORM(ARRAY[GENERATE_SERIES(1, 9999)], a => FILTER(a, n => a[n] < 2))", "[[1]]");
+}

@@ -27,9 +27,13 @@ impl Context {
         Self { now_ms, random, patterns: RecentPatterns::default(), parameters: Vec::new(), steps: 0 }
     }
 
-    /// Counts the handling of `bytes` as work, if a lambda is running. A small value is one step.
-    pub(crate) fn spend(&mut self, bytes: usize) -> Result<(), Failure> {
-        self.steps = if self.parameters.is_empty() { 0 } else { self.steps.saturating_add(bytes / size_of::<Value>()) };
+    /// Counts work, if a lambda is running. A small value is one step.
+    #[inline]
+    pub(crate) fn spend(&mut self, steps: impl FnOnce() -> usize) -> Result<(), Failure> {
+        if self.parameters.is_empty() {
+            return Ok(());
+        }
+        self.steps = self.steps.saturating_add(steps());
         check_steps(self.steps)
     }
 }

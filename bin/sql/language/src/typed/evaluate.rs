@@ -20,12 +20,20 @@ impl Expr {
     /// Whether a condition is true for `row`. Null counts as false.
     #[inline]
     pub fn holds(&self, row: &[Value], context: &mut Context) -> Result<bool, Failure> {
-        Ok(self.read(row, context)?.as_bool() == Some(true))
+        Ok(self.test(row, context)? == Some(true))
+    }
+
+    /// An operand. In a lambda its size counts as work, because each operator takes time in proportion to its operands.
+    #[inline]
+    pub(crate) fn read<'a>(&'a self, row: &'a [Value], context: &mut Context) -> Result<Cow<'a, Value>, Failure> {
+        let value = self.peek(row, context)?;
+        context.spend(|| value.size_bytes() / size_of::<Value>())?;
+        Ok(value)
     }
 
     /// Most operands are columns and literals, which need neither a call nor a clone.
     #[inline]
-    pub(crate) fn read<'a>(&'a self, row: &'a [Value], context: &mut Context) -> Result<Cow<'a, Value>, Failure> {
+    fn peek<'a>(&'a self, row: &'a [Value], context: &mut Context) -> Result<Cow<'a, Value>, Failure> {
         match &self.kind {
             ExprKind::Column(index) => Ok(Cow::Borrowed(row.get(*index).unwrap_or(&Value::Null))),
             ExprKind::Literal(value) => Ok(Cow::Borrowed(value)),
@@ -37,18 +45,15 @@ impl Expr {
         Ok(match &self.kind {
             ExprKind::Column(_) | ExprKind::Literal(_) => return self.evaluate(row, context),
             ExprKind::Parameter(index) => element(Some(&context.parameters), *index),
-            ExprKind::Field { base, index } => element(base.read(row, context)?.as_struct(), *index),
-            ExprKind::Subscript { base, index } => subscript(&*base.read(row, context)?, &*index.read(row, context)?),
+            ExprKind::Field { base, index } => element(base.peek(row, context)?.as_struct(), *index),
+            ExprKind::Subscript { base, index } => return base.subscript(index, row, context),
             ExprKind::Negate(value) => return arithmetic::negate(&*value.read(row, context)?),
             ExprKind::Arithmetic { operator, left, right } => {
                 return arithmetic::calculate(*operator, &*left.read(row, context)?, &*right.read(row, context)?, &self.sql_type);
             }
-            ExprKind::Comparison { operator, left, right } => {
-                compare(*operator, &*left.read(row, context)?, &*right.read(row, context)?).into()
+            ExprKind::Comparison { .. } | ExprKind::And(_) | ExprKind::Or(_) | ExprKind::Not(_) => {
+                self.test(row, context)?.into()
             }
-            ExprKind::And(operands) => (!any(operands, |operand| Ok(!operand.truth(row, context)?))?).into(),
-            ExprKind::Or(operands) => any(operands, |operand| operand.truth(row, context))?.into(),
-            ExprKind::Not(operand) => (!operand.truth(row, context)?).into(),
             ExprKind::IsNull(value) => value.read(row, context)?.is_null().into(),
             ExprKind::Between { value, low, high } => return value.between(low, high, row, context),
             ExprKind::In { value, list } => return value.is_in(list, row, context),
@@ -70,8 +75,35 @@ impl Expr {
         })
     }
 
+    /// The result of a condition. The most frequent ones build no [`Value`].
+    fn test(&self, row: &[Value], context: &mut Context) -> Result<Option<bool>, Failure> {
+        Ok(Some(match &self.kind {
+            ExprKind::Comparison { operator, left, right } => {
+                compare(*operator, &*left.read(row, context)?, &*right.read(row, context)?)
+            }
+            ExprKind::And(operands) => !any(operands, |operand| Ok(!operand.truth(row, context)?))?,
+            ExprKind::Or(operands) => any(operands, |operand| operand.truth(row, context))?,
+            ExprKind::Not(operand) => !operand.truth(row, context)?,
+            _ => return Ok(self.read(row, context)?.as_bool()),
+        }))
+    }
+
     fn truth(&self, row: &[Value], context: &mut Context) -> Result<bool, Failure> {
-        self.read(row, context)?.as_bool().ok_or_else(Failure::null_operand)
+        self.test(row, context)?.ok_or_else(Failure::null_operand)
+    }
+
+    fn subscript(&self, index: &Expr, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
+        // `SPLIT(text, '/')[3]` is the dialect's only way to take one part of a text, and it needs no array.
+        if let ExprKind::Call { function, arguments } = &self.kind
+            && let ("SPLIT", [text, separator]) = (function.name(), &arguments[..])
+            && let Some(&[separator]) = separator.as_literal().and_then(Value::as_str).map(str::as_bytes)
+            && let Some(&Value::Integer(number @ 1..)) = index.as_literal()
+        {
+            return Ok(text.read(row, context)?.as_str().and_then(|text| part(text, separator, number as usize - 1)).into());
+        }
+        let base = self.peek(row, context)?;
+        context.spend(|| base.as_map().map_or(0, <[_]>::len))?;
+        Ok(subscript(&base, &*index.read(row, context)?))
     }
 
     fn between(&self, low: &Expr, high: &Expr, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
@@ -87,7 +119,7 @@ impl Expr {
 
     fn like(&self, pattern: &Expr, escape: Option<char>, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
         match (self.read(row, context)?.as_str(), pattern.read(row, context)?.as_str()) {
-            (Some(text), Some(pattern)) => like::matches(text, pattern, escape).map(Value::from),
+            (Some(text), Some(pattern)) => like::matches(text, pattern, escape, context).map(Value::from),
             _ => Ok(Value::Null),
         }
     }
@@ -108,9 +140,13 @@ fn choose<'a>(
     row: &[Value],
     context: &mut Context,
 ) -> Result<Option<&'a Expr>, Failure> {
-    let wanted = operand.map_or(Ok(Value::Boolean(true)), |operand| operand.evaluate(row, context))?;
+    let wanted = operand.map(|operand| operand.read(row, context)).transpose()?;
     for (when, then) in branches {
-        if compare(Comparison::Equal, &wanted, &*when.read(row, context)?) {
+        let is_chosen = match &wanted {
+            Some(wanted) => compare(Comparison::Equal, wanted, &*when.read(row, context)?),
+            None => when.holds(row, context)?,
+        };
+        if is_chosen {
             return Ok(Some(then));
         }
     }
@@ -123,6 +159,13 @@ fn items<'a>(items: impl Iterator<Item = &'a Expr>, row: &[Value], context: &mut
 
 fn element(values: Option<&[Value]>, index: usize) -> Value {
     values.and_then(|values| values.get(index)).cloned().unwrap_or_default()
+}
+
+/// The text after so many separators, up to the next one. The separator is ASCII.
+fn part(text: &str, separator: u8, skipped: usize) -> Option<&str> {
+    let mut ends = memchr::memchr_iter(separator, text.as_bytes());
+    let start = if skipped == 0 { 0 } else { ends.nth(skipped - 1)? + 1 };
+    text.get(start..ends.next().unwrap_or(text.len()))
 }
 
 /// An array counts from 1, and from -1 at its end.

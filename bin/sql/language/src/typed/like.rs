@@ -1,9 +1,9 @@
 //! `LIKE`. The matcher returns only to the last `%`, so it needs no compiled pattern and no recursion.
 
 use super::context::check_steps;
-use crate::Failure;
+use crate::{Context, Failure};
 
-pub(super) fn matches(text: &str, pattern: &str, escape: Option<char>) -> Result<bool, Failure> {
+pub(super) fn matches(text: &str, pattern: &str, escape: Option<char>, context: &mut Context) -> Result<bool, Failure> {
     let is_plain = |part: &&str| escape.is_none() && !part.contains(['%', '_']);
     if let Some(part) = pattern.strip_prefix('%').and_then(|rest| rest.strip_suffix('%')).filter(is_plain) {
         return Ok(text.contains(part));
@@ -12,6 +12,7 @@ pub(super) fn matches(text: &str, pattern: &str, escape: Option<char>) -> Result
     loop {
         steps += 1;
         check_steps(steps)?;
+        context.spend(|| 1)?;
         let is_match = match pattern.next() {
             None if text.as_str().is_empty() => return Ok(true),
             None => false,

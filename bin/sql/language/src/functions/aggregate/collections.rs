@@ -112,9 +112,15 @@ impl Accumulator for ByOffset {
     }
 
     fn add(&self, state: &mut Value, input: &Value, order: i64) -> Result<(), Failure> {
-        if !(self.ignores_nulls && input.is_null()) {
-            *state = self.keep(&Repeats::Kept.join(state, &[Value::structure([order.into(), input.clone()])]))?;
+        let is_final = self.end == End::Earliest && elements(state).len() == self.count.unwrap_or(1);
+        if is_final || self.ignores_nulls && input.is_null() {
+            return Ok(());
         }
+        let entry = [Value::Struct([order.into(), input.clone()].into())];
+        *state = match self.count {
+            Some(_) => self.keep(&Repeats::Kept.join(state, &entry))?,
+            None => check_bytes(input.size_bytes()).map(|()| Value::Array(entry.into()))?,
+        };
         Ok(())
     }
 

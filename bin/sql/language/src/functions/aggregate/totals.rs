@@ -12,7 +12,17 @@ use crate::{Failure, SqlType, Value, cast, fit_decimal};
 pub(super) struct Count;
 
 fn count(state: &mut Value, operator: Arithmetic, rows: &Value) -> Result<(), Failure> {
-    calculate(operator, state, rows, &SqlType::Bigint).map(|next| *state = next)
+    update(state, operator, rows, &SqlType::Bigint)
+}
+
+#[inline]
+fn update(state: &mut Value, operator: Arithmetic, amount: &Value, sql_type: &SqlType) -> Result<(), Failure> {
+    match (state, operator, amount) {
+        (Value::Bigint(sum), Add, Value::Bigint(amount)) => *sum = sum.wrapping_add(*amount),
+        (Value::Integer(sum), Add, Value::Integer(amount)) => *sum = sum.wrapping_add(*amount),
+        (state, ..) => *state = calculate(operator, state, amount, sql_type)?,
+    }
+    Ok(())
 }
 
 /// The number of rows that `input` counts as.
@@ -51,7 +61,7 @@ impl Sum {
         match input {
             Value::Null => Ok(()),
             Value::Array(elements) => elements.iter().try_for_each(|element| self.change(state, operator, element)),
-            _ => calculate(operator, state, input, &self.0).map(|next| *state = next),
+            _ => update(state, operator, input, &self.0),
         }
     }
 
