@@ -161,3 +161,12 @@ fn a_job_starts_at_the_stored_offsets() {
     let job = job_with("CREATE STREAM r AS SELECT * FROM s;", &Settings::default(), &[], &[vec![7, -1]]).unwrap();
     assert_eq!(job.tables[0].options["scan.startup.specific-offsets"], "partition:0,offset:7;partition:1,offset:-2");
 }
+
+#[test]
+fn a_job_reads_committed_records_and_waits_for_late_ones() {
+    let job = job("CREATE STREAM r AS SELECT s.k, m FROM s JOIN z WITHIN 1 HOUR GRACE PERIOD 5 SECONDS ON s.k = z.k;").unwrap();
+    for source in &job.tables[..2] {
+        assert_eq!(source.options["properties.isolation.level"], "read_committed");
+        assert!(source.statement().contains("WATERMARK FOR w AS w - INTERVAL '0 00:00:05.001'"), "{}", source.statement());
+    }
+}

@@ -122,3 +122,11 @@ fn queries_cannot_copy_records_in_a_circle() {
     stored.statement = "INSERT INTO rides SELECT * FROM b;".into();
     assert!(world.catalog.apply(&stored).is_ok(), "a stored command still replays");
 }
+
+#[test]
+fn a_replaced_query_keeps_the_tasks_of_its_windows() {
+    let statement = "CREATE OR REPLACE TABLE o AS SELECT dock, COUNT(*) FROM rides WINDOW TUMBLING (SIZE 1 DAY) GROUP BY dock";
+    let mut world = World::new(statement);
+    world.cluster.topics.get_mut("rides").unwrap().partitions = 6;
+    world.refuses(statement, "number of partitions");
+}

@@ -121,3 +121,17 @@ fn only_an_inner_join_forgets_the_rows_that_where_refuses() {
     World::new(&format!("SELECT km FROM rides r LEFT {join} WHERE cents IS NULL EMIT CHANGES"))
         .check("fares a 5 @1\n rides a x,1 @2\n rides b x,2 @3 => 2");
 }
+
+#[test]
+fn a_late_row_waits_for_the_last_millisecond_of_its_grace() {
+    World::new(
+        "SELECT km, cents FROM rides r LEFT JOIN fares f WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON r.bike = f.bike EMIT CHANGES",
+    )
+    .check("fares z 0 @2010\n rides a x,1 @10\n rides b x,2 @9 => 2,null\n fares a 5 @11 => 1,5");
+}
+
+#[test]
+fn a_join_on_a_foreign_key_has_the_later_time_of_its_rows() {
+    World::new("CREATE TABLE o AS SELECT bike, city FROM bikes JOIN docks ON home = id")
+        .check("bikes a pier,1 @9\n docks pier Oslo @5 => a Oslo @9\n bikes b pier,1 @1 => b Oslo @5");
+}

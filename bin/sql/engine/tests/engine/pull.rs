@@ -38,6 +38,7 @@ fn a_pull_query_selects_windows_by_their_bounds() {
                 .unwrap();
             assert_eq!(world.pull("SELECT * FROM o WHERE bike = 'a'"), all[..visible].join("; "));
             assert_eq!(world.pull("SELECT * FROM o WHERE bike = 'a' AND 3000 <= WINDOWSTART AND WINDOWEND <= 4000"), all[1]);
+            assert_eq!(world.pull("SELECT * FROM o WHERE bike = 'a' AND WINDOWEND BETWEEN 20 AND 1000"), all[0]);
             assert_eq!(world.pull("SELECT bike FROM o WHERE WINDOWSTART = '1970-01-01T00:00:03'"), "a; b");
         }
     }

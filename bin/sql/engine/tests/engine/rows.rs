@@ -130,3 +130,9 @@ fn a_sum_beyond_its_type_stops_the_query_and_a_failed_argument_does_not() {
     world.check("rides b x,1 @1 => b 8.0 @1\n rides b x,0 @2 => b 8.0 @2");
     assert!(matches!(world.send_all(["rides b x,2 @3"]), Err(Failure::Fatal(_))));
 }
+
+#[test]
+fn a_row_without_a_key_fits_a_sink_with_fewer_partitions() {
+    let mut world = World::with_partitions(4, "CREATE STREAM o WITH (PARTITIONS=2) AS SELECT * FROM rides");
+    assert_eq!(world.send_all(["rides/2 - x,1 @1", "rides/3 - x,1 @1"]).unwrap().partitions, [0, 1]);
+}

@@ -77,6 +77,7 @@ fn expired_windows_and_rows_leave_the_state() {
         counting("TUMBLING (SIZE 1 SECOND, RETENTION 3 SECONDS)", ""),
         counting("HOPPING (SIZE 2 SECONDS, ADVANCE BY 1 SECOND, GRACE PERIOD 1 SECOND)", "EMIT FINAL"),
         counting("SESSION (1 SECOND, RETENTION 4 SECONDS, GRACE PERIOD 1 SECOND)", ""),
+        "SELECT COUNT(*) FROM rides WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY bike EMIT FINAL".into(),
         "SELECT * FROM rides r FULL JOIN fares f WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON r.bike = f.bike EMIT CHANGES".into(),
     ] {
         let mut world = World::new(&statement);
@@ -104,4 +105,19 @@ fn grouping_by_a_copy_of_the_key_unites_its_partitions() {
         World::with_partitions(2, &statement.replace("bike", key))
             .check(&format!("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] {count} @2"));
     }
+}
+
+#[test]
+fn an_old_record_counts_while_its_session_is_open() {
+    let mut world = World::new(&counting("SESSION (1 SECOND)", "EMIT FINAL"));
+    world.send_all([100, 1000, 1900, 200].map(|time| format!("rides a x,1 @{time}"))).unwrap();
+    world.check("rides z x,1 @9000 => a[100..1900] 4 @1900");
+}
+
+#[test]
+fn merged_sessions_keep_the_order_of_arrival() {
+    World::new(
+        "SELECT EARLIEST_BY_OFFSET(km) FROM rides WINDOW SESSION (1 SECOND, GRACE PERIOD 5 SECONDS) GROUP BY bike EMIT FINAL",
+    )
+    .check("rides a x,1 @5000\n rides a x,2 @3000\n rides a x,3 @4000\n rides z x,0 @20000 => 1");
 }
