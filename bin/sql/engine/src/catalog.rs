@@ -78,6 +78,9 @@ impl Catalog {
             let error = name.error(format!("{name} does not exist."));
             match self.sources.keys().find(|known| known.eq_ignore_ascii_case(name)) {
                 Some(known) => error.with_hint(format!("Did you mean {}? Only a quoted name keeps its case.", quote_name(known))),
+                None if name.as_str() == "KSQL_PROCESSING_LOG" => error.with_hint(
+                    "The server's log has the errors of records. SET 'ottla.bad.records'='dead-letter' keeps them in a topic.",
+                ),
                 None => error.with_hint("SHOW STREAMS and SHOW TABLES list the names.").suggest(name, self.sources.keys()),
             }
         })

@@ -127,6 +127,7 @@ impl Names {
         let known = || searched.iter().flat_map(|relation| &relation.names);
         match known().find(|known| known.eq_ignore_ascii_case(name)) {
             Some(known) => error.with_hint(format!("Did you mean {}? Only a quoted name keeps its case.", quote_name(known))),
+            None if name == "ROWKEY" => error.with_hint("Use the column that the source declares with KEY or PRIMARY KEY."),
             None => error.with_hint("DESCRIBE lists the columns. A string needs single quotes.").suggest(name, known()),
         }
     }

@@ -45,6 +45,9 @@ impl<'a> With<'a> {
     pub fn new(properties: &'a [Property], known: &[&str], position: Position) -> Result<Self, Error> {
         if let Some(Property { name, .. }) = properties.iter().find(|property| !known.contains(&property.name.as_str())) {
             let error = name.error(format!("This statement has no property {name}."));
+            if name.as_str() == "KEY" {
+                return Err(error.with_hint("Remove it, and declare the key's column with KEY, or in a table with PRIMARY KEY."));
+            }
             return Err(error.with_hint(format!("Use {}.", listed(known))).suggest(name, known));
         }
         Ok(Self { properties, position })

@@ -5,6 +5,9 @@ use crate::world::World;
 /// `^` marks the place of the error, and the words after `=>` are a part of its text.
 const REFUSALS: &str = "
 SELECT * FROM ^ridez => Did you mean RIDES?
+SELECT * FROM ^ksql_processing_log => dead-letter
+SELECT ^ROWKEY FROM rides => declares with KEY
+CREATE STREAM o (a INT) WITH (KAFKA_TOPIC='rides', ^KEY='a') => declare the key's column
 SELECT ^dokc FROM rides => does not exist in RIDES
 SELECT ^`km` FROM rides => Did you mean KM?
 SELECT ^dock.name FROM rides => DOCK->field
