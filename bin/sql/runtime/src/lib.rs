@@ -20,6 +20,7 @@
 
 mod changelog;
 pub mod dead_letter;
+mod gaps;
 mod inputs;
 mod interruption;
 pub mod limits;
@@ -32,6 +33,7 @@ mod queue;
 mod restore;
 mod runner;
 mod settings;
+mod sort_key;
 mod startup;
 mod status;
 mod store;

@@ -5,6 +5,7 @@ use crate::interruption::Interruption;
 use crate::limits::UNSENT_BYTES_MAX;
 use crate::pending::ENTRY_BYTES;
 use crate::settings::Job;
+use crate::sort_key::SortKey;
 use crate::status::{Counters, Warnings};
 use crate::topics::Topics;
 use ottla_client_core::{Failure, Producer, TopicPartition};
@@ -28,7 +29,7 @@ pub(crate) struct Outputs {
     /// The dead-letter topic, and the number of its partitions.
     dead_letters: Option<(Text, i32)>,
     merges_updates: bool,
-    merged: BTreeMap<(u32, Vec<u8>), Update>,
+    merged: BTreeMap<(u32, SortKey), Update>,
     sequence: u64,
     pub(crate) merged_bytes: usize,
     /// Whether the producer has a full batch.
@@ -74,7 +75,11 @@ impl Outputs {
         updates.sort_unstable_by_key(|(_, update)| update.sequence);
         self.merged_bytes = 0;
         for ((partition, key), Update { timestamp, value, .. }) in updates {
-            self.send_result(producer, partition, &Draft { timestamp, key: Some(&key), value: value.as_deref(), headers: &[] });
+            self.send_result(
+                producer,
+                partition,
+                &Draft { timestamp, key: Some(key.bytes()), value: value.as_deref(), headers: &[] },
+            );
         }
     }
 
@@ -94,7 +99,7 @@ impl Outputs {
         self.sequence += 1;
         let update = Update { sequence: self.sequence, timestamp: record.timestamp, value: record.value.map(<[u8]>::to_vec) };
         self.merged_bytes += bytes(&update);
-        self.merged_bytes -= self.merged.insert((record.partition, key.to_vec()), update).as_ref().map_or(0, bytes);
+        self.merged_bytes -= self.merged.insert((record.partition, SortKey::new(key)), update).as_ref().map_or(0, bytes);
     }
 
     fn send_result(&mut self, producer: &mut Producer, partition: u32, record: &Draft<'_>) {

@@ -1,26 +1,33 @@
 //! [`Pending`]: the changes that the store does not have yet. [`Overlay`] shows the engine both as one state.
 
 use crate::changelog::{CHECKPOINT_KEY, Checkpoint};
+use crate::gaps::Gaps;
+use crate::sort_key::SortKey;
 use crate::store::{Progress, Store};
 use ottla_sql_engine::{State, StateError, StateRead};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::ops::Bound;
 
-/// The memory of a map's entry beside its bytes: its share of a half-full node, and the rounding of two allocations.
-pub(crate) const ENTRY_BYTES: usize = 96;
+/// The memory of a map's entry beside its bytes: its share of a half-full node, and the rounding of allocations.
+pub(crate) const ENTRY_BYTES: usize = 128;
 
 /// The last value of each changed key. An empty one stands for a deletion; the engine has no empty values.
 #[derive(Default, Debug)]
 pub(crate) struct Pending {
-    entries: BTreeMap<Box<[u8]>, Box<[u8]>>,
+    entries: BTreeMap<SortKey, Box<[u8]>>,
+    /// The store changes only in [`Pending::save`], which forgets these.
+    gaps: Gaps,
     bytes: usize,
 }
 
 impl Pending {
     pub(crate) fn set(&mut self, key: &[u8], value: &[u8]) {
         self.bytes += value.len();
-        match self.entries.entry(key.into()) {
+        match self.entries.entry(SortKey::new(key)) {
+            Entry::Occupied(entry) if entry.get().len() == value.len() => {
+                entry.into_mut().copy_from_slice(value);
+                self.bytes -= value.len();
+            }
             Entry::Occupied(mut entry) => self.bytes -= entry.insert(value.into()).len(),
             Entry::Vacant(entry) => {
                 entry.insert(value.into());
@@ -38,7 +45,7 @@ impl Pending {
     }
 
     pub(crate) fn changes(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
-        self.entries.iter().map(|(key, value)| (&**key, Some(&**value).filter(|value| !value.is_empty())))
+        self.entries.iter().map(|(key, value)| (key.bytes(), Some(&**value).filter(|value| !value.is_empty())))
     }
 
     /// Moves the changes to the store, atomically with their checkpoint.
@@ -56,21 +63,21 @@ pub(crate) struct Overlay<'a> {
 
 impl StateRead for Overlay<'_> {
     fn get(&mut self, key: &[u8], value: &mut Vec<u8>) -> Result<bool, StateError> {
-        let Some(changed) = self.pending.entries.get(key) else { return self.store.get(key, value) };
+        let Some(changed) = self.pending.entries.get(&SortKey::new(key)) else { return self.store.get(key, value) };
         value.clear();
         value.extend_from_slice(changed);
         Ok(!changed.is_empty())
     }
 
     fn scan(&mut self, from: &[u8], to: &[u8], visit: &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StateError> {
-        let changes = self.pending.entries.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
-        let mut changes = changes.map(|(key, value)| (&**key, &**value)).take_while(|(key, _)| *key < to).peekable();
+        let changes = self.pending.entries.range(SortKey::new(from)..);
+        let mut changes = changes.map(|(key, value)| (key.bytes(), &**value)).take_while(|(key, _)| *key < to).peekable();
         let mut wants_more = true;
         let mut offer = |key: &[u8], value: &[u8]| {
             wants_more = wants_more && (value.is_empty() || visit(key, value));
             wants_more
         };
-        self.store.scan(from, to, &mut |key, stored| {
+        self.pending.gaps.scan(self.store, from, to, &mut |key, stored| {
             std::iter::from_fn(|| changes.next_if(|(changed, _)| *changed < key)).all(|(key, value)| offer(key, value))
                 && offer(key, changes.next_if(|(changed, _)| *changed == key).map_or(stored, |(_, value)| value))
         })?;
