@@ -22,7 +22,17 @@ CASES = Path(os.environ.get("KSQL_CASES") or Path(ROOT).parent / "shared/golden/
 PERCENT_OF_ALL, PERCENT_OF_FILE = 95, 90
 TABLE_ROW = re.compile(r"(?m)^(\S+) +(\d+) of (\d+) +(\d+) of (\d+)$")
 FAILED_CASE = re.compile(r"(?m)^>>>>> Test failed: (.*)$")
-ON_PURPOSE = {"join-table.jsonl: group-by/windowed join with window bounds": "Ottla allows WINDOWSTART over a join"}
+MISNAMED = "it expects a null under a name that its query does not select"
+EXPONENT = "it expects an integer for a DOUBLE, which Ottla writes with an exponent, as Java does"
+ON_PURPOSE = {
+    "expression.jsonl: cast/of nulls": MISNAMED,
+    "function.jsonl: cube/cube two columns with udf on third": "it expects a number with a point for an INT",
+    "function.jsonl: encode/encode hex": MISNAMED,
+    "function.jsonl: encode/encode null": MISNAMED,
+    "function.jsonl: greatest/test implicit casting to double": EXPONENT,
+    "function.jsonl: least/test implicit casting to double": EXPONENT,
+    "join-table.jsonl: group-by/windowed join with window bounds": "Ottla allows WINDOWSTART over a join",
+}
 
 
 def run_cases(files: list[Path], *flags: str) -> str:

@@ -107,16 +107,11 @@ impl Node {
     }
 
     /// Whether `actual` is the expected `self`. Decimals must have the same scale. An expected name may stand for its upper case.
-    /// As in ksqlDB's runner, a name that the object lacks gives null.
     pub fn matches(&self, actual: &Node) -> bool {
         match (self, actual) {
             (Node::Integer(digits) | Node::Decimal(digits) | Node::Text(digits), Node::Decimal(actual)) => {
-                // Without its exponent, 1.0E12 is an integer.
-                let plain = |text: &str| parse_decimal(text).ok().map(|number| number.to_plain_string());
-                plain(digits).is_some_and(|expected| Some(expected) == plain(actual))
-            }
-            (Node::Decimal(digits), Node::Integer(actual)) => {
-                parse_decimal(digits).is_ok_and(|expected| Ok(expected) == parse_decimal(actual))
+                let exact = |text: &str| parse_decimal(text).ok().map(|number| number.into_bigint_and_scale());
+                exact(digits).is_some_and(|expected| Some(expected) == exact(actual))
             }
             (Node::Integer(digits) | Node::Decimal(digits), Node::Double(actual)) => {
                 digits.parse().is_ok_and(|expected: f64| (expected - actual).abs() < TOLERANCE)
@@ -130,9 +125,8 @@ impl Node {
                 members.len() == actual.len()
                     && members.iter().all(|(name, member)| {
                         let found = actual.get_key_value(name).or_else(|| actual.get_key_value(&name.to_uppercase()));
-                        found.map_or(*member == Node::Null, |(name, actual)| met.insert(name) && member.matches(actual))
+                        found.is_some_and(|(name, actual)| met.insert(name) && member.matches(actual))
                     })
-                    && actual.iter().all(|(name, member)| met.contains(name) || *member == Node::Null)
             }
             _ => self == actual,
         }

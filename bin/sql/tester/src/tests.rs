@@ -84,14 +84,13 @@ fn each_difference_fails_a_case() {
 }
 
 #[test]
-fn whole_numbers_and_nulls_match_in_other_spellings() {
+fn the_scale_of_a_number_and_the_name_of_a_null_count() {
     let node = |json| Node::parse(json, Fractions::Decimals).unwrap();
     for (expected, same, other) in
-        [("8.0", "8", "9"), ("20000000", "2.0E7", "20000000.0"), (r#"{"a":null}"#, r#"{"B":null}"#, r#"{"B":1}"#)]
+        [("8.0", "0.80E1", "8"), ("20000000", "20000000", "2.0E7"), (r#"{"a":null}"#, r#"{"A":null}"#, r#"{"B":null}"#)]
     {
         assert!(node(expected).matches(&node(same)) && !node(expected).matches(&node(other)), "{expected}");
     }
-    assert!(!node("8.5").matches(&node("8")));
 }
 
 #[test]
