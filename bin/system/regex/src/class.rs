@@ -6,6 +6,7 @@
 use super::limits::REGEX_DEPTH_MAX;
 use super::unsupported;
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
+use std::sync::LazyLock;
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory};
 
 /// The characters that end a line in Java.
@@ -62,6 +63,18 @@ const CATEGORIES: [(&str, GeneralCategory); 29] = {
         ("Cn", Unassigned),
     ]
 };
+
+/// Each category with a first and a last character. One pattern can name thousands of categories, and there are a million characters.
+static CATEGORY_RUNS: LazyLock<Vec<(GeneralCategory, char, char)>> = LazyLock::new(|| {
+    let mut runs = Vec::new();
+    for letter in '\0'..=char::MAX {
+        match (letter.general_category(), runs.last_mut()) {
+            (category, Some((previous, _, last))) if category == *previous => *last = letter,
+            (category, _) => runs.push((category, letter, letter)),
+        }
+    }
+    runs
+});
 
 /// The part of a pattern that is not read yet.
 pub struct Cursor<'a>(pub &'a str);
@@ -219,7 +232,8 @@ fn property(name: &str, ignores_case: bool) -> Result<ClassUnicode, String> {
     if meant.is_empty() {
         return Err(unsupported(&format!("\\p{{{name}}}")));
     }
-    Ok(any_of(('\0'..=char::MAX).filter(|letter| meant.contains(&letter.general_category()))))
+    let runs = CATEGORY_RUNS.iter().filter(|(category, ..)| meant.contains(category));
+    Ok(ClassUnicode::new(runs.map(|(_, first, last)| ClassUnicodeRange::new(*first, *last))))
 }
 
 /// The class of these characters.

@@ -28,6 +28,7 @@ fn a_pattern_matches_what_it_matches_in_java() {
         (r"a*+[ab]", "aab", "aa"),
         (r"(.)-\11", "a-a1", "a-b1"),
         (r"(a*)+", "aa", "b"),
+        (&format!("[{}]", r"\p{Lt}".repeat(2000)), "ǅ", "a"),
     ] {
         let regex = JavaRegex::new(pattern).expect(pattern);
         assert_eq!((regex.matches(yes), regex.matches(no)), (Ok(true), Ok(false)), "{pattern}");

@@ -29,6 +29,7 @@ pub struct Translation {
 struct Flags {
     ignores_case: bool,
     dot_matches_all: bool,
+    is_multiline: bool,
 }
 
 /// A translated part of the pattern.
@@ -151,6 +152,12 @@ impl Parser<'_> {
     /// A word for `\b` consists of `\w`, as it does since Java 19.
     fn anchor(&mut self) -> Result<Option<String>, String> {
         let anchor = ["^", r"\A", "$", r"\Z", r"\z", r"\b{g}", r"\b", r"\B"].into_iter().find(|anchor| self.rest.eat(anchor));
+        if self.flags.is_multiline && matches!(anchor, Some("^" | "$")) {
+            // No line begins at the end of the text, and none begins or ends inside CRLF.
+            let inside = written(&negated(any_of(LINE_ENDS), true));
+            let edge = if anchor == Some("^") { format!(r"(?<!{inside})(?!\z)") } else { format!("(?!{inside})") };
+            return Ok(Some(format!(r"(?:{edge}(?!(?<=\r)\n))")));
+        }
         self.result.has_dollar |= matches!(anchor, Some("$" | r"\Z"));
         Ok(Some(match anchor {
             Some("^" | r"\A") => r"\A".to_owned(),
@@ -233,6 +240,7 @@ impl Parser<'_> {
                 ':' => return Ok(Some("?:")),
                 '-' if is_on => is_on = false,
                 'i' => self.flags.ignores_case = is_on,
+                'm' => self.flags.is_multiline = is_on,
                 's' => self.flags.dot_matches_all = is_on,
                 other => return Err(unsupported(&format!("the flag (?{other})"))),
             }
