@@ -43,6 +43,8 @@ pub enum Outline {
     Time,
     /// An instant.
     Timestamp,
+    /// A time or an instant as an Avro `long`, with so many ticks in a millisecond.
+    Ticks(i64),
     /// A list.
     Array(Box<Outline>),
     /// Keys and values. Avro and Protobuf encode a map and a list of its entries alike, so this stands for both.

@@ -3,8 +3,10 @@
 //! Fields match by name: exactly, else by the upper case of the schema's name. A reader makes the columns that a schema lacks null.
 //! A writer refuses them, so that no value is lost.
 
+use crate::layout::Layout;
 use crate::limits::Allowance;
-use crate::{Error, scalar};
+use crate::{Error, implied, scalar};
+use ottla_formats::outline::Outline;
 use ottla_sql_language::{Field, SqlType, Value, cast, fit_decimal};
 use std::collections::BTreeMap;
 
@@ -21,6 +23,8 @@ pub enum Direction {
 pub enum Conversion {
     Same,
     Integer(SqlType),
+    /// As `Integer`, where the schema's number has so many ticks in a millisecond.
+    Ticks(SqlType, i64),
     Decimal {
         precision: u32,
         scale: u32,
@@ -37,7 +41,14 @@ pub enum Conversion {
 
 impl Conversion {
     /// Plans the conversion, or says why the types do not fit.
-    pub fn new(from: &SqlType, to: &SqlType, direction: Direction) -> Result<Conversion, Error> {
+    pub fn between(layout: &Layout, declared: &SqlType, direction: Direction) -> Result<Conversion, Error> {
+        let (from, to) = if direction == Direction::Read { (&layout.sql_type, declared) } else { (declared, &layout.sql_type) };
+        let mut conversion = Conversion::new(from, to, direction)?;
+        conversion.add_ticks(&layout.outline, direction);
+        Ok(conversion)
+    }
+
+    fn new(from: &SqlType, to: &SqlType, direction: Direction) -> Result<Conversion, Error> {
         use SqlType::{Array, Bigint, Bytes, Date, Decimal, Double, Integer, Map, String, Struct, Time, Timestamp};
         let inner = |from, to| Conversion::new(from, to, direction);
         let reads = direction == Direction::Read;
@@ -84,6 +95,27 @@ impl Conversion {
         Ok(Conversion::Struct(steps))
     }
 
+    /// Microseconds and nanoseconds imply `BIGINT`, as in ksqlDB, so only the outline has their unit.
+    fn add_ticks(&mut self, outline: &Outline, direction: Direction) {
+        let parts = implied::parts(outline);
+        match (&mut *self, implied::unwrapped(outline)) {
+            (Conversion::Integer(to), Outline::Ticks(per_ms)) => *self = Conversion::Ticks(to.clone(), *per_ms),
+            (Conversion::Array(step), Outline::Array(items)) => step.add_ticks(items, direction),
+            (Conversion::Map(_), Outline::Array(entry)) => self.add_ticks(entry, direction),
+            (Conversion::Map(steps), _) => steps.iter_mut().zip(parts).for_each(|(step, part)| step.add_ticks(part, direction)),
+            (Conversion::Struct(steps), _) => {
+                for (target, step) in steps.iter_mut().enumerate() {
+                    if let Some((_, source, step)) = step
+                        && let Some(part) = parts.get(if direction == Direction::Read { *source } else { target })
+                    {
+                        step.add_ticks(part, direction);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// Whether the field `index` of the result gets a value.
     pub fn fills(&self, index: usize) -> bool {
         !matches!(self, Conversion::Struct(steps) if steps[index].is_none())
@@ -94,6 +126,9 @@ impl Conversion {
         Ok(match (self, value) {
             (Conversion::Same, _) | (_, Value::Null) => value.clone(),
             (Conversion::Integer(to), _) => scalar::from_integer(value.as_i64().ok_or_else(|| scalar::not_allowed(value))?, to)?,
+            (Conversion::Ticks(to, per_ms), _) => {
+                scalar::from_integer(rescaled(value, to, *per_ms).ok_or_else(|| scalar::not_allowed(value))?, to)?
+            }
             (Conversion::Decimal { precision, scale }, Value::Decimal(number)) => fit_decimal(number, *precision, *scale)?.into(),
             (Conversion::Text, _) => value.as_i64().map_or_else(|| value.to_string(), |number| number.to_string()).into(),
             (Conversion::Parse(to), _) => cast(value, &SqlType::String, to)?,
@@ -116,6 +151,18 @@ impl Conversion {
             }
             _ => return Err(scalar::not_allowed(value)),
         })
+    }
+}
+
+/// Converts between ticks and SQL's milliseconds or days. A column of numbers keeps the ticks.
+fn rescaled(value: &Value, to: &SqlType, per_ms: i64) -> Option<i64> {
+    let number = value.as_i64()?;
+    match (value, to) {
+        (Value::Time(_) | Value::Timestamp(_), _) => number.checked_mul(per_ms),
+        (Value::Date(_), _) => number.checked_mul(per_ms * scalar::DAY_MS),
+        (_, SqlType::Time | SqlType::Timestamp) => Some(number.div_euclid(per_ms)),
+        (_, SqlType::Date) => Some(number.div_euclid(per_ms * scalar::DAY_MS)),
+        _ => Some(number),
     }
 }
 

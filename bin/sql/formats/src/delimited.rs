@@ -53,6 +53,8 @@ impl Parser {
                 }
             }
         }
+        // An empty line has one empty field. The writer gives it for a single column that is null.
+        let count = count.max(1);
         if count != slots.len() {
             let (delimiter, columns) = (self.delimiter, slots.len());
             return Err(Error::Invalid(format!(

@@ -1,9 +1,12 @@
 //! Shows a key or a value for which no statement has declared columns.
 
 use crate::layout::{self, Layout, Message};
-use crate::{Error, Format, Registry, SchemaType, frame, rest};
+use crate::{Error, Format, Registry, SchemaType, frame, rest, window};
 use ottla_sql_language::{SqlType, Value, double_to_text};
 use serde::de::IgnoredAny;
+
+/// The milliseconds of the years 1990 to 2099. Text and small numbers do not end in such bytes.
+const USUAL_TIMES: std::ops::Range<i64> = 631_152_000_000..4_102_444_800_000;
 
 /// Decodes a record that begins with a schema id, to the type that its schema implies.
 pub fn decode_registered(bytes: &[u8], registry: &dyn Registry) -> Result<(Format, SqlType, Value), Error> {
@@ -17,6 +20,16 @@ pub fn decode_registered(bytes: &[u8], registry: &dyn Registry) -> Result<(Forma
     let layout = Layout::load(registry, &schema, Message::Indexed(&indexes))?;
     let value = layout.decode(payload)?;
     Ok((format, layout.sql_type, value))
+}
+
+/// As [`describe`], but also finds a window at the end, and shows it as ksqlDB does: `[key@start/end]`.
+pub fn describe_key(bytes: &[u8], registry: &dyn Registry) -> (&'static str, String) {
+    let time = |bytes| window::split_time(bytes).ok().filter(|(key, time)| !key.is_empty() && USUAL_TIMES.contains(time));
+    let Some((rest, start)) = time(bytes) else { return describe(bytes, registry) };
+    match time(rest).filter(|(_, end)| *end >= start) {
+        Some((key, end)) => ("SESSION", format!("[{}@{start}/{end}]", describe(key, registry).1)),
+        None => ("HOPPING or TUMBLING", format!("[{}@{start}/-]", describe(rest, registry).1)),
+    }
 }
 
 /// Guesses the format for `PRINT`, and gives its name and the content as text.

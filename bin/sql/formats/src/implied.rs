@@ -22,7 +22,7 @@ fn at_level(outline: &Outline, level: usize) -> Result<SqlType, Error> {
     Ok(match outline {
         Outline::Boolean => SqlType::Boolean,
         Outline::Integer(Integer::Int32 | Integer::Sint32 | Integer::Sfixed32) => SqlType::Integer,
-        Outline::Integer(_) => SqlType::Bigint,
+        Outline::Integer(_) | Outline::Ticks(_) => SqlType::Bigint,
         Outline::Float | Outline::Double => SqlType::Double,
         Outline::Null | Outline::String | Outline::Enum(_) => SqlType::String,
         Outline::Bytes(_) => SqlType::Bytes,
@@ -39,6 +39,25 @@ fn at_level(outline: &Outline, level: usize) -> Result<SqlType, Error> {
             None => SqlType::Struct(with_values(branches).map(|at| field(&branches[at])).collect::<Result<_, _>>()?),
         },
     })
+}
+
+/// The outline without a union of one type and null around it.
+pub fn unwrapped(outline: &Outline) -> &Outline {
+    match outline {
+        Outline::Union(branches) => only_branch(branches).map_or(outline, |only| unwrapped(&branches[only].outline)),
+        _ => outline,
+    }
+}
+
+/// The outlines of the implied type's fields, of its items, or of its keys and values.
+pub fn parts(outline: &Outline) -> Vec<&Outline> {
+    match unwrapped(outline) {
+        Outline::Array(items) => vec![items],
+        Outline::Map(entry) => entry.iter().map(|member| &member.outline).collect(),
+        Outline::Record(members) => members.iter().map(|member| &member.outline).collect(),
+        Outline::Union(branches) => with_values(branches).map(|at| &branches[at].outline).collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// The indexes of the branches other than null.

@@ -34,7 +34,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-pub use describe::{decode_registered, describe};
+pub use describe::{decode_registered, describe, describe_key};
 pub use encoding::{Encoding, default_key_name};
 pub use error::Error;
 pub use format::{Format, Nullable, Part, parse_delimiter};

@@ -101,7 +101,7 @@ struct Decoder {
 
 impl Decoder {
     fn new(layout: Layout, whole: &SqlType) -> Result<Decoder, Error> {
-        Ok(Decoder { conversion: Conversion::new(&layout.sql_type, whole, Direction::Read)?, layout })
+        Ok(Decoder { conversion: Conversion::between(&layout, whole, Direction::Read)?, layout })
     }
 
     fn decode(&self, payload: &[u8]) -> Result<Value, Error> {

@@ -133,7 +133,7 @@ struct Encoder {
 
 impl Encoder {
     fn new(header: Vec<u8>, layout: Layout, whole: &SqlType) -> Result<Encoder, Error> {
-        Ok(Encoder { header, conversion: Conversion::new(whole, &layout.sql_type, Direction::Write)?, layout })
+        Ok(Encoder { header, conversion: Conversion::between(&layout, whole, Direction::Write)?, layout })
     }
 
     /// Whether each field that needs a value has a column.

@@ -1,4 +1,4 @@
-//! Gives the [`Outline`] of an Avro schema. Times with microseconds or nanoseconds stay numbers, as in Kafka Connect.
+//! Gives the [`Outline`] of an Avro schema.
 
 use super::logical::{Logical, size_of};
 use super::schema::{Body, Named, Primitive, Properties, Schema, Type};
@@ -70,11 +70,25 @@ fn primitive(kind: Primitive, properties: &Properties) -> Outline {
         (Primitive::Null, _) => Outline::Null,
         (Primitive::Boolean, _) => Outline::Boolean,
         (Primitive::Int, _) => Outline::Integer(Integer::Int32),
-        (Primitive::Long, _) => Outline::Integer(Integer::Int64),
+        (Primitive::Long, _) => ticks_per_ms(properties).map_or(Outline::Integer(Integer::Int64), Outline::Ticks),
         (Primitive::Float, _) => Outline::Float,
         (Primitive::Double, _) => Outline::Double,
         (Primitive::String, _) => Outline::String,
         (Primitive::Bytes, _) => bytes(None, properties),
+    }
+}
+
+/// Debezium has names of its own for Avro's logical types.
+fn ticks_per_ms(properties: &Properties) -> Option<i64> {
+    let of_debezium =
+        property(properties, "connect.name").and_then(Json::as_str).and_then(|name| name.strip_prefix("io.debezium.time."));
+    match (properties.logical, of_debezium) {
+        (Some(Logical::Time(6) | Logical::Timestamp(6) | Logical::LocalTimestamp(6)), _)
+        | (_, Some("MicroTime" | "MicroTimestamp")) => Some(1000),
+        (Some(Logical::Timestamp(9) | Logical::LocalTimestamp(9)), _) | (_, Some("NanoTime" | "NanoTimestamp")) => {
+            Some(1_000_000)
+        }
+        _ => None,
     }
 }
 

@@ -77,7 +77,9 @@ pub fn from_value(outline: &Outline, value: &Value) -> Result<Datum, Error> {
         (Outline::Integer(_) | Outline::Date | Outline::Time, Value::Integer(n) | Value::Date(n) | Value::Time(n)) => {
             Datum::Int(*n)
         }
-        (Outline::Integer(_) | Outline::Timestamp, Value::Bigint(number) | Value::Timestamp(number)) => Datum::Long(*number),
+        (Outline::Integer(_) | Outline::Ticks(_) | Outline::Timestamp, Value::Bigint(number) | Value::Timestamp(number)) => {
+            Datum::Long(*number)
+        }
         (Outline::Float, Value::Double(number)) => Datum::Float(*number as f32),
         (Outline::Double, Value::Double(number)) => Datum::Double(*number),
         (Outline::String, Value::String(text)) => Datum::String(text.as_str().to_owned()),

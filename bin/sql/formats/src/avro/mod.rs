@@ -69,7 +69,7 @@ fn plain(outline: &Outline, names: &mut usize) -> Json {
         Outline::Null => json!("null"),
         Outline::Boolean => json!("boolean"),
         Outline::Integer(Integer::Int32) | Outline::Enum(_) | Outline::Date | Outline::Time => json!("int"),
-        Outline::Integer(_) | Outline::Timestamp => json!("long"),
+        Outline::Integer(_) | Outline::Ticks(_) | Outline::Timestamp => json!("long"),
         Outline::Float => json!("float"),
         Outline::Double => json!("double"),
         Outline::String => json!("string"),

@@ -152,6 +152,6 @@ fn single(outline: &Outline, bytes: &mut &[u8], allowance: &Allowance) -> Result
         Outline::Record(members) => Value::structure(fields(members, bytes, allowance)?),
         Outline::Wrapper(member) => field(member, &split(bytes, allowance)?, allowance)?,
         Outline::Date | Outline::Time | Outline::Timestamp | Outline::Decimal { .. } => well_known::decode(outline, bytes)?,
-        Outline::Null | Outline::Array(_) | Outline::Map(_) | Outline::Union(_) => Value::Null,
+        Outline::Null | Outline::Ticks(_) | Outline::Array(_) | Outline::Map(_) | Outline::Union(_) => Value::Null,
     })
 }

@@ -14,7 +14,9 @@ pub fn encode(outline: &Outline, value: &Value, out: &mut Vec<u8>) -> Result<(),
     match outline {
         Outline::Record(members) => fields(members, value.as_struct().unwrap_or_default(), out),
         Outline::Wrapper(member) => field(member, value, out),
-        _ if value.is_null() && *outline != Outline::Date => Ok(()),
+        // An empty message is no valid date.
+        Outline::Date if value.is_null() => encode(outline, &Value::Date(0), out),
+        _ if value.is_null() => Ok(()),
         _ => well_known::encode(value).map(|bytes| out.extend(bytes)).ok_or_else(|| scalar::not_allowed(value)),
     }
 }

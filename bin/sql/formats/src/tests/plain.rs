@@ -59,6 +59,7 @@ fn lines_have_the_quotes_of_ksqldb() {
     let mut topic = Topic::declared(Format::Delimited, "A INT, B STRING, C DATE");
     topic.pins(r#"[-3,"a,\"b\"\n","1969-12-31"]"#, "\"-3\",\"a,\"\"b\"\"\n\",-1");
     topic.pins("[null,null,null]", ",,");
+    Topic::declared(Format::Delimited, "A INT").pins("[null]", "");
     let mut reader = topic.reader();
     for line in ["\u{feff}1,x,\r\n", "1,x,", "\u{feff}1,\"x\",\n"] {
         assert_eq!(topic.read_with(&mut reader, line.as_bytes()).unwrap(), r#"[1,"x",null]"#);
@@ -118,4 +119,15 @@ fn print_guesses_the_format() {
     ] {
         assert_eq!(describe(bytes, &*topic.registry), (format, text.to_owned()));
     }
+}
+
+#[test]
+fn print_finds_the_window_of_a_key() {
+    let shown = |key: &[u8], times: &[i64]| {
+        describe_key(&Vec::from_iter(key.iter().copied().chain(times.iter().flat_map(|time| time.to_be_bytes()))), &NoRegistry).1
+    };
+    assert_eq!(shown(b"pier", &[1_800_000_000_000]), "[pier@1800000000000/-]");
+    assert_eq!(shown(&[0, 0, 0, 7], &[1_800_000_000_009, 1_800_000_000_000]), "[7@1800000000000/1800000000009]");
+    assert_eq!(shown(b"", &[1_800_000_000_000]), "1800000000000");
+    assert_eq!(shown(b"a key of some length", &[]), "a key of some length");
 }

@@ -105,3 +105,24 @@ fn a_schema_id_keeps_names_and_fixes_the_order_of_a_sink() {
     assert_eq!(sink("`a` INT").unwrap().unwrap().0, "out-value");
     ["A INT", "`b` STRING", "`a` BIGINT"].into_iter().for_each(|text| refused(sink(text), "Select its fields in order"));
 }
+
+#[test]
+fn avro_microseconds_and_nanoseconds_are_scaled_for_a_declared_time() {
+    let text = r#"{"type":"record","name":"R","fields":[
+        {"name":"a","type":["null",{"type":"long","logicalType":"timestamp-micros"}]},
+        {"name":"b","type":{"type":"array","items":{"type":"long","logicalType":"time-micros"}}},
+        {"name":"c","type":{"type":"map","values":{"type":"long","connect.name":"io.debezium.time.NanoTimestamp"}}}]}"#;
+    let numbers = Topic::inferred(Format::Avro, text);
+    assert_eq!(numbers.columns, columns("A BIGINT, B ARRAY<BIGINT>, C MAP<STRING, BIGINT>"));
+    let times = Topic::declared(Format::Avro, "C MAP<STRING, TIMESTAMP>, A TIMESTAMP, B ARRAY<TIME>").with_schema(text);
+    let row = r#"[{"k":"1970-01-01T00:00:03.000"},"1969-12-31T23:59:59.999",["00:00:02"]]"#;
+    times.pins(row, numbers.write(r#"[-1000,[2000000],{"k":3000000000}]"#).unwrap());
+    assert_eq!(times.read(numbers.write(r#"[-1,[2000999],{"k":3000000001}]"#).unwrap()).unwrap(), row);
+    refused(times.write(r#"[{"k":"2300-01-01"},null,[]]"#), "does not allow");
+}
+
+#[test]
+fn a_null_item_is_zero_in_protobuf() {
+    let topic = Topic::declared(Format::ProtobufNoSr, "A ARRAY<DATE>, B ARRAY<TIME>, C ARRAY<DECIMAL(2, 1)>");
+    assert_eq!(topic.read(topic.write("[[null],[null],[null]]").unwrap()).unwrap(), r#"[["1970-01-01"],["00:00"],[0.0]]"#);
+}

@@ -8,7 +8,7 @@ use crate::topics;
 use ottla_client::{Committed, EARLIEST, Flow, Found, LATEST, OutOfRange, Reader, printable};
 use ottla_core::security::Operation;
 use ottla_sql_engine::{Output, ResultRow};
-use ottla_sql_formats::{Registry, describe};
+use ottla_sql_formats::{Registry, describe, describe_key};
 use ottla_sql_language::ast::{Name, Print};
 use ottla_sql_language::{Column, SqlType};
 use ottla_system::datetime;
@@ -78,6 +78,7 @@ impl Printer<'_> {
 
     /// As text, the answer also names each new format.
     fn decode(&mut self, part: usize, bytes: Option<&[u8]>) -> String {
+        let describe = if part == 0 { describe_key } else { describe };
         let Some((format, text)) = bytes.map(|bytes| describe(bytes, self.registry)) else { return "<null>".to_owned() };
         if std::mem::replace(&mut self.formats[part], format) != format && self.rows.outlet.framing == Framing::Text {
             self.rows.outlet.send([format!("{} format: {format}", ["Key", "Value"][part])]);
