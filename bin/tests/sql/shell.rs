@@ -43,6 +43,13 @@ fn a_script_keeps_its_settings_and_stops_at_its_first_mistake() {
     let marked = "\n  SHOW TYPES; SELECT fair FROM taps;\n                     ^\n";
     check(run(&format!("\nSHOW TYPES; SELECT fair FROM taps;\n{TOTALS}")), 1, marked);
     check(sql(&server.url, &["-e", "SHOW TABLES"], ""), 0, "There are no tables.");
+    let copy = file("copy.txt", b"older");
+    let query = "SELECT gate FROM taps;";
+    let styled = format!("OUTPUT TABULAR\nSET CLI COLUMN-WIDTH 2\nSPOOL '{copy}'\n{query}\nSPOOL OFF\nSET CLI WRAP OFF\n{query}");
+    check(run(&styled), 0, "| süd |");
+    let table = "+----+\n| GA |\n| TE |\n+----+\n| sü |\n| d  |\n+----+\n1 row\n";
+    assert_eq!(std::fs::read_to_string(copy).expect("it was written"), format!("sql> {query}\n{table}"));
+    check(sql(&server.url, &[], &format!("{TOTALS} PAUSE ALL; DESCRIBE taps EXTENDED;")), 0, " (PAUSED)");
     check(run("SET 'auto.offset.reset' = 'soon';"), 1, "soon");
     check(run(&format!("RUN SCRIPT '{}';", file("main.sql", b""))), 1, "nests more than 8 files");
     check(run(&" ".repeat((4 << 20) + 1)), 1, "more than 4194304 bytes");

@@ -170,6 +170,7 @@ fn text(value: &Value) -> String {
         Value::String(text) => text.clone(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
         Value::Array(_) => joined(value, text),
+        Value::Object(_) if value["state"].is_string() => format!("{} ({})", text(&value["id"]), text(&value["state"])),
         // A query, or one of its errors.
         Value::Object(members) => members.get("id").or(members.get("errorMessage")).map_or_else(|| value.to_string(), text),
     }

@@ -5,6 +5,7 @@
 mod background;
 mod completion;
 mod connection;
+mod directive;
 mod entity;
 mod failure;
 mod limits;

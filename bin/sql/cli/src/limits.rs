@@ -16,3 +16,5 @@ pub const SAMPLE_BYTES_MAX: usize = 256 * 1024;
 pub const QUEUED_ROWS_MAX: usize = 64;
 /// Entries of the history. The shell drops the oldest.
 pub const HISTORY_MAX: usize = 1000;
+/// Characters of a column that `SET CLI COLUMN-WIDTH` can ask for.
+pub const COLUMN_WIDTH_MAX: usize = 10_000;

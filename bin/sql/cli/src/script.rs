@@ -1,5 +1,6 @@
 //! [`Script`]: statements as the user has typed or saved them. It shows each error at its place in that text.
 
+use crate::directive::Directive;
 use crate::failure::Failure;
 use ottla_sql_language::ast::StatementKind;
 use ottla_sql_language::limits::SCRIPT_BYTES_MAX;
@@ -14,6 +15,12 @@ pub struct Script {
     text: String,
     /// The path, if the text comes from a file.
     file: Option<String>,
+}
+
+/// A part of a script.
+pub enum Step<'a> {
+    Statement(Piece<'a>),
+    Directive(Directive),
 }
 
 impl Script {
@@ -43,15 +50,43 @@ impl Script {
         text.map(|text| Script::typed(&text)).map_err(|reason| Failure::Statement(format!("{name} can't be read: {reason}.")))
     }
 
-    /// The statements. Scripts for ksqlDB's CLI often end with `exit`.
-    pub fn pieces(&self) -> impl Iterator<Item = Piece<'_>> {
-        split(&self.text).into_iter().take_while(|piece| !is_exit(piece.text))
+    /// The statements and the directives. Scripts for ksqlDB's CLI often end with `exit`.
+    pub fn steps(&self) -> Result<Vec<Step<'_>>, Failure> {
+        let (mut steps, mut pieces) = (Vec::new(), split(&self.text));
+        pieces.reverse();
+        while let Some(piece) = pieces.pop() {
+            let (line, rest) = piece.text.split_once('\n').unwrap_or((piece.text, ""));
+            if is_exit(line) {
+                break;
+            }
+            let Some(directive) = Directive::parse(line) else {
+                steps.push(Step::Statement(piece));
+                continue;
+            };
+            let refusal = |hint| self.failure(&Error::at(piece.position, "The command is not valid.").with_hint(hint));
+            steps.push(Step::Directive(directive.map_err(refusal)?));
+            // Without a semicolon, the piece also has the next statement.
+            for mut next in split(rest).into_iter().rev() {
+                next.position.line += piece.position.line;
+                pieces.push(next);
+            }
+        }
+        Ok(steps)
+    }
+
+    /// Whether the last statement needs further lines.
+    pub fn is_open(&self) -> bool {
+        self.steps().is_ok_and(|steps| matches!(steps.last(), Some(Step::Statement(piece)) if !piece.is_complete))
     }
 
     /// Finds the first syntax error, so that a script with a typing mistake changes nothing.
     pub fn check(&self, mut variables: Variables) -> Result<(), Failure> {
         let mut knows_variables = true;
-        for piece in self.pieces() {
+        for step in self.steps()? {
+            let Step::Statement(piece) = step else {
+                knows_variables &= !matches!(step, Step::Directive(Directive::RunScript(_)));
+                continue;
+            };
             if knows_variables || !piece.text.contains("${") {
                 let statement = piece.parse(&mut variables).map_err(|error| self.failure(&error))?;
                 knows_variables &= !matches!(statement.kind, StatementKind::RunScript(_));
@@ -109,6 +144,26 @@ fn split_position(message: &str) -> Option<(u32, u32, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn steps(text: &str) -> Vec<String> {
+        let shown = |step| match step {
+            Step::Statement(Piece { position, text, .. }) => format!("{}:{} {text}", position.line, position.column),
+            Step::Directive(directive) => format!("{directive:?}"),
+        };
+        Script::typed(text).steps().unwrap().into_iter().map(shown).collect()
+    }
+
+    #[test]
+    fn a_directive_ends_with_its_line_or_its_semicolon() {
+        let text = "set cli column-width 9\r\nSPOOL 'My Log'; RUN SCRIPT /a/B.sql\n-- c\n  SELECT\nspool off\nFROM s;\nexit\nSHOW TYPES;";
+        let expected =
+            ["ColumnWidth(Some(9))", r#"Spool(Some("My Log"))"#, r#"RunScript("/a/B.sql")"#, "4:3 SELECT\nspool off\nFROM s;"];
+        assert_eq!(steps(text), expected);
+        assert_eq!(steps("SET CLI WRAP OFF\nRUN SCRIPT '${a}';"), ["Wrap(false)", "2:1 RUN SCRIPT '${a}';"]);
+        for wrong in ["SET CLI COLUMN-WIDTH 10001", "SET CLI WRAP", "SPOOL", "SPOOL ‘a’", "OUTPUT CSV"] {
+            assert!(Script::typed(wrong).steps().is_err(), "{wrong}");
+        }
+    }
 
     #[test]
     fn the_servers_position_moves_to_the_statements_place() {

@@ -4,22 +4,25 @@
 
 use crate::background::Interrupt;
 use crate::connection::Connection;
+use crate::directive::Directive;
 use crate::failure::Failure;
 use crate::limits::{QUERY_MAX, SCRIPT_DEPTH_MAX};
-use crate::output::{Format, Pace, RowPrinter};
-use crate::script::Script;
+use crate::output::{Format, Output, Pace, RowPrinter};
+use crate::script::{Script, Step};
+use ottla_client::printable;
 use ottla_client::sql::Event;
 use ottla_sql_language::Variables;
 use ottla_sql_language::ast::StatementKind;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The state of one run of `ottla sql`.
 pub struct Session {
     pub connection: Connection,
-    pub format: Format,
+    output: Output,
     pub row_limit: Option<u64>,
     pub query_timeout: Option<Duration>,
     pub interrupt: Interrupt,
@@ -31,7 +34,15 @@ impl Session {
     /// A session whose queries have no limits.
     pub fn new(connection: Connection, format: Format, variables: Variables) -> Session {
         let (interrupt, properties) = (Interrupt::default(), BTreeMap::new());
-        Session { connection, format, row_limit: None, query_timeout: None, interrupt, properties, variables }
+        Session {
+            connection,
+            output: Output { format, ..Output::default() },
+            row_limit: None,
+            query_timeout: None,
+            interrupt,
+            properties,
+            variables,
+        }
     }
 
     /// Runs the statements up to the first one that fails.
@@ -41,10 +52,38 @@ impl Session {
 
     fn run_nested(&mut self, script: &Script, depth: usize) -> Result<(), Failure> {
         script.check(self.variables.clone())?;
-        for piece in script.pieces() {
+        for step in script.steps()? {
+            let piece = match step {
+                Step::Statement(piece) => piece,
+                Step::Directive(directive) => {
+                    self.run_directive(directive, depth)?;
+                    continue;
+                }
+            };
+            self.output.record(piece.text)?;
             let request = json!({ "ksql": piece.text, "streamsProperties": self.properties, "sessionVariables": self.variables });
             let statement = piece.parse(&mut self.variables).map_err(|error| script.failure(&error))?;
             self.run_statement(statement.kind, request, depth).map_err(|failure| script.locate(piece.position, failure))?;
+        }
+        Ok(())
+    }
+
+    fn run_directive(&mut self, directive: Directive, depth: usize) -> Result<(), Failure> {
+        match directive {
+            Directive::Output(format) => self.output.format = format,
+            Directive::ColumnWidth(width) => self.output.style.width = width,
+            Directive::Wrap(wraps) => self.output.style.wraps = Some(wraps),
+            Directive::Spool(path) => {
+                let create =
+                    |path| File::create(&path).map_err(|error| Failure::Statement(format!("{path} can't be written: {error}.")));
+                self.output.spool = path.map(create).transpose()?;
+            }
+            Directive::RunScript(path) if depth == SCRIPT_DEPTH_MAX => {
+                return Err(Failure::Statement(format!(
+                    "RUN SCRIPT nests more than {SCRIPT_DEPTH_MAX} files. Does {path} run itself?"
+                )));
+            }
+            Directive::RunScript(path) => self.run_nested(&Script::from_file(Path::new(&path))?, depth + 1)?,
         }
         Ok(())
     }
@@ -57,6 +96,9 @@ impl Session {
             StatementKind::Set { name, value } => {
                 // The server checks the name and the value.
                 self.execute(request)?;
+                if self.interrupt.is_watched() {
+                    eprintln!("{}", printable(&format!("Your next statements have {name} = '{value}'.")));
+                }
                 self.properties.insert(short_name(&name).to_owned(), value);
                 Ok(())
             }
@@ -67,10 +109,7 @@ impl Session {
             }
             // The parser has changed the variables.
             StatementKind::Define { .. } | StatementKind::Undefine(_) => Ok(()),
-            StatementKind::RunScript(path) if depth == SCRIPT_DEPTH_MAX => {
-                Err(Failure::Statement(format!("RUN SCRIPT nests more than {SCRIPT_DEPTH_MAX} files. Does {path} run itself?")))
-            }
-            StatementKind::RunScript(path) => self.run_nested(&Script::from_file(Path::new(&path))?, depth + 1),
+            StatementKind::RunScript(path) => self.run_directive(Directive::RunScript(path), depth),
             _ => self.execute(request),
         }
     }
@@ -80,14 +119,14 @@ impl Session {
         let answers = self.interrupt.spawn(move |sender| drop(sender.send(connection.post("/ksql", &request))));
         let answer = answers.next(None).inspect_err(|_| eprintln!("\nThe server may still run the statement."))?;
         let answer = answer.transpose()?.unwrap_or_default();
-        Ok(answer.as_array().into_iter().flatten().try_for_each(|entity| self.format.print_entity(entity))?)
+        Ok(answer.as_array().into_iter().flatten().try_for_each(|entity| self.output.print_entity(entity))?)
     }
 
     fn query(&self, request: Value, pace: Pace) -> Result<(), Failure> {
         if pace == Pace::Live && self.interrupt.is_watched() {
             eprintln!("Press Ctrl-C to end the query.");
         }
-        let mut printer = RowPrinter::new(self.format, pace);
+        let mut printer = RowPrinter::new(&self.output, pace);
         let outcome = self.print_rows(request, &mut printer);
         if matches!(outcome, Err(Failure::Interrupted)) {
             // The table's last line then covers the terminal's "^C".
@@ -97,7 +136,7 @@ impl Session {
         outcome
     }
 
-    fn print_rows(&self, request: Value, printer: &mut RowPrinter) -> Result<(), Failure> {
+    fn print_rows(&self, request: Value, printer: &mut RowPrinter<'_>) -> Result<(), Failure> {
         let client = self.connection.0.clone();
         // Without a receiver, the thread ends at the server's next line. The closed connection then ends the query.
         let events = self.interrupt.spawn(move |sender| match client.query(&request, QUERY_MAX) {

@@ -4,12 +4,11 @@ use crate::background::Interrupt;
 use crate::completion::{LOOKUP, Names};
 use crate::failure::Failure;
 use crate::limits::{HISTORY_MAX, LOOKUP_MAX};
-use crate::output::{Format, print};
+use crate::output::print;
 use crate::script::{Script, is_exit};
 use crate::session::Session;
 use ottla_client::sql::SqlClient;
 use ottla_client::{printable, printable_lines};
-use ottla_sql_language::is_complete;
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -31,6 +30,8 @@ End each statement with a semicolon. `ottla docs sql` has a tutorial.
   SELECT * FROM name EMIT CHANGES;        live rows, until you press Ctrl-C
   SET 'auto.offset.reset' = 'earliest';   queries also read older records
   RUN SCRIPT 'file.sql';                  the statements of a file
+  SPOOL 'file';  SPOOL OFF;               a copy of the output
+  SET CLI COLUMN-WIDTH 20;  SET CLI WRAP OFF;
 
 Commands: help, history, clear, server, output json, output tabular, exit.
 Keys: Tab completes, Up and Ctrl-R search the history, Ctrl-D exits.
@@ -38,13 +39,12 @@ Keys: Tab completes, Up and Ctrl-R search the history, Ctrl-D exits.
 
 type LineEditor = Editor<Assistant, DefaultHistory>;
 
-/// A command of the shell itself. It needs no semicolon.
+/// A command that only the prompt takes. It needs no semicolon.
 enum Command {
     Help,
     History,
     Clear,
     Server,
-    Output(Format),
 }
 
 /// Completes names, and tells the editor whether Enter ends the input.
@@ -89,7 +89,6 @@ fn run_input(input: &str, session: &mut Session, editor: &mut LineEditor) -> Res
         Some(Command::History) => editor.history().iter().try_for_each(|entry| print(&(printable_lines(entry) + "\n")))?,
         Some(Command::Clear) => editor.clear_screen().map_err(io::Error::other)?,
         Some(Command::Server) => print_server(&session.connection.0)?,
-        Some(Command::Output(format)) => session.format = format,
     }
     Ok(())
 }
@@ -108,8 +107,6 @@ impl Command {
             ["history"] => Some(Command::History),
             ["clear"] => Some(Command::Clear),
             ["server" | "version"] => Some(Command::Server),
-            ["output", "json"] => Some(Command::Output(Format::Json)),
-            ["output", "tabular"] => Some(Command::Output(Format::Tabular)),
             _ => None,
         }
     }
@@ -127,7 +124,7 @@ impl Completer for Assistant {
 impl Validator for Assistant {
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
         let input = context.input();
-        let is_whole = is_complete(input) || is_exit(input) || Command::parse(input).is_some();
+        let is_whole = !Script::typed(input).is_open() || Command::parse(input).is_some();
         Ok(if is_whole { ValidationResult::Valid(None) } else { ValidationResult::Incomplete })
     }
 }

@@ -12,6 +12,15 @@ const WIDTH_MAX: usize = 200;
 /// The width of a column whose values are not known yet. A timestamp fits.
 const LIVE_WIDTH: usize = 23;
 
+/// The user's choices of `SET CLI`.
+#[derive(Clone, Copy, Default)]
+pub struct Style {
+    /// The width of each column.
+    pub width: Option<usize>,
+    /// Whether a long cell continues in the next line.
+    pub wraps: Option<bool>,
+}
+
 /// The layout of one table.
 pub struct Table {
     names: Vec<String>,
@@ -38,6 +47,12 @@ impl Table {
     pub fn live(names: &[String], screen: Option<usize>) -> Table {
         let share = screen.unwrap_or_default() / names.len().max(1);
         Table::fitted(names, &[vec![" ".repeat(share.clamp(LIVE_WIDTH, 2 * LIVE_WIDTH)); names.len()]], screen)
+    }
+
+    /// Applies the user's choices. A fixed width also wraps in a pipe.
+    pub fn styled(self, style: Style) -> Table {
+        let widths = style.width.map_or(self.widths, |width| vec![width; self.names.len()]);
+        Table { names: self.names, widths, wraps: style.wraps.unwrap_or(self.wraps || style.width.is_some()) }
     }
 
     /// The names between two rules, and these rows.
