@@ -17,8 +17,9 @@ pub(crate) fn can_cast(from: &SqlType, to: &SqlType) -> bool {
         (Array(_), Array(_)) | (Map(..), Map(..)) => {
             from.parts().into_iter().zip(to.parts()).all(|(from, to)| can_cast(from, to))
         }
-        (Struct(_), Struct(fields)) => {
-            fields.iter().all(|to| from.field(&to.name).is_none_or(|(_, from)| can_cast(from, &to.sql_type)))
+        (Struct(known), Struct(fields)) => {
+            let places = from.field_places();
+            fields.iter().all(|to| places.get(to.name.as_str()).is_none_or(|at| can_cast(&known[*at].sql_type, &to.sql_type)))
         }
         _ => from.is_number() && to.is_number(),
     }

@@ -10,6 +10,8 @@ pub const NESTING_MAX: usize = 50;
 pub const DEPTH_MAX: usize = 200;
 /// Fields and elements in one type, at all levels. A larger type is refused.
 pub const TYPE_PARTS_MAX: usize = 10_000;
+/// Fields and elements in the types of all operands of one expression. Each takes time to check. More are refused.
+pub const EXPRESSION_TYPE_PARTS_MAX: usize = 1_000_000;
 /// Digits of a decimal. A larger type or literal is refused, and a larger value fails its expression.
 pub const DECIMAL_DIGITS_MAX: u32 = 1000;
 /// Bytes of memory of a value that an expression builds, or of one group's aggregate. A larger value fails its expression.

@@ -1,5 +1,6 @@
 //! [`SqlType`], and the columns that have one. Every type allows null.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -139,6 +140,11 @@ impl SqlType {
 
     /// Refuses a type beyond [`NESTING_MAX`] or [`TYPE_PARTS_MAX`]. Types share their parts, so a short text can name a huge type.
     pub fn check_size(&self) -> Result<(), Error> {
+        self.count_parts().map(drop)
+    }
+
+    /// The number of types in this one, with itself. It fails as [`SqlType::check_size`] does.
+    pub(crate) fn count_parts(&self) -> Result<usize, Error> {
         let (mut pending, mut count) = (vec![(self, 0)], 0);
         while let Some((next, depth)) = pending.pop() {
             if depth > NESTING_MAX || count > TYPE_PARTS_MAX {
@@ -148,7 +154,7 @@ impl SqlType {
             count += 1;
             pending.extend(next.parts().into_iter().map(|part| (part, depth + 1)));
         }
-        Ok(())
+        Ok(count)
     }
 
     /// The types directly in this one.
@@ -168,6 +174,11 @@ impl SqlType {
     /// The index and the type of a struct's field.
     pub(crate) fn field(&self, name: &str) -> Option<(usize, &SqlType)> {
         self.fields().iter().enumerate().find(|(_, field)| field.name == name).map(|(index, field)| (index, &field.sql_type))
+    }
+
+    /// The index of each field, for a caller that looks up many names.
+    pub(crate) fn field_places(&self) -> BTreeMap<&str, usize> {
+        self.fields().iter().enumerate().map(|(index, field)| (field.name.as_str(), index)).collect()
     }
 
     /// The precision and scale that hold every value of an exact number type.

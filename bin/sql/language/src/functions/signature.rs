@@ -2,10 +2,12 @@
 //!
 //! `?` marks an optional parameter, and `...` one or more arguments. `ANY` takes every type. Another word that is no type is a
 //! variable, with one type in all its places: `NUMBER` is a number, `TEXT` a string or bytes, and `SIMPLE` no array, map or struct.
+//! In a result, `P` and `S` are the precision and the scale of the `DECIMAL` argument.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::limits::DECIMAL_DIGITS_MAX;
 use crate::sql_type::listed;
 use crate::typed::coerce::widen;
 use crate::{Expr, Field, SqlType};
@@ -109,9 +111,11 @@ impl Bindings {
 
     /// The type of `pattern`, if all its variables have one.
     pub fn resolve(&self, pattern: &'static str) -> Option<SqlType> {
-        if pattern == "DECIMAL(P, 0)" {
+        if pattern.starts_with("DECIMAL(P") {
             let (precision, scale) = self.0.get("DECIMAL")?.digits()?;
-            return SqlType::decimal(precision.saturating_sub(scale).max(1), 0).ok();
+            let (precision, scale) =
+                if pattern.contains("- S") { (precision.saturating_sub(scale), 0) } else { (precision, scale) };
+            return SqlType::decimal((precision + u32::from(pattern.contains("+ 1"))).clamp(1, DECIMAL_DIGITS_MAX), scale).ok();
         }
         match compound(pattern) {
             None => SqlType::simple(pattern).or_else(|| self.0.get(pattern).cloned()),

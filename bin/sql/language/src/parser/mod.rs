@@ -89,9 +89,18 @@ type Rule<'a, T> = fn(&mut Parser<'a>) -> Result<T, Error>;
 
 impl<'a> Parser<'a> {
     fn read<T>(text: &'a str, position: Position, rule: Rule<'a, T>) -> Result<T, Error> {
+        Self::read_moved(text, position, &[], rule)
+    }
+
+    /// Reads a text in which the values of variables have moved the tokens from their `places`.
+    fn read_moved<T>(text: &'a str, position: Position, places: &[(usize, Position)], rule: Rule<'a, T>) -> Result<T, Error> {
         check_length(text, position)?;
         let mut lexer = Lexer::new(text, position);
         let mut tokens = Vec::from_iter(&mut lexer);
+        for token in &mut tokens {
+            let written = places[..places.partition_point(|(offset, _)| *offset <= token.offset)].last();
+            token.position = written.map_or(token.position, |(_, position)| *position);
+        }
         if let Some(mistake) = tokens.iter().find_map(Token::mistake) {
             return Err(mistake);
         }

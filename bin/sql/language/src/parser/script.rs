@@ -24,8 +24,8 @@ impl Piece<'_> {
     /// Replaces variables and parses. `DEFINE` and `UNDEFINE` change `variables`.
     pub fn parse(&self, variables: &mut Variables) -> Result<Statement, Error> {
         check_length(self.text, self.position)?;
-        let text = substitute(self.text, self.position, variables)?;
-        let statement = Parser::read(&text, self.position, Parser::whole_statement)?;
+        let (text, places) = substitute(self.text, self.position, variables)?;
+        let statement = Parser::read_moved(&text, self.position, &places, Parser::whole_statement)?;
         if let StatementKind::Define { name, .. } | StatementKind::Undefine(name) = &statement.kind {
             variables.retain(|known, _| !known.eq_ignore_ascii_case(name));
         }
@@ -45,11 +45,6 @@ pub fn split(script: &str) -> Vec<Piece<'_>> {
         pieces.push(Piece { text, offset: first.offset, position: first.position, is_complete: end.is_some() });
     }
     pieces
-}
-
-/// Whether no statement, string or comment is open at the end.
-pub fn is_complete(script: &str) -> bool {
-    Lexer::new(script, Position::default()).last().is_none_or(|token| token.is(";"))
 }
 
 /// Parses all statements. The last one needs no semicolon.

@@ -9,12 +9,16 @@ use crate::{Error, Position};
 /// The values of `DEFINE`. Names match without regard to case.
 pub type Variables = BTreeMap<String, String>;
 
+/// For each token: its offset in the text with the values, and the place at which the user wrote it.
+pub(super) type Places = Vec<(usize, Position)>;
+
 /// An unknown variable stays as it is: the parser refuses it outside quotes.
-pub(super) fn substitute(text: &str, position: Position, variables: &Variables) -> Result<String, Error> {
-    let (mut result, mut copied) = (String::new(), 0);
+pub(super) fn substitute(text: &str, position: Position, variables: &Variables) -> Result<(String, Places), Error> {
+    let (mut result, mut places, mut copied) = (String::new(), Places::new(), 0);
     for token in Lexer::new(text, position) {
         result += &text[copied..token.offset];
         copied = token.offset_end();
+        places.push((result.len(), token.position));
         match token.kind {
             Kind::String | Kind::QuotedName => substitute_in_quotes(token, variables, &mut result)?,
             Kind::Variable => {
@@ -27,7 +31,7 @@ pub(super) fn substitute(text: &str, position: Position, variables: &Variables) 
         }
         check_length(&result, position)?;
     }
-    Ok(result)
+    Ok((result, places))
 }
 
 /// `$${name}` stands for the text `${name}`.

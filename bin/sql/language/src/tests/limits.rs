@@ -41,6 +41,9 @@ fn large_types_are_refused() {
     let wide = |count| SqlType::structure(vec![Field::new("A", SqlType::Date); count]).check_size();
     assert!(wide(TYPE_PARTS_MAX).is_ok() && wide(TYPE_PARTS_MAX + 1).is_err());
     check(&format!("{}tags{}", "TRANSFORM(".repeat(40), ", x => STRUCT(a := x, b := x))".repeat(40)), "refused: parts");
+    let large = format!("{}tags{}", "TRANSFORM(".repeat(12), ", x => STRUCT(a := x, b := x))".repeat(12));
+    let often = "y, ".repeat(EXPRESSION_TYPE_PARTS_MAX / 8000);
+    check(&format!("TRANSFORM({large}, y => ARRAY[{often}y] IS NULL)"), "refused: parts together");
 }
 
 #[test]

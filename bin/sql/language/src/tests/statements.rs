@@ -1,7 +1,7 @@
 //! Tests the parser, the printer and the splitter of scripts.
 
 use super::{check_all, examples};
-use crate::{is_complete, parse, parse_statement, split};
+use crate::{parse, parse_statement, split};
 
 /// Also checks that the printed and the stored text give the same statement, and that an error has a place and a hint.
 pub(super) fn printed(script: &str) -> String {
@@ -40,6 +40,7 @@ fn a_semicolon_in_quotes_or_comments_ends_nothing() {
     let pieces = split("-- a;\nPRINT ';' /* ; */;\n DESCRIBE `;");
     let found = Vec::from_iter(pieces.iter().map(|piece| (piece.text, piece.position.line, piece.is_complete)));
     assert_eq!(found, [("PRINT ';' /* ; */;", 2, true), ("DESCRIBE `;", 3, false)]);
+    let is_complete = |script| split(script).iter().all(|piece| piece.is_complete);
     assert_eq!(["", "a; -- b", "a -- ;", "a; /* ;", "a ';"].map(is_complete), [true, true, false, false, false]);
 }
 

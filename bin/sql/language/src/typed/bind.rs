@@ -4,6 +4,7 @@ use super::arithmetic;
 use super::coerce::{admit, admit_to_list, convert, example};
 use crate::ast::{Arithmetic, Expression, ExpressionKind, Located, Name, TypeName};
 use crate::cast::can_cast;
+use crate::limits::EXPRESSION_TYPE_PARTS_MAX;
 use crate::sql_type::listed;
 use crate::{Column, Error, Expr, ExprKind, Field, Position, SqlType, Value, cast, decimal};
 
@@ -73,11 +74,13 @@ pub(crate) struct Binder<'a> {
     pub scope: &'a mut dyn Scope,
     /// The parameters of the lambdas around this place.
     pub parameters: Vec<Field>,
+    /// The parts of all types so far.
+    type_parts: usize,
 }
 
 impl<'a> Binder<'a> {
     pub fn new(scope: &'a mut dyn Scope) -> Self {
-        Self { scope, parameters: Vec::new() }
+        Self { scope, parameters: Vec::new(), type_parts: 0 }
     }
 
     pub fn bind(&mut self, expression: &Expression) -> Result<Expr, Error> {
@@ -86,8 +89,17 @@ impl<'a> Binder<'a> {
         {
             return Ok(computed);
         }
-        let bound = self.bind_kind(expression).and_then(|bound| bound.sql_type.check_size().map(|()| bound));
+        let bound = self.bind_kind(expression).and_then(|bound| self.count(&bound.sql_type).map(|()| bound));
         bound.map_err(|error| error.or_at(expression.position))
+    }
+
+    fn count(&mut self, sql_type: &SqlType) -> Result<(), Error> {
+        self.type_parts += sql_type.count_parts()?;
+        if self.type_parts <= EXPRESSION_TYPE_PARTS_MAX {
+            return Ok(());
+        }
+        Err(Error::new(format!("The types in the expression have more than {EXPRESSION_TYPE_PARTS_MAX} parts together."))
+            .with_hint("Compute a part of it in another stream."))
     }
 
     pub fn operand(&mut self, expression: &Expression) -> Result<Operand, Error> {
@@ -146,6 +158,7 @@ impl<'a> Binder<'a> {
             let operand = self.operand(item)?;
             if let Some(next) = &operand.node {
                 let so_far = common.as_ref().unwrap_or(&next.sql_type);
+                self.count(so_far)?;
                 common = Some(admit(so_far, next).ok_or_else(|| mismatch(&next.sql_type, so_far).or_at(item.position))?);
             }
             operands.push(operand);

@@ -27,10 +27,10 @@ pub(crate) fn widen(a: &SqlType, b: &SqlType) -> Option<SqlType> {
 }
 
 fn unite(first: &SqlType, others: &[Field], merge: &dyn Fn(&SqlType, usize) -> Option<SqlType>) -> Option<SqlType> {
-    let mut fields = first.fields().to_vec();
+    let (mut fields, places) = (first.fields().to_vec(), first.field_places());
     for (index, other) in others.iter().enumerate() {
-        match first.field(&other.name) {
-            Some((place, known)) => fields[place].sql_type = merge(known, index)?,
+        match places.get(other.name.as_str()) {
+            Some(&place) => fields[place].sql_type = merge(&fields[place].sql_type, index)?,
             None => fields.push(other.clone()),
         }
     }
