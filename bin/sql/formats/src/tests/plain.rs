@@ -131,3 +131,9 @@ fn print_finds_the_window_of_a_key() {
     assert_eq!(shown(b"", &[1_800_000_000_000]), "1800000000000");
     assert_eq!(shown(b"a key of some length", &[]), "a key of some length");
 }
+
+#[test]
+fn one_special_character_is_enough_for_an_escape_or_quotes() {
+    Topic::declared(Format::Json, "A STRING").pins(r#"["a\\b"]"#, r#"{"A":"a\\b"}"#);
+    Topic::declared(Format::Delimited, "A STRING, B STRING").pins(r#"["a "," b"]"#, r#""a "," b""#);
+}

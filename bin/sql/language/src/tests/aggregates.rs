@@ -2,7 +2,7 @@
 
 use super::{check_all, context, examples};
 use crate::limits::{DISTINCT_EXACT_MAX, HISTOGRAM_ENTRIES_MAX};
-use crate::{Aggregate, Column, Columns, Error, SqlType, Value, parse_expression};
+use crate::{Aggregate, Column, Columns, Error, Expr, Position, Scope, SqlType, Value, parse_expression};
 
 const ROWS: [Option<i32>; 5] = [Some(6), None, Some(2), Some(6), Some(10)];
 
@@ -112,4 +112,30 @@ fn many_different_values_take_bounded_state() {
     }
     let histogram = state(&bound("HISTOGRAM(CAST(n AS STRING))").unwrap(), &rows[..=HISTOGRAM_ENTRIES_MAX], 0);
     assert_eq!(histogram.as_map().unwrap().len(), HISTOGRAM_ENTRIES_MAX);
+}
+
+#[test]
+fn merged_sessions_keep_the_order_of_arrival() {
+    for (call, expected) in [("LATEST_BY_OFFSET(n)", 1), ("EARLIEST_BY_OFFSET(n)", 2)] {
+        let aggregate = bound(call).unwrap();
+        let mut merged = state(&aggregate, &[Some(1)], 9);
+        aggregate.merge(&mut merged, &state(&aggregate, &[Some(2)], 0)).unwrap();
+        assert_eq!(aggregate.result(&merged), expected.into());
+    }
+}
+
+#[test]
+fn a_setting_limits_a_collected_list() {
+    struct Limited;
+    impl Scope for Limited {
+        fn column(&mut self, _: Option<&str>, _: &str, _: Position) -> Result<Expr, Error> {
+            Ok(Expr::column(0, SqlType::Integer))
+        }
+
+        fn setting(&self, name: &str) -> Option<String> {
+            (name == "ksql.functions.collect_list.limit").then(|| "2".to_owned())
+        }
+    }
+    let list = Aggregate::bind(&parse_expression("COLLECT_LIST(n)").unwrap(), &mut Limited).unwrap();
+    assert_eq!(state(&list, &ROWS, 0).to_string(), "[6, null]");
 }

@@ -109,3 +109,14 @@ fn one_part_of_a_text_is_the_element_of_its_array() {
         }
     }
 }
+
+#[test]
+fn results_hold_at_the_edges_of_ranges() {
+    let cases = "qty BETWEEN 7 AND 7 ⇒ true
+        0E0 / 0 <> 1 ⇒ true
+        0E0 / 0 >= 1 ⇒ false
+        CAST(-price AS BIGINT) ⇒ -19
+        FORMAT_TIMESTAMP('2030-03-31T00:59:59.999', 'HH:mm', 'Europe/Berlin') ⇒ 01:59
+        FORMAT_TIMESTAMP('2030-03-31T01:00', 'HH:mm', 'Europe/Berlin') ⇒ 03:00";
+    check_all(cases, run);
+}
