@@ -9,9 +9,9 @@ use crate::leaders::Leaders;
 use crate::offsets::{self, Committed, EARLIEST, LATEST, Positions};
 use crate::{Backoff, Exchange, Failure, Notice, RequestId, Target, TopicPartition};
 use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
-use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::fetch::FetchRequest;
 use ottla_core::protocol::messages::list_offsets::ListOffsetsRequest;
+use ottla_core::protocol::{ErrorCode, Text, Uuid};
 use ottla_core::record::{Record, Records};
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::{Poll, ready};
@@ -21,6 +21,8 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(50);
 /// Time until it asks again for the leaders of partitions that have none, while it reads the others.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
+/// From this version on, Fetch has the ids of topics (KIP-516).
+const FETCH_BY_ID: i16 = 13;
 
 /// A record with its place.
 #[derive(Debug)]
@@ -64,6 +66,8 @@ pub struct Reader {
     pub decompressed_bytes_max: usize,
     /// It prefers this broker's replicas to the leaders, if they are in sync (KIP-392).
     pub near: Option<i32>,
+    /// If this has all of its topics, it gets no record from a later topic of the same name. That needs Kafka 3.1.
+    pub topic_ids: BTreeMap<Text, Uuid>,
     out_of_range: OutOfRange,
     positions: Positions,
     /// Has the same keys as `positions`.
@@ -102,6 +106,7 @@ impl Reader {
             fetch: fetch::Options { is_committed: false, wait_ms: 250, bytes: 8 << 20, partition_bytes: 1 << 20 },
             decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
             near: None,
+            topic_ids: BTreeMap::new(),
             out_of_range,
             positions: Positions::new(),
             partitions: BTreeMap::new(),
@@ -180,7 +185,8 @@ impl Reader {
         self.send(exchange);
         let (count, mut results, mut seen) = (self.in_flight.len(), Vec::new(), BTreeSet::new());
         for (broker, request) in std::mem::take(&mut self.in_flight) {
-            let polled = if request.is_lookup { self.poll_lookup(exchange, &request) } else { poll_fetch(exchange, &request) };
+            let polled =
+                if request.is_lookup { self.poll_lookup(exchange, &request) } else { self.poll_fetch(exchange, &request) };
             let Poll::Ready(answers) = polled else {
                 self.in_flight.insert(broker, request);
                 continue;
@@ -252,10 +258,34 @@ impl Reader {
                 let isolation_level = self.fetch.is_committed.into();
                 exchange.send(Target::Broker(broker), ListOffsetsRequest { isolation_level, ..offsets::places_request(times) }).id
             } else {
-                exchange.send(Target::Broker(broker), fetch::request(&positions, self.fetch)).id
+                self.send_fetch(exchange, broker, &positions)
             };
             self.in_flight.insert(broker, InFlight { id, is_lookup, positions });
         }
+    }
+
+    fn send_fetch(&self, exchange: &mut Exchange, broker: i32, positions: &[(TopicPartition, i64)]) -> RequestId {
+        let mut request = fetch::request(positions, self.fetch);
+        for topic in &mut request.topics {
+            topic.topic_id = self.topic_ids.get(&topic.topic).copied().unwrap_or(Uuid::ZERO);
+        }
+        let has_ids = request.topics.iter().all(|topic| !topic.topic_id.is_zero());
+        let outgoing = exchange.send(Target::Broker(broker), request);
+        if has_ids {
+            outgoing.versions.1 = FETCH_BY_ID;
+        }
+        outgoing.id
+    }
+
+    fn poll_fetch(&self, exchange: &mut Exchange, request: &InFlight) -> Poll<Result<fetch::Results, Failure>> {
+        let mut response = ready!(exchange.poll::<FetchRequest>(request.id))?;
+        exchange.note_throttle(response.throttle_time_ms);
+        for topic in response.responses.iter_mut().filter(|topic| !topic.topic_id.is_zero()) {
+            if let Some((name, _)) = self.topic_ids.iter().find(|(_, id)| **id == topic.topic_id) {
+                topic.topic = name.clone();
+            }
+        }
+        Poll::Ready(fetch::read(response, &request.positions))
     }
 
     /// Moves partitions to the offsets that were found, and returns the failures of the others.
@@ -350,10 +380,4 @@ impl Reader {
 
 fn lookup_for(position: Committed) -> Option<i64> {
     Some(position.offset).filter(|offset| [EARLIEST, LATEST].contains(offset))
-}
-
-fn poll_fetch(exchange: &mut Exchange, request: &InFlight) -> Poll<Result<fetch::Results, Failure>> {
-    let response = ready!(exchange.poll::<FetchRequest>(request.id))?;
-    exchange.note_throttle(response.throttle_time_ms);
-    Poll::Ready(fetch::read(response, &request.positions))
 }
