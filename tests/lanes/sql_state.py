@@ -55,7 +55,7 @@ def status_bytes(server: SqlServer, name: str) -> int:
 
 def lane() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--limit-mib", type=int, default=64, help="the server's memory limit")
+    parser.add_argument("--limit-mib", type=int, default=96, help="the server's memory limit")
     parser.add_argument("--times", type=float, default=10, help="the size of the state, in memory limits")
     options = parser.parse_args()
     limit = options.limit_mib * MIB
@@ -76,11 +76,10 @@ def lane() -> None:
             produce(cluster, numbers[::20], 1)
             check_rows(server, numbers[::20], count)
             stored = sum(file.stat().st_blocks * 512 for file in server.state.rglob("*.redb"))
-            # The kernel shares the pages of the program's file with the broker, and can drop them. The server maps no other data.
             code = status_bytes(server, "RssFile")
-            peaks.append(status_bytes(server, "VmHWM") - code)
-            say(f"{step}: {len(numbers)} keys, {stored // MIB} MiB on disk, at most {peaks[-1] // MIB} MiB in memory "
-                f"beside {code // MIB} MiB of code, {time.monotonic() - began:.0f} s")
+            peaks.append(status_bytes(server, "VmHWM"))
+            say(f"{step}: {len(numbers)} keys, {stored // MIB} MiB on disk, at most {peaks[-1] // MIB} MiB resident, "
+                f"with {code // MIB} MiB of code, {time.monotonic() - began:.0f} s")
             expect(stored >= options.times * limit, "the state is too small for this test")
         expect(max(peaks) <= limit, f"the server has used more than its limit of {options.limit_mib} MiB")
 

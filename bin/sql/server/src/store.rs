@@ -8,8 +8,8 @@
 //! The number in the name is the version of this layout. The file is only a copy of the changelogs. So the server checks all of its
 //! checksums at the start, and replaces it with an empty one after any error.
 //!
-//! An eighth of the memory limit is the cache of the file. The queries share another for their buffers. The rest is left
-//! for requests in flight, and for memory that the allocator has not given back yet.
+//! The limit is for the whole process. Beside the program's own needs, it has six *shares*. One is the cache of the file, and the
+//! queries divide another for their buffers. The rest is for requests in flight, and for memory that the allocator has not returned.
 
 mod file;
 mod query_store;
@@ -21,18 +21,21 @@ mod tests;
 pub use query_store::QueryStore;
 pub use snapshot::Snapshot;
 
+use crate::threads::lock;
 use file::StateFile;
 use slog::{Logger, warn};
 use std::fs::{File, TryLockError};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// The memory limit of a server without the setting.
 pub const MEMORY_BYTES_DEFAULT: usize = 256 * 1024 * 1024;
 /// The lowest memory limit that a server can keep.
-pub const MEMORY_BYTES_MIN: usize = 64 * 1024 * 1024;
+pub const MEMORY_BYTES_MIN: usize = 96 * 1024 * 1024;
+/// The resident code of the program, and the memory of an idle server.
+const PROGRAM_BYTES: usize = 48 * 1024 * 1024;
 const FILE_NAME: &str = "state-1.redb";
 
 /// The state folder of a server.
@@ -67,7 +70,7 @@ impl Stores {
     /// A query's committed state, or `None` until it is restored. While a snapshot exists, the file can't reuse its space.
     pub fn snapshot(&self, name: &str) -> Result<Option<Snapshot>, String> {
         let file = self.file();
-        let current = locked(&file.current);
+        let current = lock(&file.current);
         current.contains(name).then(|| Snapshot::new(&file, name).map_err(|error| error.0)).transpose()
     }
 
@@ -89,12 +92,16 @@ impl Stores {
     /// Replaces a failed file first. If that fails too, the old one goes on reporting its error.
     fn file(&self) -> Arc<StateFile> {
         let Folder { path, memory_bytes, file, log, .. } = &*self.0;
-        let mut file = locked(file);
+        let mut file = lock(file);
         if let Some(Ok(empty)) = file.failure().map(|why| replace(path, *memory_bytes, log, why)) {
             *file = Arc::new(empty);
         }
         file.clone()
     }
+}
+
+fn share_of(memory_bytes: usize) -> usize {
+    memory_bytes.saturating_sub(PROGRAM_BYTES) / 6
 }
 
 fn lock_folder(folder: &Path) -> Result<File, String> {
@@ -114,8 +121,4 @@ fn replace(path: &Path, memory_bytes: usize, log: &Logger, why: &str) -> Result<
         std::fs::remove_file(path).map_err(|why| why.to_string())?;
     }
     StateFile::open(path, memory_bytes)
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

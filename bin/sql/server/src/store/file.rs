@@ -1,6 +1,7 @@
 //! [`StateFile`]: the `redb` database. After its first error, each call fails.
 
-use super::locked;
+use super::share_of;
+use crate::threads::lock;
 use ottla_sql_engine::StateError;
 use redb::{Database, Durability, ReadableDatabase, TableDefinition, TableHandle, WriteTransaction};
 use std::collections::BTreeSet;
@@ -26,7 +27,8 @@ pub(super) struct StateFile {
 
 impl StateFile {
     pub(super) fn open(path: &Path, memory_bytes: usize) -> Result<StateFile, String> {
-        let open = || Ok(Database::builder().set_cache_size(memory_bytes / 8).set_check_integrity_on_open(true).create(path)?);
+        let open =
+            || Ok(Database::builder().set_cache_size(share_of(memory_bytes)).set_check_integrity_on_open(true).create(path)?);
         let (database, last_sync) = (Some(catch(open)?), Mutex::new(Instant::now()));
         Ok(StateFile { database, current: Mutex::default(), last_sync, failure: OnceLock::new() })
     }
@@ -50,7 +52,7 @@ impl StateFile {
         self.access(|database| {
             let mut transaction = database.begin_write()?;
             work(&transaction)?;
-            let mut last_sync = locked(&self.last_sync);
+            let mut last_sync = lock(&self.last_sync);
             let is_sync_due = last_sync.elapsed() >= SYNC_INTERVAL;
             transaction.set_durability(if is_sync_due { Durability::Immediate } else { Durability::None })?;
             transaction.commit()?;
@@ -62,7 +64,7 @@ impl StateFile {
     }
 
     pub(super) fn remove(&self, name: &str) -> Result<(), StateError> {
-        locked(&self.current).remove(name);
+        lock(&self.current).remove(name);
         self.write(|transaction| Ok(transaction.delete_table(table(name)).map(drop)?))
     }
 

@@ -1,7 +1,8 @@
 //! [`QueryStore`]: the runtime's [`Store`] on one table of the state file.
 
 use super::file::{StateFile, table};
-use super::{Folder, Snapshot, locked, sorted_writes};
+use super::{Folder, Snapshot, share_of, sorted_writes};
+use crate::threads::lock;
 use ottla_sql_engine::{StateError, StateRead};
 use ottla_sql_runtime::{Changes, Progress, Store};
 use std::sync::Arc;
@@ -24,7 +25,7 @@ impl QueryStore {
     pub(super) fn new(folder: Arc<Folder>, file: Arc<StateFile>, name: &str) -> QueryStore {
         folder.queries.fetch_add(1, Ordering::Relaxed);
         // Another server may have run the query since the last runner here.
-        locked(&file.current).remove(name);
+        lock(&file.current).remove(name);
         QueryStore { name: name.to_owned(), snapshot: None, file, folder }
     }
 
@@ -56,11 +57,11 @@ impl Store for QueryStore {
     fn apply(&mut self, changes: Changes<'_, '_>, progress: Progress) -> Result<(), StateError> {
         self.release()?;
         if progress == Progress::Behind {
-            locked(&self.file.current).remove(&self.name);
+            lock(&self.file.current).remove(&self.name);
         }
         self.file.write(|transaction| sorted_writes::write(&mut transaction.open_table(table(&self.name))?, changes))?;
         if progress == Progress::Current {
-            locked(&self.file.current).insert(self.name.clone());
+            lock(&self.file.current).insert(self.name.clone());
         }
         Ok(())
     }
@@ -71,7 +72,8 @@ impl Store for QueryStore {
     }
 
     fn buffer_bytes(&self) -> usize {
-        (self.folder.memory_bytes / 8 / self.folder.queries.load(Ordering::Relaxed)).clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX)
+        (share_of(self.folder.memory_bytes) / self.folder.queries.load(Ordering::Relaxed))
+            .clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX)
     }
 
     fn release(&mut self) -> Result<(), StateError> {

@@ -3,6 +3,7 @@
 use super::file::{Raw, StateFile, table};
 use ottla_sql_engine::{StateError, StateRead};
 use redb::{ReadOnlyTable, ReadableDatabase, ReadableTable, TableError};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 /// Committed state. Later commits don't change it.
@@ -31,14 +32,18 @@ impl StateRead for Snapshot {
 
     fn scan(&mut self, from: &[u8], to: &[u8], visit: &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StateError> {
         let Some(table) = &self.table else { return Ok(()) };
-        self.file.access(|_| {
+        // A panic within `access` counts as damage of the file, which all queries share. A bug in one query's `visit` is none.
+        let visited = self.file.access(|_| {
             for entry in table.range(from..to)? {
                 let (key, value) = entry?;
-                if !visit(key.value(), value.value()) {
-                    break;
+                let (key, value) = (key.value(), value.value());
+                match catch_unwind(AssertUnwindSafe(|| visit(key, value))) {
+                    Ok(true) => {}
+                    end => return Ok(end.err()),
                 }
             }
-            Ok(())
-        })
+            Ok(None)
+        })?;
+        visited.map_or(Ok(()), |panic| resume_unwind(panic))
     }
 }

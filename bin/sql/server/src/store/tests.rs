@@ -118,5 +118,14 @@ fn queries_share_the_buffers() {
     let mut all: Vec<_> = (0..100).map(|number| stores.store(&number.to_string())).collect();
     assert_eq!(all[0].buffer_bytes(), BUFFER_BYTES_MIN);
     all.truncate(2);
-    assert_eq!(all[0].buffer_bytes(), MEMORY_BYTES_MIN / 16);
+    assert_eq!(all[0].buffer_bytes(), 4 * 1024 * 1024);
+}
+
+#[test]
+fn a_bug_in_one_query_does_not_cost_the_file() {
+    let folder = Scratch::new();
+    let mut store = open(&folder, MEMORY_BYTES_MIN).unwrap().store("q");
+    apply(&mut store, "a=1", Progress::Current);
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| store.scan(b"a", b"z", &mut |_, _| panic!()))).is_err());
+    assert_eq!(content(&mut store), "a=1");
 }
