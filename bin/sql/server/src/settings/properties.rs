@@ -50,17 +50,39 @@ const WITHOUT_EFFECT: &[&str] = &[
     "acks",
     "batch.size",
     "compression.type",
+    "delivery.timeout.ms",
+    "fetch.max.bytes",
+    "ksql.lambdas.enabled",
+    "ksql.query.pull.interpreter.enabled",
+    "ksql.query.pull.limit.clause.enabled",
+    "ksql.query.pull.max.allowed.offset.lag",
     "ksql.query.pull.stream.enabled",
     "ksql.query.push.v2.enabled",
+    "ksql.query.push.v2.registry.installed",
+    "ksql.suppress.buffer.size.bytes",
     "ksql.suppress.enabled",
     "linger.ms",
+    "max.partition.fetch.bytes",
+    "max.poll.interval.ms",
     "max.poll.records",
+    "max.request.size",
     "max.task.idle.ms",
     "num.standby.replicas",
     "num.stream.threads",
     "processing.guarantee",
     "replication.factor",
+    "session.timeout.ms",
+    "task.timeout.ms",
     "topology.optimization",
+];
+
+/// Each of these always has this value. Another one is an error, because the user would rely on its effect.
+const FIXED: [(&str, &str); 5] = [
+    ("isolation.level", "read_committed"),
+    ("ksql.fail.on.production.error", "true"),
+    ("ksql.insert.into.values.enabled", "true"),
+    ("ksql.query.push.v2.continuation.tokens.enabled", "false"),
+    ("ksql.variable.substitution.enable", "true"),
 ];
 
 pub fn names() -> impl Iterator<Item = &'static str> {
@@ -75,7 +97,9 @@ pub(super) fn short_name(name: &str) -> &str {
 
 pub(super) fn is_known(name: &str) -> bool {
     let name = short_name(name);
-    name == FAIL_ON_BAD_RECORD || WITHOUT_EFFECT.contains(&name) || names().any(|known| known == name)
+    name == FAIL_ON_BAD_RECORD
+        || WITHOUT_EFFECT.contains(&name)
+        || names().chain(FIXED.map(|(name, _)| name)).any(|known| known == name)
 }
 
 /// Checks a property, and sets it under its short name. The error is a sentence without a full stop.
@@ -87,6 +111,9 @@ pub fn set(properties: &mut Properties, name: &str, value: &str) -> Result<(), S
     let (name, value) = (short_name(name), value.trim());
     if name == FAIL_ON_BAD_RECORD {
         return set(properties, BAD_RECORDS, if choice(name, value, &["true", "false"])? == "true" { "stop" } else { "skip" });
+    }
+    if let Some((_, only)) = FIXED.iter().find(|(known, only)| *known == name && !only.eq_ignore_ascii_case(value)) {
+        return Err(format!("Ottla supports only {name}={only}"));
     }
     let Some((_, kind, _)) = KNOWN.iter().find(|(known, ..)| *known == name) else { return Ok(()) };
     let value = match kind {
@@ -101,7 +128,7 @@ pub fn set(properties: &mut Properties, name: &str, value: &str) -> Result<(), S
 
 pub fn unset(properties: &mut Properties, name: &str) -> Result<(), String> {
     check_name(name)?;
-    properties.remove(if name == FAIL_ON_BAD_RECORD { BAD_RECORDS } else { short_name(name) });
+    properties.remove(if short_name(name) == FAIL_ON_BAD_RECORD { BAD_RECORDS } else { short_name(name) });
     Ok(())
 }
 

@@ -32,6 +32,7 @@ fn a_wrong_setting_is_named() {
         ("Authentication.Method=BASIC", ":1: this line does not set authentication.method"),
         ("authentication.method=BASIC", "security.protocol must be"),
         ("authentication.roles=admin", "has no authentication.roles"),
+        ("ksql.insert.into.values.enabled=false", "supports only"),
         ("ottla.bad.records=drop", "skip, stop, dead-letter"),
         ("ottla.state.memory.bytes=1", "not a whole number from"),
     ] {
@@ -63,5 +64,6 @@ fn a_request_sets_no_address_and_no_login() {
     }
     assert!(set("auto.ofset.reset", "latest").is_err_and(|why| why.contains("'auto.offset.reset'")));
     assert!(set(properties::DEAD_LETTER_TOPIC, &"a".repeat(SQL_PROPERTY_BYTES_MAX + 1)).is_err());
+    assert_eq!(set("consumer.isolation.level", "READ_COMMITTED"), Ok(()));
     assert_eq!(set("processing.guarantee", "exactly_once_v2"), Ok(()));
 }
