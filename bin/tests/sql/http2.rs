@@ -36,3 +36,16 @@ async fn one_connection_carries_inserts_and_their_rows_while_both_requests_are_o
         assert_eq!(next_frame(&mut rows).await, format!("[{seq}]\n"));
     }
 }
+
+#[test]
+fn the_server_announces_its_limit_of_requests_on_a_connection() {
+    use std::io::{Read, Write};
+    let (_broker, server) = start("sql-http2-limit", &[]);
+    let (mut socket, mut head) = (std::net::TcpStream::connect(&server.api.0.address).expect("it listens"), [0; 9]);
+    socket.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").and_then(|()| socket.read_exact(&mut head)).expect("a frame");
+    let mut settings = vec![0; head[2].into()];
+    socket.read_exact(&mut settings).expect("its settings");
+    // Setting 3 is SETTINGS_MAX_CONCURRENT_STREAMS (RFC 9113).
+    let expected = [&[0, 3][..], &ottla_sql_server::limits::SQL_CONNECTION_REQUESTS_MAX.to_be_bytes()].concat();
+    assert!(settings.chunks(6).any(|setting| setting == expected), "{settings:?}");
+}

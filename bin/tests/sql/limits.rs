@@ -72,3 +72,54 @@ fn a_reader_that_stalls_delays_no_other() {
     eventually(Some(0), || api.metric("ottla_sql_push_queries"));
     assert!(stalled.count() < ROWS / 2);
 }
+
+#[test]
+fn a_large_body_waits_for_room_while_small_ones_pass() {
+    let (_broker, server) = start("sql-bodies", &[]);
+    let head = format!("POST /ksql HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: {SQL_BODY_BYTES_MAX}\r\n\r\n");
+    // A body that does not come loses its room after some seconds, so a slow machine may need another attempt.
+    eventually((true, true), || {
+        let open = Vec::from_iter((0..SQL_BODIES_BYTES_MAX / SQL_BODY_BYTES_MAX).map(|_| begin(&server.api.0.address, &head)));
+        let mut last = TcpStream::connect(&server.api.0.address).expect("it listens");
+        last.write_all(head.as_bytes()).and_then(|()| last.set_nonblocking(true)).expect("open");
+        server.api.run("SHOW TYPES;");
+        let found = (open.iter().all(|(line, _)| line.contains(" 100 ")), last.peek(&mut [0]).is_err());
+        drop(open);
+        eventually(true, || last.peek(&mut [0]).is_ok());
+        found
+    });
+}
+
+#[test]
+fn a_request_beyond_the_handlers_waits_for_its_turn() {
+    let (broker, server) = start("sql-handlers", &[]);
+    let api = &server.api;
+    api.run(TAPS);
+    let (_, mut rows) = api.push(&from_start("SELECT fare FROM taps EMIT CHANGES;"));
+    std::thread::scope(|scope| {
+        for _ in 0..=SQL_HANDLERS_MAX {
+            scope.spawn(|| api.run("INSERT INTO taps VALUES ('a', 1); ASSERT TOPIC 'go' TIMEOUT 60 SECONDS;"));
+        }
+        assert_eq!(rows.nth(SQL_HANDLERS_MAX - 1), Some(json!([1])));
+        broker.feed(&["produce", "taps", "--key-separator", "="], "a={\"fare\":2}\n");
+        broker.print(&["topic", "create", "go"]);
+        assert_eq!([rows.next(), rows.next()], [Some(json!([2])), Some(json!([1]))]);
+    });
+}
+
+#[test]
+fn a_service_has_a_limited_number_of_definitions() {
+    let (broker, server) = start("sql-definitions", &[]);
+    let api = &server.api;
+    api.run(TAPS);
+    // As statements, these would need a transaction each.
+    let entries = (2..SQL_DEFINITIONS_MAX).map(|number| {
+        let statement = format!("CREATE TYPE t{number} AS INT;");
+        let command = json!({ "version": 1, "statement": statement, "properties": {}, "topics": {}, "schemas": {} });
+        format!("ottla-sql/1={}\n", json!({ "statement": { "command": command } }))
+    });
+    broker.feed(&["produce", super::COMMAND_TOPIC, "--key-separator", "="], &String::from_iter(entries));
+    api.run("CREATE TYPE one_more AS INT;");
+    refused(&api.ksql(TOTALS), 40001, &format!("limit of {SQL_DEFINITIONS_MAX} streams"));
+    api.run(&format!("DROP TYPE one_more; {TOTALS}"));
+}

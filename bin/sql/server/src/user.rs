@@ -89,3 +89,18 @@ impl User {
             .error(format!("Authorization denied to {operation:?} on topic {denied}: user {user} needs an ACL for it.")))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_user_keeps_only_some_of_the_clients_that_worked_at_once() {
+        fn nest(user: &User, depth: usize) -> Result<(), Failure> {
+            user.ask(|_| depth.checked_sub(1).map_or(Ok(()), |depth| nest(user, depth)))
+        }
+        let user = User::new(None, &[], Security::default());
+        nest(&user, SQL_IDLE_CLIENTS_MAX + 1).expect("no request");
+        assert_eq!(lock(&user.idle).len(), SQL_IDLE_CLIENTS_MAX);
+    }
+}
