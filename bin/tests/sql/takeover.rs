@@ -1,6 +1,6 @@
 //! Two servers with one service id.
 
-use super::{Server, TAPS, TOTALS, eventually, start};
+use super::{COMMAND_TOPIC, Server, TAPS, TOTALS, eventually, start};
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -17,7 +17,7 @@ fn a_standby_forwards_requests_and_takes_over_from_a_frozen_or_killed_server() {
         "ok"
     );
     assert_eq!(rows.next(), Some(json!([1])));
-    eventually(true, || broker.print(&["group", "describe", super::COMMAND_TOPIC]).contains("Stable"));
+    eventually(true, || broker.print(&["group", "describe", COMMAND_TOPIC]).contains("Stable"));
     assert_eq!([first.api.role(), second.api.role()], ["active", "standby"]);
 
     first.api.tap("a", 10);
@@ -32,4 +32,26 @@ fn a_standby_forwards_requests_and_takes_over_from_a_frozen_or_killed_server() {
     drop(second);
     first.api.tap("a", 10_000);
     assert_eq!(first.api.rows("SELECT fares FROM totals EMIT CHANGES LIMIT 5;"), json!([[1], [11], [111], [1111], [11_111]]));
+}
+
+#[test]
+fn a_frozen_server_does_not_mix_two_command_topics_and_a_takeover_turns_off_retention() {
+    const SESSION: &[&str] = &["--set", "ottla.session.timeout.ms=3000"];
+    let (broker, first) = start("sql-recreated", SESSION);
+    first.api.run("CREATE TYPE old AS INT;");
+    first.signal(Signal::STOP);
+    let second = Server::start(&broker, "second", SESSION);
+    eventually("active", || second.api.role());
+    second.stop();
+    broker.print(&["topic", "delete", COMMAND_TOPIC]);
+    broker.print(&["topic", "create", COMMAND_TOPIC, "--config", "retention.ms=7654321"]);
+    let has_retention = || broker.print(&["topic", "describe", COMMAND_TOPIC]).contains("7654321");
+    assert!(has_retention());
+    let second = Server::start(&broker, "second", SESSION);
+    let types = second.api.run("CREATE TYPE a AS INT; CREATE TYPE b AS INT; CREATE TYPE c AS INT; SHOW TYPES;");
+    eventually(false, has_retention);
+    first.signal(Signal::CONT);
+    eventually("standby", || first.api.role());
+    second.stop();
+    assert_eq!(first.api.run("SHOW TYPES;"), types);
 }

@@ -4,19 +4,26 @@ use crate::settings::Settings;
 use crate::user::User;
 use ottla_client::protocol::ErrorCode;
 use ottla_client::protocol::messages::create_topics::{CreateTopicsRequest, request};
-use ottla_client::{Failure, Target, TopicPartition};
+use ottla_client::{Failure, Resource, Target, TopicPartition};
 use ottla_sql_engine::NewTopic;
 use ottla_sql_runtime::{CHANGELOG_CONFIGS, Offsets, changelog_topic};
 use std::collections::BTreeSet;
 
 /// A dead letter is larger than the record that it holds, which may also have been compressed.
 const LARGE_RECORDS: (&str, &str) = ("max.message.bytes", "16777216");
+/// All commands have the same key, and a server needs each of them at its start.
+const KEEP_ALL: [(&str, &str); 3] = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
 
 pub type Definition = request::Topics;
 
 pub fn command_topic(settings: &Settings) -> Definition {
-    let configs = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1"), LARGE_RECORDS];
+    let configs = [&KEEP_ALL[..], &[LARGE_RECORDS]].concat();
     define(&settings.command_topic(), 1, settings.internal_replicas, &configs)
+}
+
+/// Turns off retention and compaction. An administrator or a consumer may have created the topic with the brokers' defaults.
+pub fn keep_all_records(user: &User, name: &str) -> Result<(), Failure> {
+    user.ask(|client| client.alter_configs(&Resource::topic(name), &KEEP_ALL.map(|(name, value)| (name, Some(value)))))
 }
 
 pub fn changelog(settings: &Settings, runner: &str) -> Definition {

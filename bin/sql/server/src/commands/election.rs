@@ -5,12 +5,12 @@
 
 use super::{CommandWriter, Entry};
 use crate::error::ApiError;
-use crate::queries;
 use crate::service::Service;
 use crate::threads::Flag;
+use crate::{queries, topics};
 use ottla_client::{ClassicMember, Client, Member, Standing};
 use ottla_system::datetime::now_ms;
-use slog::info;
+use slog::{info, warn};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +61,9 @@ fn take_over(service: &Service) -> Result<Arc<CommandWriter>, ApiError> {
     service.update(|view| view.writer = Some(writer.clone()));
     service.commit(&writer, &Entry::Takeover { term: writer.term.clone(), url: service.advertised.to_string() })?;
     info!(service.log, "this server is active");
+    if let Err(failure) = topics::keep_all_records(&service.own, &service.settings.command_topic()) {
+        warn!(service.log, "the server can't turn off the retention of its command topic"; "reason" => %failure);
+    }
     queries::delete_leftovers(service);
     Ok(writer)
 }

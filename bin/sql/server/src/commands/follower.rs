@@ -71,6 +71,11 @@ fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Fla
             applied = apply(service, Arc::make_mut(&mut metastore), found);
             if applied.is_ok() { Flow::More } else { Flow::Enough }
         });
+        // The reader finds the topic by its name, so these records may be from a later topic.
+        let has_read = applied.is_err() || metastore.offset_end != before;
+        if has_read && look(service, client).is_ok_and(|found| found.is_some_and(|id| id != topic_id)) {
+            return Ok(());
+        }
         applied?;
         service.update(|view| view.reading_problem = polled.as_ref().err().map(Failure::to_string));
         if polled.is_err() {
