@@ -29,7 +29,7 @@ SERVER = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.user
 OWN = "_ottla-sql-default_-"
 ACLS = [
     f"server --operation all --prefixed --topic {OWN} --group {OWN} --transactional-id {OWN}",
-    "server --operation read --operation write --topic city.taps",
+    "server --operation read --topic city.taps",
     "server --operation write --prefixed --topic city.TOTALS",
     "bob --operation read --topic city.taps",
     "ann --operation all --prefixed --topic city.",

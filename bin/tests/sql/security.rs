@@ -62,7 +62,7 @@ fn each_statement_needs_its_users_rights_on_all_its_topics() {
     let replay = || bob.0.post("/dead-letters/replay", &json!({ "queryId": id }));
     refused(&replay(), 40301, "Read on topic TOTALS-dead-letters");
     allow("read", "TOTALS-dead-letters");
-    refused(&replay(), 40301, "Write on topic taps");
+    refused(&replay(), 40301, "Write on topic TOTALS");
 
     let copy = "CREATE STREAM copy AS SELECT * FROM taps;";
     for (operation, topic) in
@@ -81,6 +81,32 @@ fn each_statement_needs_its_users_rights_on_all_its_topics() {
         + &std::fs::read_to_string(&server.log).expect("a log")
         + &admin.ksql("SHOW PROPERTIES; SHOW QUERIES EXTENDED;").text();
     assert!(all.contains("\"user\":\"bob\"") && !all.contains(PASSWORD) && !all.contains(&secured.password()), "{all}");
+}
+
+#[test]
+fn a_revoked_right_stops_a_running_script_and_a_push_query_but_no_persistent_query() {
+    const PASSWORD: &str = "a-long-password-of-bob";
+    let secured = Secured::start("sql-revoked", "");
+    let (broker, server) = (&secured.broker, start_secured(&secured, "first", "", &[]));
+    broker.feed(&["user", "create", "bob", "--password-file", "-"], PASSWORD);
+    broker.print(&["acl", "allow", "bob", "--operation", "all", "--topic", "*"]);
+    let (admin, bob) = (log_in(&server, "admin", &secured.password()), log_in(&server, "bob", PASSWORD));
+    let id = bob.create(&format!("{TAPS}{TOTALS}"));
+    let (_, mut rows) = bob.push(&from_start("SELECT fare FROM taps EMIT CHANGES;"));
+    std::thread::scope(|scope| {
+        let insert = "INSERT INTO taps VALUES ('a', 1);";
+        let script = format!("{insert} ASSERT TOPIC 'go' TIMEOUT 60 SECONDS; {insert}");
+        let answer = scope.spawn(move || bob.ksql(&script));
+        assert_eq!(rows.next(), Some(json!([1])));
+        broker.print(&["acl", "deny", "bob", "--operation", "read,write", "--topic", "taps"]);
+        broker.print(&["topic", "create", "go"]);
+        // The brokers' own refusal has another text, and comes after the server has registered a schema.
+        refused(&answer.join().expect("an answer"), 40301, "Write on topic taps");
+    });
+    assert!(rows.next().expect("an error")["message"].to_string().contains("no ACL allows"));
+    admin.tap("a", 10);
+    admin.await_rows("SELECT fares FROM totals;", json!([[11]]));
+    assert_eq!(admin.explain(&id)["author"], "bob");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 const EXAMPLES: &str = "\
-The server writes each dead letter once to the partition from which it came. A record that is still bad becomes a new dead letter.
+The query processes each dead letter once, and the input topics stay as they are. A record that is still bad becomes a new dead letter.
 
 Examples:
   ottla sql replay CSAS_PAID_ORDERS_1";
@@ -31,6 +31,10 @@ impl Replay {
     fn replay(self) -> Result<(), Failure> {
         let answer = self.server.connect()?.post("/dead-letters/replay", &json!({ "queryId": self.query_id }))?;
         let count = &answer["replayed"];
-        Ok(writeln!(io::stdout(), "Sent {count} dead letter{} again.", if count == 1 { "" } else { "s" })?)
+        writeln!(io::stdout(), "Sent {count} dead letter{} again.", if count == 1 { "" } else { "s" })?;
+        if let Some(skipped @ 1..) = answer["skipped"].as_u64() {
+            writeln!(io::stdout(), "Skipped {skipped}: the query has had the record, or a newer row of its key.")?;
+        }
+        Ok(())
     }
 }

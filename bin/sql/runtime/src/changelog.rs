@@ -3,14 +3,20 @@
 //! Keys that begin with 0xFF belong to the runtime; all others belong to the engine. Numbers are big-endian.
 //!
 //! ```text
-//!            key                                      value
-//! barrier    | FF | 'b' |                             | version 1 |
-//! position   | FF | 'p' | partition (4) | topic |     | version 1 | topic id (16) | next offset (8) |
-//! checkpoint | FF | 'c' |                             | version 1 | changelog's id (16) | next offset (8) | time in ms (8) |
+//!            key                                              value
+//! barrier    | FF | 'b' |                                     | version 1 |
+//! position   | FF | 'p' | partition (4) | topic |             | version 2 | topic id (16) | next offset (8) |
+//! start      | FF | 's' | partition (4) | id |                | version 1 | first offset that the query read (8) |
+//! replayed   | FF | 'r' | partition (4) | id | offset (8) |   | version 1 | offset of the dead letter (8) |
+//! bad row    | FF | 'k' | partition (4) | id | key |          | version 1 | offset of the row (8) |
+//! checkpoint | FF | 'c' |                                     | version 1 | changelog's id (16) | next offset (8) | ms (8) |
 //! ```
 //!
 //! A runner writes a barrier at its start, to learn where its predecessors' records end. Positions are here, because a group's
 //! offsets expire. The checkpoint is only in the store, and says how much of the changelog the store has.
+//!
+//! `id` is the topic's id as 22 characters. A start is written only once, with the first position of version 2. So such a position
+//! without a start shows that the changelog has lost its oldest records. A position of version 1 has the same fields, and no start.
 
 use crate::interruption::Interruption;
 use ottla_client_core::TopicPartition;
@@ -28,6 +34,7 @@ pub const CHANGELOG_CONFIGS: &[(&str, &str)] = &[
 const CHECKPOINT_AGE_MS_MAX: i64 = 43_200_000;
 
 pub(crate) const VERSION: u8 = 1;
+const POSITION_VERSION: u8 = 2;
 pub(crate) const BARRIER_KEY: &[u8] = b"\xFFb";
 pub(crate) const CHECKPOINT_KEY: &[u8] = b"\xFFc";
 const POSITION_PREFIX: &[u8] = b"\xFFp";
@@ -39,6 +46,10 @@ pub fn changelog_topic(name: &str) -> String {
 
 pub(crate) fn partition(name: &str) -> TopicPartition {
     TopicPartition { topic: changelog_topic(name).as_str().into(), partition: 0 }
+}
+
+pub(crate) fn unknown_format() -> Interruption {
+    Interruption::Fatal("the changelog has an unknown format; a newer server may have written it".into())
 }
 
 /// The next offset to read in a partition.
@@ -55,16 +66,26 @@ impl Position {
 
     pub(crate) fn read(store: &mut dyn StateRead, at: &TopicPartition) -> Result<Option<Position>, Interruption> {
         let mut value = Vec::new();
-        let unknown = || Interruption::Fatal("the changelog has an unknown format; a newer server may have written it".into());
-        store.get(&Position::key(at), &mut value)?.then(|| Position::decode(&value).ok_or_else(unknown)).transpose()
+        store.get(&Position::key(at), &mut value)?.then(|| Position::decode(&value).ok_or_else(unknown_format)).transpose()
+    }
+
+    /// Whether the changelog must also have the start of this partition.
+    pub(crate) fn implies_start(store: &mut dyn StateRead, at: &TopicPartition) -> Result<bool, Interruption> {
+        let mut value = Vec::new();
+        Ok(store.get(&Position::key(at), &mut value)? && value.starts_with(&[POSITION_VERSION]))
     }
 
     pub(crate) fn encode(self) -> Vec<u8> {
-        [&[VERSION][..], &self.topic_id.0.to_be_bytes(), &self.offset.to_be_bytes()].concat()
+        self.encode_as(POSITION_VERSION)
+    }
+
+    fn encode_as(self, version: u8) -> Vec<u8> {
+        [&[version][..], &self.topic_id.0.to_be_bytes(), &self.offset.to_be_bytes()].concat()
     }
 
     fn decode(bytes: &[u8]) -> Option<Position> {
-        let (id, offset) = bytes.strip_prefix(&[VERSION])?.split_first_chunk()?;
+        let [VERSION | POSITION_VERSION, fields @ ..] = bytes else { return None };
+        let (id, offset) = fields.split_first_chunk()?;
         Some(Position { topic_id: Uuid(u128::from_be_bytes(*id)), offset: i64::from_be_bytes(offset.try_into().ok()?) })
     }
 }
@@ -89,7 +110,7 @@ impl Checkpoint {
     }
 
     pub(crate) fn encode(self) -> Vec<u8> {
-        [&self.position.encode()[..], &self.time_ms.to_be_bytes()].concat()
+        [&self.position.encode_as(VERSION)[..], &self.time_ms.to_be_bytes()].concat()
     }
 
     fn decode(bytes: &[u8]) -> Option<Checkpoint> {
@@ -106,20 +127,21 @@ mod tests {
     const POSITION: &[u8] = b"\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\x01\x02";
 
     #[test]
-    fn version_1_keeps_its_bytes() {
+    fn each_version_keeps_its_bytes() {
         let (at, position) = (TopicPartition::new(&"orders".into(), 3), Position { topic_id: Uuid(7), offset: 258 });
         let (checkpoint, bytes) = (Checkpoint { position, time_ms: 9 }, [POSITION, b"\0\0\0\0\0\0\0\x09"].concat());
-        assert_eq!((position.encode(), checkpoint.encode()), (POSITION.to_vec(), bytes.clone()));
+        assert_eq!((position.encode(), checkpoint.encode()), ([&[2], &POSITION[1..]].concat(), bytes.clone()));
         let mut store = MemoryState::default();
         store.put(b"\xFFp\0\0\0\x03orders", POSITION).unwrap();
         store.put(b"\xFFc", &bytes).unwrap();
         assert_eq!((Position::read(&mut store, &at), Checkpoint::read(&mut store)), (Ok(Some(position)), Ok(Some(checkpoint))));
+        assert_eq!(Position::implies_start(&mut store, &at), Ok(false));
     }
 
     #[test]
     fn a_position_of_another_version_or_length_stops_the_query() {
         let (at, mut store) = (partition("q"), MemoryState::default());
-        for value in [&[&[2], &POSITION[1..]].concat(), &POSITION[..24], &POSITION[..1]] {
+        for value in [&[&[3], &POSITION[1..]].concat(), &POSITION[..24], &POSITION[..1]] {
             store.put(&Position::key(&at), value).unwrap();
             assert!(matches!(Position::read(&mut store, &at), Err(Interruption::Fatal(_))));
         }

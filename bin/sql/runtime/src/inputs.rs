@@ -7,6 +7,7 @@
 use crate::interruption::Interruption;
 use crate::queue::{Head, Queue};
 use crate::status::{Warnings, distance};
+use crate::topics::Topics;
 use ottla_client_core::fetch::Fetched;
 use ottla_client_core::offsets::{Committed, EARLIEST};
 use ottla_client_core::{Exchange, OutOfRange, Reader, TopicPartition};
@@ -25,6 +26,8 @@ const PARTITION_FETCH_BYTES_MAX: usize = 1024 * 1024;
 struct Partition {
     input: usize,
     queue: Queue,
+    /// Its first position. Negative until the broker has named it.
+    offset_first: i64,
     /// Its last stable offset. A bounded query keeps the first one.
     offset_end: Option<i64>,
     /// The round of its last response.
@@ -76,16 +79,32 @@ impl Inputs {
         }
     }
 
-    /// Also reads those of these partitions that are new, from the offset that `start` gives.
-    pub(crate) fn add(&mut self, partitions: Vec<(usize, TopicPartition)>, start: impl Fn(usize, &TopicPartition) -> i64) {
+    /// Also reads those of the plan's partitions that are new, from the offset that `start` gives.
+    pub(crate) fn add(
+        &mut self,
+        plan: &Plan,
+        topics: &Topics,
+        start: impl Fn(usize, &TopicPartition) -> i64,
+    ) -> Result<(), Interruption> {
+        let partitions = topics.inputs(plan)?;
+        // Records of a recreated topic would otherwise count before the query notices that, and again from its start.
+        self.reader.topic_ids.extend(partitions.iter().map(|(_, at)| (at.topic.clone(), topics.info(&at.topic).id)));
         let mut positions = self.reader.positions().clone();
         for (input, at) in partitions.into_iter().filter(|(_, at)| !self.reader.positions().contains_key(at)) {
             let offset = start(input, &at);
             positions.insert(at.clone(), Committed::at(offset));
             self.numbers.insert(at.clone(), self.partitions.len());
-            self.partitions.push(Partition { input, queue: Queue::new(at, offset), offset_end: None, answered: 0, asked: 0 });
+            self.partitions.push(Partition {
+                input,
+                queue: Queue::new(at, offset),
+                offset_first: offset,
+                offset_end: None,
+                answered: 0,
+                asked: 0,
+            });
         }
         self.reader.assign(positions);
+        Ok(())
     }
 
     /// Takes the brokers' responses, and asks for more as long as the queues have less than `bytes_max` together.
@@ -134,6 +153,9 @@ impl Inputs {
             self.expired_offsets = self.expired_offsets.saturating_add(distance(expected, found));
             warnings.add(&format!("{at}: offsets {expected} to {} were deleted before the query read them", found - 1));
         }
+        if partition.offset_first < 0 {
+            partition.offset_first = found;
+        }
         let end = partition.offset_end.filter(|_| self.order.is_bounded).unwrap_or(fetched.last_stable_offset);
         (partition.offset_end, partition.asked, partition.answered) = (Some(end), partition.answered, self.round);
         let was_empty = partition.queue.round().is_none();
@@ -174,6 +196,16 @@ impl Inputs {
     /// The next offset to process in each partition whose start is known.
     pub(crate) fn positions(&self) -> impl Iterator<Item = (&TopicPartition, i64)> {
         self.partitions.iter().map(|partition| (&partition.queue.at, partition.queue.position)).filter(|(_, offset)| *offset >= 0)
+    }
+
+    /// The first of the [`Inputs::positions`] of a partition.
+    pub(crate) fn offset_first(&self, at: &TopicPartition) -> i64 {
+        self.partitions[self.numbers[at]].offset_first
+    }
+
+    /// The number of the input that has this partition.
+    pub(crate) fn input_of(&self, at: &TopicPartition) -> Option<usize> {
+        self.numbers.get(at).map(|number| self.partitions[*number].input)
     }
 
     /// The offsets that are not processed yet.

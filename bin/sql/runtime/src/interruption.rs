@@ -14,6 +14,12 @@ const ABORTING: [ErrorCode; 6] = [
     ErrorCode::UnknownProducerId,
 ];
 
+/// A topic refuses the same record at each restart, until a person raises this setting of it.
+const TOPIC_LIMITS: [(ErrorCode, &str); 2] = [
+    (ErrorCode::MessageTooLarge, "max.message.bytes"),
+    (ErrorCode::InvalidTimestamp, "message.timestamp.after.max.ms or message.timestamp.before.max.ms"),
+];
+
 /// The reason why a query does not go on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Interruption {
@@ -31,6 +37,8 @@ impl From<Failure> for Interruption {
             Interruption::Fenced
         } else if failure.may_pass() || ABORTING.iter().any(|code| failure.is(*code)) {
             Interruption::Retriable(failure.to_string())
+        } else if let Some((_, setting)) = TOPIC_LIMITS.iter().find(|(code, _)| failure.is(*code)) {
+            Interruption::Fatal(format!("{failure}; raise the topic's {setting}, or filter the row out with CREATE OR REPLACE"))
         } else {
             Interruption::Fatal(failure.to_string())
         }

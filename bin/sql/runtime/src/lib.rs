@@ -10,7 +10,8 @@
 //! | fence the predecessor, and find the end of the changelog | `startup` |
 //! | copy the changelog's tail to the [`Store`] | `restore`, `changelog` |
 //! | read committed records, the oldest first | `inputs`, `queue`, `topics` |
-//! | commit results, dead letters, changed state and offsets in one transaction | `processor`, `outputs`, `pending` |
+//! | put replayed dead letters between them | `replay`, `origin` |
+//! | commit results, dead letters, changed state and offsets in one transaction | `processor`, `transaction`, `outputs`, `pending` |
 //! | only then write the changed state to the store | `processor` |
 //!
 //! So the store may be behind the changelog, but it is never ahead.
@@ -25,11 +26,13 @@ mod inputs;
 mod interruption;
 pub mod limits;
 mod mutant;
+mod origin;
 mod outputs;
 mod pending;
 mod processor;
 mod push_query;
 mod queue;
+mod replay;
 mod restore;
 mod runner;
 mod settings;
@@ -38,11 +41,13 @@ mod startup;
 mod status;
 mod store;
 mod topics;
+mod transaction;
 
 pub use changelog::{CHANGELOG_CONFIGS, changelog_topic};
 #[cfg(feature = "mutants")]
 pub use mutant::Mutant;
 pub use push_query::PushQuery;
+pub use replay::Replayed;
 pub use runner::{End, Runner};
 pub use settings::{BadRecords, Offsets, Settings};
 pub use status::{Counters, Phase, Status};

@@ -64,7 +64,7 @@ impl Outputs {
         let added = bad.headers(&job.settings.name);
         let own = bad.record.headers.iter().copied().filter(|(name, _)| !name.starts_with(dead_letter::PREFIX.as_bytes()));
         let headers = &Vec::from_iter(own.chain(added.iter().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())))));
-        let at = TopicPartition::new(topic, bad.at.partition % partitions);
+        let at = TopicPartition::new(topic, bad.origin.at.partition % partitions);
         self.counters.dead_letters += 1;
         self.send(&mut job.producer, at, &Draft { timestamp: now_ms, key: bad.record.key, value: bad.record.value, headers });
     }

@@ -4,22 +4,23 @@
 //! commits early when that half is full. It fetches during a commit, but processes nothing.
 
 use crate::changelog::{Checkpoint, Position};
-use crate::dead_letter::{BadRecord, process_own};
 use crate::inputs::Inputs;
 use crate::interruption::Interruption;
 use crate::mutant::Mutant;
-use crate::outputs::{Outputs, Sink};
+use crate::origin::{Origin, has_bad_rows};
+use crate::outputs::Outputs;
 use crate::pending::{Overlay, Pending};
-use crate::settings::{BadRecords, Job, Offsets};
+use crate::replay::{COUNTED, is_missing};
+use crate::settings::{Job, Offsets};
 use crate::startup::last_changelog_offset;
 use crate::status::Counters;
 use crate::store::{Host, Progress};
 use crate::topics::Topics;
-use ottla_client_core::Producer;
+use crate::transaction::{Outcome, Transaction};
 use ottla_client_core::offsets::{Committed, Committer, EARLIEST, Positions};
 use ottla_core::random::Random;
 use ottla_core::record::Draft;
-use ottla_sql_engine::{Context, Failure, Query};
+use ottla_sql_engine::Query;
 use std::time::Duration;
 
 /// After so many records, the host carries requests and reads its clock.
@@ -34,36 +35,28 @@ pub(crate) struct Processor {
     positions: Offsets,
     commit_time: Duration,
     is_committing: bool,
-    /// The processor commits what it has, and then ends with this.
-    ending: Option<Interruption>,
-}
-
-/// The uncommitted effects of records.
-struct Transaction {
-    pending: Pending,
-    outputs: Outputs,
 }
 
 impl Processor {
     pub(crate) fn new(host: &mut Host<'_>, job: &Job, topics: &Topics, offsets: &Offsets) -> Result<Processor, Interruption> {
         let (mut inputs, mut pending) = (Inputs::new(&job.plan), Pending::default());
-        inputs.add(topics.inputs(&job.plan)?, |_, at| offsets.get(at).copied().unwrap_or(EARLIEST));
+        inputs.add(&job.plan, topics, |_, at| offsets.get(at).copied().unwrap_or(EARLIEST))?;
         // With the same seed, a query would repeat its UUIDs after a recovery.
         let seed = Random::stream(job.settings.seed, host.status.counters.recoveries).bits();
         let state = &mut Overlay { pending: &mut pending, store: host.store };
+        let has_bad_rows = has_bad_rows(state)?;
         Ok(Processor {
             query: Query::open(job.plan.clone(), seed, &job.registry, state)?,
             inputs,
-            transaction: Transaction { pending, outputs: Outputs::new(job, topics) },
+            transaction: Transaction { pending, outputs: Outputs::new(job, topics), has_bad_rows, ending: None },
             positions: Offsets::new(),
             commit_time: Duration::ZERO,
             is_committing: false,
-            ending: None,
         })
     }
 
     pub(crate) fn end_with(&mut self, interruption: Interruption) {
-        self.ending.get_or_insert(interruption);
+        self.transaction.ending.get_or_insert(interruption);
     }
 
     /// Does a bounded piece of work.
@@ -72,14 +65,16 @@ impl Processor {
         self.inputs.fetch(host.exchange, &mut self.query, quarter, host.warnings)?;
         if !self.is_committing {
             self.flush(host, job, quarter)?;
-            self.process(host, job, quarter)?;
+            self.process(host, job, topics, quarter)?;
             if self.has_changes() {
-                let is_urgent = self.ending.is_some() || self.transaction.bytes() > 2 * quarter;
+                let has_replayed = job.replay.processed != job.replay.committed;
+                let is_urgent = self.transaction.ending.is_some() || has_replayed || self.transaction.bytes() > 2 * quarter;
                 if is_urgent || host.exchange.has_reached(self.commit_time) {
                     self.begin_commit(host, job, topics)?;
                 }
-            } else if let Some(ending) = self.ending.take() {
-                return Err(ending);
+            } else {
+                job.replay.committed = job.replay.processed;
+                self.transaction.ending.take().map_or(Ok(()), Err)?;
             }
         }
         if self.is_committing && job.producer.poll_commit(host.exchange)?.is_ready() {
@@ -100,9 +95,12 @@ impl Processor {
         Ok(())
     }
 
-    fn process(&mut self, host: &mut Host<'_>, job: &mut Job, quarter: usize) -> Result<(), Interruption> {
+    fn process(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics, quarter: usize) -> Result<(), Interruption> {
         for _ in 0..RECORDS_PER_POLL {
-            if self.ending.is_some() || self.transaction.bytes() > 2 * quarter || job.producer.queued_bytes() > quarter {
+            if self.transaction.ending.is_some()
+                || self.transaction.bytes() > 2 * quarter
+                || job.producer.queued_bytes() > quarter
+            {
                 break;
             }
             if self.query.is_busy() {
@@ -110,7 +108,7 @@ impl Processor {
                 host.exchange.wake_now();
                 break;
             }
-            if !self.process_record(host, job)? {
+            if !self.process_letter(host, job, topics)? && !self.process_record(host, job, topics)? {
                 break;
             }
             host.exchange.wake_now();
@@ -118,27 +116,36 @@ impl Processor {
         self.transaction.outputs.check()
     }
 
-    fn process_record(&mut self, host: &mut Host<'_>, job: &mut Job) -> Result<bool, Interruption> {
+    fn process_record(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics) -> Result<bool, Interruption> {
         self.inputs.next(&mut self.query, |query, at, record| {
-            let process = |context: &mut Context<'_>| process_own(query, &job.settings.name, record, context);
-            match self.transaction.with_context(host, &mut job.producer, process) {
-                Ok(true) => {}
-                Ok(false) => return Ok(true),
-                Err(Failure::BadRecord(error)) => {
-                    let bad = BadRecord { at, record, error: &error };
-                    if job.settings.bad_records == BadRecords::Stop {
-                        self.ending = Some(Interruption::Fatal(bad.message()));
-                    } else {
-                        host.warnings.add(&bad.message());
-                        self.transaction.outputs.reject(job, &bad, host.now_ms);
-                    }
-                }
-                Err(failure @ Failure::Unavailable(_)) => self.ending = Some(failure.into()),
-                Err(failure @ (Failure::Fatal(_) | Failure::State(_))) => return Err(failure.into()),
-            }
-            self.transaction.outputs.counters.records_in += u64::from(self.ending.is_none());
-            Ok(self.ending.is_none())
+            Ok(self.transaction.process(host, job, query, record, || Origin::of(at, topics))? != Outcome::Postponed)
         })
+    }
+
+    /// Returns false if no dead letter is due.
+    fn process_letter(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics) -> Result<bool, Interruption> {
+        let number = job.replay.processed.finished;
+        let Some(letter) = job.replay.letters.get(number) else { return Ok(false) };
+        // The host forgets a finished letter. So a query that reads the original must have committed it by then.
+        let is_due = |position: &i64| *position > letter.offset || self.inputs.is_at_end();
+        let input = self.inputs.input_of(&letter.at).filter(|_| self.positions.get(&letter.at).is_some_and(is_due));
+        let Some(input) = input else { return Ok(false) };
+        let letter = &job.replay.letters.clone()[number];
+        let at = &letter.at;
+        let origin = letter.topic_id.clone().map_or_else(|| Origin::of(at, topics), |topic_id| Origin { at, topic_id });
+        let state = &mut Overlay { pending: &mut self.transaction.pending, store: host.store };
+        if is_missing(letter, &origin, &job.plan.inputs[input], &job.settings.name, state)? {
+            let replayed = origin.replayed(letter.offset);
+            match letter.with_record(input, |record| self.transaction.process(host, job, &mut self.query, record, || origin))? {
+                Outcome::Counted => replayed.write(&mut self.transaction.pending, COUNTED),
+                Outcome::Rejected => replayed.write(&mut self.transaction.pending, letter.letter_offset),
+                Outcome::Postponed => return Ok(true),
+            }
+        } else {
+            job.replay.processed.skipped += 1;
+        }
+        job.replay.processed.finished += 1;
+        Ok(true)
     }
 
     fn has_changes(&self) -> bool {
@@ -152,9 +159,10 @@ impl Processor {
             self.query.flush(&mut Overlay { pending: &mut self.transaction.pending, store: host.store })?;
         }
         if !job.mutation.is(Mutant::OffsetsOutsideTransaction) || self.transaction.outputs.counters.records_in == 0 {
+            self.add_starts(host, job, topics)?;
             self.add_positions(job, topics)?;
         }
-        let Transaction { pending, outputs } = &mut self.transaction;
+        let Transaction { pending, outputs, .. } = &mut self.transaction;
         outputs.send_merged(&mut job.producer);
         for (key, value) in pending.changes() {
             let record = Draft { timestamp: host.now_ms, key: Some(key), value, headers: &[] };
@@ -165,6 +173,19 @@ impl Processor {
         }
         self.is_committing = true;
         outputs.check()
+    }
+
+    fn add_starts(&mut self, host: &mut Host<'_>, job: &Job, topics: &Topics) -> Result<(), Interruption> {
+        for (at, _) in self.inputs.positions().filter(|(at, _)| !self.positions.contains_key(*at)) {
+            let start = Origin::of(at, topics).start();
+            if start.read(host.store)?.is_none() {
+                let has_begun =
+                    Position::read(host.store, at)?.is_some_and(|stored| stored.topic_id == topics.info(&at.topic).id);
+                let planned = job.settings.start_offsets.get(at).copied().unwrap_or(0);
+                start.write(&mut self.transaction.pending, if has_begun { planned } else { self.inputs.offset_first(at) });
+            }
+        }
+        Ok(())
     }
 
     fn add_positions(&mut self, job: &mut Job, topics: &Topics) -> Result<(), Interruption> {
@@ -180,6 +201,7 @@ impl Processor {
     }
 
     fn finish_commit(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics) -> Result<(), Interruption> {
+        job.replay.committed = job.replay.processed;
         let offset = last_changelog_offset(job)?.saturating_add(1);
         let position = Position { topic_id: topics.info(&job.changelog.topic).id, offset };
         self.transaction.pending.save(host.store, Checkpoint { position, time_ms: host.now_ms }, Progress::Current)?;
@@ -201,18 +223,6 @@ impl Processor {
         if job.mutation.is(Mutant::OffsetsOutsideTransaction) && self.has_changes() {
             return self.begin_commit(host, job, topics);
         }
-        self.ending.take().map_or(Ok(()), Err)
-    }
-}
-
-impl Transaction {
-    fn bytes(&self) -> usize {
-        self.pending.bytes() + self.outputs.merged_bytes
-    }
-
-    fn with_context<T>(&mut self, host: &mut Host<'_>, producer: &mut Producer, work: impl FnOnce(&mut Context<'_>) -> T) -> T {
-        let state = &mut Overlay { pending: &mut self.pending, store: host.store };
-        let output = &mut Sink { outputs: &mut self.outputs, producer, warnings: host.warnings };
-        work(&mut Context { state, output, now_ms: host.now_ms })
+        self.transaction.ending.take().map_or(Ok(()), Err)
     }
 }

@@ -1,9 +1,10 @@
 //! [`PushQuery`]: a query whose rows go to one client. It reads committed records, and writes nothing to the cluster.
 
-use crate::dead_letter::{BadRecord, process_own};
+use crate::dead_letter::BadRecord;
 use crate::inputs::Inputs;
 use crate::interruption::Interruption;
 use crate::limits::PUSH_STATE_BYTES_MAX;
+use crate::origin::Origin;
 use crate::pending::ENTRY_BYTES;
 use crate::status::Warnings;
 use crate::topics::Topics;
@@ -62,7 +63,7 @@ impl PushQuery {
         if ready!(self.topics.poll(exchange))? || self.query.is_none() {
             // All records of an added partition are newer than the query.
             let from_start = |input: usize| self.from_start || self.plan.inputs[input].from_start || self.query.is_some();
-            self.inputs.add(self.topics.inputs(&self.plan)?, |input, _| if from_start(input) { EARLIEST } else { LATEST });
+            self.inputs.add(&self.plan, &self.topics, |input, _| if from_start(input) { EARLIEST } else { LATEST })?;
         }
         let query = match &mut self.query {
             Some(query) => query,
@@ -75,7 +76,7 @@ impl PushQuery {
             if query.is_complete() || (self.plan.is_bounded && !query.is_busy() && self.inputs.is_at_end()) {
                 return Poll::Ready(Ok(()));
             }
-            if !advance(query, &mut self.inputs, &mut Context { state: &mut self.state, output, now_ms })? {
+            if !advance(query, &mut self.inputs, &self.topics, &mut Context { state: &mut self.state, output, now_ms })? {
                 break;
             }
             check_size(&self.state)?;
@@ -89,14 +90,16 @@ impl PushQuery {
 }
 
 /// Returns false if there is no work.
-fn advance(query: &mut Query, inputs: &mut Inputs, context: &mut Context<'_>) -> Result<bool, Interruption> {
+fn advance(query: &mut Query, inputs: &mut Inputs, topics: &Topics, context: &mut Context<'_>) -> Result<bool, Interruption> {
     if query.is_busy() {
         query.resume(context)?;
         return Ok(true);
     }
     inputs.next(query, |query, at, record| {
-        match process_own(query, "", record, context).map(drop) {
-            Err(Failure::BadRecord(error)) => context.output.warning(&BadRecord { at, record, error: &error }.message()),
+        match query.process(record, context) {
+            Err(Failure::BadRecord(error)) => {
+                context.output.warning(&BadRecord { origin: Origin::of(at, topics), record, error: &error }.message());
+            }
             result => result?,
         }
         Ok(true)

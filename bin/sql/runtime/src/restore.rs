@@ -36,6 +36,7 @@ impl Restore {
     ) -> Result<Restore, Interruption> {
         let mut reader = Reader::new(OutOfRange::Fail);
         (reader.fetch.is_committed, reader.fetch.wait_ms) = (true, 0);
+        reader.topic_ids.insert(at.topic.clone(), topic_id);
         let checkpoint = Checkpoint { position: Position { topic_id, offset: EARLIEST }, time_ms: host.now_ms };
         let mut restore = Restore { at, reader, barrier, checkpoint, pending: Pending::default(), progress: Progress::Behind };
         host.status.phase = Phase::Restoring;

@@ -4,8 +4,10 @@
 //! and then reads the outcome from the changelog. It names its old epoch in that request, so it can't fence a successor.
 
 use crate::changelog;
+use crate::dead_letter::Letter;
 use crate::interruption::Interruption;
 use crate::processor::Processor;
+use crate::replay::{Replay, Replayed};
 use crate::restore::Restore;
 use crate::settings::{Job, Settings};
 use crate::startup::Startup;
@@ -137,6 +139,18 @@ impl<S: Store> Runner<S> {
         self.is_stopping = true;
     }
 
+    /// Hands dead letters from the partitions of its inputs to an active runner. It drops the unfinished ones of the last call.
+    pub fn replay(&mut self, letters: Vec<Letter>) {
+        if let Role::Active { job, .. } = &mut self.role {
+            job.replay = Replay { letters: letters.into(), ..Replay::default() };
+        }
+    }
+
+    /// Its committed progress in those letters.
+    pub fn replayed(&self) -> Replayed {
+        if let Role::Active { job, .. } = &self.role { job.replay.committed } else { Replayed::default() }
+    }
+
     /// Its phase, lag and counters.
     pub fn status(&self) -> &Status {
         &self.status
@@ -190,6 +204,7 @@ impl Role {
         match self {
             Role::Active { job, startup, processor } => {
                 job.producer.restart();
+                job.replay.processed = job.replay.committed;
                 (*startup, *processor) = (Startup::Fencing, None);
                 Topics::new(job.topics())
             }

@@ -3,6 +3,7 @@
 use crate::changelog;
 use crate::limits::{COMMIT_INTERVAL_MS_MAX, UNSENT_BYTES_MAX};
 use crate::mutant::Mutation;
+use crate::replay::Replay;
 use ottla_client_core::{Producer, TopicPartition, Transactional};
 use ottla_core::protocol::Text;
 use ottla_sql_engine::Plan;
@@ -66,6 +67,7 @@ pub(crate) struct Job {
     pub(crate) registry: Arc<dyn Registry>,
     pub(crate) changelog: TopicPartition,
     pub(crate) producer: Producer,
+    pub(crate) replay: Replay,
     pub(crate) mutation: Mutation,
 }
 
@@ -75,7 +77,7 @@ impl Job {
         let transactional = Some(Transactional { id: settings.name.as_str().into(), timeout_ms: TRANSACTION_TIMEOUT_MS });
         let producer = Producer::new(ottla_client_core::Settings { transactional, ..Default::default() });
         let (producer, changelog) = (producer.with_buffer_bytes(UNSENT_BYTES_MAX), changelog::partition(&settings.name));
-        Job { plan, settings, registry, changelog, producer, mutation: Mutation::default() }
+        Job { plan, settings, registry, changelog, producer, replay: Replay::default(), mutation: Mutation::default() }
     }
 
     pub(crate) fn sink_topic(&self) -> Option<Text> {

@@ -6,6 +6,7 @@
 use crate::changelog::{BARRIER_KEY, Position, VERSION};
 use crate::interruption::Interruption;
 use crate::mutant::Mutant;
+use crate::origin::Origin;
 use crate::restore::Restore;
 use crate::settings::{Job, Offsets};
 use crate::store::Host;
@@ -76,7 +77,7 @@ fn start_offsets(
     partitions: BTreeSet<TopicPartition>,
     of_group: &Positions,
 ) -> Result<Offsets, Interruption> {
-    let (mut offsets, mut has_positions) = (Offsets::new(), false);
+    let (mut offsets, mut has_positions, mut lacks_start) = (Offsets::new(), false, false);
     for at in partitions {
         let stored = Position::read(host.store, &at)?;
         has_positions |= stored.is_some();
@@ -84,10 +85,11 @@ fn start_offsets(
             host.warnings.add(&format!("{at} was deleted and created again, so the query reads it from its start"));
             continue;
         }
+        lacks_start |= Position::implies_start(host.store, &at)? && Origin::of(&at, topics).start().read(host.store)?.is_none();
         let own = stored.map(|stored| stored.offset).or_else(|| job.settings.start_offsets.get(&at).copied());
         offsets.extend(own.max(of_group.get(&at).map(|committed| committed.offset)).map(|offset| (at, offset)));
     }
-    if job.plan.has_state() && !has_positions && !of_group.is_empty() {
+    if job.plan.has_state() && (lacks_start || (!has_positions && !of_group.is_empty())) {
         let topic = &job.changelog.topic;
         return Err(Interruption::Fatal(format!("topic {topic} has lost the state of the query; create the query again")));
     }

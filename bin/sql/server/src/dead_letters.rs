@@ -1,7 +1,7 @@
-//! Sends a query's dead letters again, each to the partition from which it came.
+//! `ottla sql replay`: reads a dead-letter topic with the user's login, and hands the letters to the running query.
 //!
-//! One transaction has the records and an entry of the command topic with the offsets behind them. So the server sends each dead
-//! letter once, also after a crash. A group's offsets would not do, because they expire.
+//! The query's own state makes sure that it counts no record twice. After its commit, the command topic gets a *mark*: the offset
+//! behind the finished letters. Marks keep those letters from later queries. A group's offsets would not do, because they expire.
 //!
 //! A user often repairs a query by creating it again. So a query also gets the dead letters that terminated queries have left in
 //! its dead-letter topic.
@@ -13,18 +13,22 @@ use crate::service::Service;
 use crate::threads::lock;
 use crate::topics;
 use crate::user::{PATIENCE, User};
-use ottla_client::{Committed, Draft, EARLIEST, Flow, Found, LATEST, OutOfRange, Reader, TopicPartition};
+use ottla_client::{Committed, EARLIEST, Flow, Found, LATEST, OutOfRange, Reader, TopicPartition};
 use ottla_core::security::Operation;
-use ottla_sql_runtime::dead_letter::{PARTITION, PREFIX, QUERY, REPLAY_FOR, TIMESTAMP, TOPIC};
+use ottla_sql_runtime::Replayed;
+use ottla_sql_runtime::dead_letter::Letter;
 use slog::info;
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-/// Records of one transaction.
-const BATCH_RECORDS_MAX: usize = 10_000;
+/// The query gets letters in batches of about this size.
+const BATCH_BYTES: usize = 1024 * 1024;
 
-/// Returns how many records it has sent.
-pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<usize, ApiError> {
+/// The key and the value for [`Entry::Replayed`].
+type Mark = (String, i64);
+
+/// Returns when the query has committed all letters.
+pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<Replayed, ApiError> {
     let metastore = service.metastore();
     let deployed = metastore.query(query_id).or_else(|| metastore.query(&query_id.to_uppercase()));
     let deployed =
@@ -32,115 +36,84 @@ pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<usize, A
     let none =
         || Code::BadRequest.error(format!("The query {query_id} has no dead-letter topic. See the property ottla.bad.records."));
     let name = deployed.deployment.dead_letter_topic.as_ref().ok_or_else(none)?;
-    user.require(Operation::Read, [name])?;
-    user.require(Operation::Write, deployed.inputs())?;
+    user.require(Operation::Read, deployed.inputs().chain([name]))?;
+    // Letters change the result. The result of a source table is the table over its input.
+    user.require(Operation::Write, deployed.topics().last())?;
     let inputs = user.topics(Some(&Vec::from_iter(deployed.inputs().map(String::as_str))))?;
     let replay = Replay {
         service,
         deployed: &deployed,
         topic_id: user.topic(name)?.ok_or_else(none)?.id.to_string(),
         inputs: inputs.into_iter().flat_map(|topic| topic.partitions).map(|partition| partition.at).collect(),
-        others: metastore
-            .queries()
-            .map(|other| other.deployment.name.clone())
-            .filter(|name| *name != deployed.deployment.name)
-            .collect(),
     };
     let _replaying = lock(&service.replaying);
-    let count = replay.run(user, name, &*service.writer()?)?;
-    info!(service.log, "dead letters were sent again"; "query" => &deployed.query.id, "records" => count, "user" => &user.name);
-    Ok(count)
+    let replayed = replay.run(user, name, &*service.writer()?)?;
+    info!(service.log, "dead letters were sent again"; "query" => &deployed.query.id, "records" => replayed.finished, "user" => &user.name);
+    Ok(replayed)
 }
 
 struct Replay<'a> {
     service: &'a Service,
     deployed: &'a Deployed,
     topic_id: String,
-    /// Headers may name any topic, but the server writes only to these partitions.
     inputs: BTreeSet<TopicPartition>,
-    /// The other queries that exist. Their dead letters stay for them.
-    others: BTreeSet<String>,
-}
-
-/// A record as it was in its own topic.
-struct Letter {
-    /// The key and the value for [`Entry::Replayed`].
-    mark: (String, i64),
-    at: TopicPartition,
-    timestamp: i64,
-    key: Option<Vec<u8>>,
-    value: Option<Vec<u8>>,
-    headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
 impl Replay<'_> {
     /// Stops at the present end of the topic: a record that is still bad comes back behind it.
-    fn run(&self, user: &User, topic: &str, writer: &CommandWriter) -> Result<usize, ApiError> {
+    fn run(&self, user: &User, topic: &str, writer: &CommandWriter) -> Result<Replayed, ApiError> {
         let ends = topics::offsets(user, topic, LATEST)?;
         let is_before_end = |at: &TopicPartition, offset: i64| ends.get(at).is_some_and(|end| offset < *end);
         let (mut client, mut reader) = (user.client(), Reader::new(OutOfRange::ContinueAt(EARLIEST)).committed_only());
         reader.assign(ends.keys().map(|at| (at.clone(), Committed::at(EARLIEST))).collect());
-        let (mut count, mut last_record) = (0, Instant::now());
+        let (mut total, mut last_move) = (Replayed::default(), Instant::now());
         while reader.positions().iter().any(|(at, position)| is_before_end(at, position.offset)) {
-            if last_record.elapsed() > PATIENCE {
-                return Err(
-                    Code::Unavailable.error(format!("An open transaction blocks {topic} after {count} records. Try again."))
-                );
-            }
-            let mut letters = Vec::new();
+            let (before, mut batch, mut bytes) = (reader.positions().clone(), Vec::new(), 0);
             reader.poll(&mut client, &mut |found| {
-                if is_before_end(found.at, found.offset) {
-                    last_record = Instant::now();
-                    letters.extend(self.open(found));
-                }
-                if letters.len() < BATCH_RECORDS_MAX { Flow::More } else { Flow::Enough }
+                let opened = self.open(found).filter(|_| is_before_end(found.at, found.offset));
+                batch.extend(opened.inspect(|(_, letter)| bytes += letter.bytes()));
+                if bytes < BATCH_BYTES { Flow::More } else { Flow::Enough }
             })?;
-            self.send(writer, &letters)?;
-            count += letters.len();
+            if !batch.is_empty() {
+                self.send(writer, batch, &mut total)?;
+            }
+            if before.iter().any(|(at, old)| is_before_end(at, old.offset) && reader.positions()[at].offset != old.offset) {
+                last_move = Instant::now();
+            } else if last_move.elapsed() > PATIENCE {
+                return Err(Code::Unavailable.error(format!("An open transaction blocks {topic}. Try again.")));
+            }
         }
-        Ok(count)
+        Ok(total)
     }
 
-    /// `None` if the record is not for this query, or was sent before.
-    fn open(&self, found: &Found<'_>) -> Option<Letter> {
-        let headers = || found.record.headers.clone();
-        let header = |name: &str| str::from_utf8(headers().filter(|(key, _)| *key == name.as_bytes()).last()?.1?).ok();
-        let query = header(QUERY).filter(|query| !self.others.contains(*query))?;
-        // One mark for each input, because the successor of a join may read only one of its topics.
-        let mark = format!("{query}/{}/{}/{}", self.topic_id, found.at.partition, header(TOPIC)?);
-        if self.service.metastore().replayed.get(&mark).is_some_and(|next| found.offset < *next) {
+    /// `None` if the record is not for this query, or is behind a mark.
+    fn open(&self, found: &Found<'_>) -> Option<(Mark, Letter)> {
+        let letter = Letter::read(found).filter(|letter| self.inputs.contains(&letter.at))?;
+        let metastore = self.service.metastore();
+        // The letters of running queries and of other services stay for them.
+        if letter.query != self.deployed.deployment.name && !metastore.retired.iter().any(|name| **name == letter.query) {
             return None;
         }
-        let own = headers().filter(|(key, _)| !key.starts_with(PREFIX.as_bytes()));
-        let addressee = (REPLAY_FOR.as_bytes(), Some(self.deployed.deployment.name.as_bytes()));
-        Some(Letter {
-            mark: (mark, found.offset.saturating_add(1)),
-            at: self
-                .inputs
-                .get(&TopicPartition { topic: header(TOPIC)?.into(), partition: header(PARTITION)?.parse().ok()? })?
-                .clone(),
-            timestamp: header(TIMESTAMP)?.parse().ok().filter(|time| *time >= 0).unwrap_or(found.timestamp),
-            key: found.record.key.map(<[u8]>::to_vec),
-            value: found.record.value.map(<[u8]>::to_vec),
-            headers: own.chain([addressee]).map(|(key, value)| (key.to_vec(), value.map(<[u8]>::to_vec))).collect(),
-        })
+        // One mark for each input, because the successor of a join may read only one of its topics.
+        let key = format!("{}/{}/{}/{}", letter.query, self.topic_id, found.at.partition, letter.at.topic);
+        let is_new = metastore.replayed.get(&key).is_none_or(|next| found.offset >= *next);
+        is_new.then(|| ((key, found.offset.saturating_add(1)), letter))
     }
 
-    fn send(&self, writer: &CommandWriter, letters: &[Letter]) -> Result<(), ApiError> {
-        if letters.is_empty() {
-            return Ok(());
+    fn send(&self, writer: &CommandWriter, batch: Vec<(Mark, Letter)>, total: &mut Replayed) -> Result<(), ApiError> {
+        let (marks, letters): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        let Replayed { finished, skipped } = self.service.queries.replay(self.deployed, letters);
+        if finished > 0 {
+            self.service.commit(writer, &Entry::Replayed { offsets: marks[..finished].iter().cloned().collect() })?;
         }
-        let headers: Vec<Vec<_>> = letters
-            .iter()
-            .map(|letter| letter.headers.iter().map(|(key, value)| (&key[..], value.as_deref())).collect())
-            .collect();
-        let records = letters.iter().zip(&headers).map(|(letter, headers)| {
-            (
-                &letter.at,
-                Draft { timestamp: letter.timestamp, key: letter.key.as_deref(), value: letter.value.as_deref(), headers },
-            )
-        });
-        let entry = Entry::Replayed { offsets: letters.iter().map(|letter| letter.mark.clone()).collect() };
-        self.service.await_entry(writer, writer.write(&entry, &Vec::from_iter(records))?)
+        *total = Replayed { finished: total.finished + finished, skipped: total.skipped + skipped };
+        if finished < marks.len() {
+            let (id, count) = (&self.deployed.query.id, total.finished);
+            return Err(Code::Unavailable.error(format!(
+                "The query has taken only {count} of the dead letters, because it is paused, fails or lags. \
+                 See EXPLAIN {id}, and try again."
+            )));
+        }
+        Ok(())
     }
 }

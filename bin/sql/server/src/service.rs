@@ -147,14 +147,9 @@ impl Service {
 
     /// Writes an entry and waits until it has taken effect. Returns its offset.
     pub fn commit(&self, writer: &CommandWriter, entry: &Entry) -> Result<i64, ApiError> {
-        let offset = writer.write(entry, &[])?;
-        self.await_entry(writer, offset).map(|()| offset)
-    }
-
-    /// Waits until the metastore has an entry.
-    pub fn await_entry(&self, writer: &CommandWriter, offset: i64) -> Result<(), ApiError> {
+        let offset = writer.write(entry)?;
         if self.wait_until(SQL_WAIT_MAX, |view| view.metastore.offset_end > offset) {
-            return Ok(());
+            return Ok(offset);
         }
         // The next statement would be planned without this one.
         writer.give_up();

@@ -41,7 +41,7 @@ pub struct Cluster {
     /// Whether the servers follow the protocol of transactions before KIP-890.
     pub has_old_protocol: bool,
     pub clock_ahead_ms: i64,
-    plan: Arc<Plan>,
+    pub plan: Arc<Plan>,
     client: Host,
     starts: usize,
 }
@@ -74,7 +74,7 @@ impl Cluster {
     pub fn create(&mut self, names: &[&str]) {
         let topic = |name: &&str| {
             let (num_partitions, configs) =
-                if *name == changelog_topic(NAME) { (1, CHANGELOG_CONFIGS) } else { (PARTITIONS, &[][..]) };
+                if name.ends_with(&changelog_topic("")) { (1, CHANGELOG_CONFIGS) } else { (PARTITIONS, &[][..]) };
             let configs = configs.iter().map(|&(name, value)| request::Configs { name: name.into(), value: Some(value.into()) });
             let configs = configs.collect();
             request::Topics { name: (*name).into(), num_partitions, replication_factor: 3, configs, assignments: Vec::new() }
@@ -131,12 +131,14 @@ impl Cluster {
 
     /// Each committed record of a topic as `key:value`, sorted. A key is its first byte, without a window.
     pub fn read(&mut self, topic: &str) -> Vec<String> {
-        self.read_as(topic, |Found { record, .. }| {
+        let mut lines = self.read_as(topic, |Found { record, .. }| {
             format!("{}:{}", char::from(record.key.unwrap()[0]), record.value.unwrap().escape_ascii())
-        })
+        });
+        lines.sort();
+        lines
     }
 
-    pub fn read_as(&mut self, topic: &str, line: fn(&Found<'_>) -> String) -> Vec<String> {
+    pub fn read_as<T>(&mut self, topic: &str, line: fn(&Found<'_>) -> T) -> Vec<T> {
         let (mut reader, mut lines) = (Reader::new(OutOfRange::Fail), Vec::new());
         (reader.fetch.is_committed, reader.fetch.wait_ms) = (true, 20);
         reader.assign(
@@ -153,7 +155,6 @@ impl Cluster {
             Poll::Ready(())
         });
         assert!(read.is_some(), "a transaction stays open in {topic}");
-        lines.sort();
         lines
     }
 }

@@ -7,6 +7,7 @@ mod cluster;
 #[path = "../../../../../sim/tests/client_library/host.rs"]
 #[expect(dead_code, reason = "here, the servers go on while a client waits")]
 mod host;
+mod replays;
 mod seeds;
 mod store;
 mod stories;

@@ -6,45 +6,44 @@ use crate::workload::{Chunk, Event, ORDERS, SINK, partition, plan};
 use crate::writer::Writer;
 use ottla_client_core::TopicPartition;
 use ottla_core::protocol::Request;
-use ottla_core::protocol::messages::{create_partitions, delete_groups, delete_records, delete_topics, offset_commit};
+use ottla_core::protocol::messages::{
+    create_partitions, delete_groups, delete_records, delete_topics, incremental_alter_configs, offset_commit,
+};
 use ottla_core::record::Codec;
 use ottla_sim::{RECOVERY_US, World};
 use ottla_sql_engine::{Output, ResultRow};
 use ottla_sql_formats::NoRegistry;
 use ottla_sql_runtime::limits::COMMIT_INTERVAL_MS_MAX;
-use ottla_sql_runtime::{BadRecords, Counters, End, Progress, PushQuery, Store, changelog_topic, dead_letter};
+use ottla_sql_runtime::{BadRecords, Counters, End, Progress, PushQuery, Store, changelog_topic};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-const COPY: &str = "CREATE STREAM results AS SELECT * FROM orders;";
+pub const COPY: &str = "CREATE STREAM results AS SELECT * FROM orders;";
 const SUM: &str = "CREATE TABLE results AS SELECT k, SUM(id) AS total FROM orders GROUP BY k;";
 
-fn cluster(statement: &str) -> Cluster {
+pub fn cluster(statement: &str) -> Cluster {
     Cluster::new(World::Heap, 0, statement)
 }
 
-fn empty() -> SimulatedStore {
+pub fn empty() -> SimulatedStore {
     SimulatedStore::new(1 << 20)
 }
 
 /// The newest server is the first.
 impl Cluster {
-    fn start(&mut self, store: SimulatedStore) {
+    pub fn start(&mut self, store: SimulatedStore) {
         let server = self.active(store);
         self.servers.insert(0, server);
         self.advance(2_000);
     }
 
-    fn write(&mut self, values: &str) {
+    pub fn write(&mut self, values: &str) {
         self.write_to(partition(ORDERS, 'a'), values);
     }
 
-    fn write_to(&mut self, at: TopicPartition, values: &str) {
-        self.write_with(Writer::new(None, Codec::None), at, values);
-    }
-
-    fn write_with(&mut self, mut writer: Writer, at: TopicPartition, values: &str) {
+    pub fn write_to(&mut self, at: TopicPartition, values: &str) {
+        let mut writer = Writer::new(None, Codec::None);
         let events = values.split(' ').map(|value| Event { key: 'a', time: 7, value: value.to_owned() }).collect();
         writer.chunks.push_back(Chunk { at, events, is_aborted: false });
         self.run_for(RECOVERY_US, |exchange, _| writer.poll(exchange)).unwrap();
@@ -56,9 +55,22 @@ impl Cluster {
         (0..crate::BROKERS).for_each(|broker| drop(self.world.request(0, broker, version, request).unwrap()));
     }
 
-    fn delete(&mut self, topic: &str) {
+    pub fn delete(&mut self, topic: &str) {
         let topic_names = vec![topic.into()];
         self.tell_all(5, &delete_topics::DeleteTopicsRequest { topic_names, timeout_ms: 5_000, ..Default::default() });
+    }
+
+    pub fn delete_records(&mut self, at: TopicPartition, offset: i64) {
+        let partitions = vec![delete_records::request::Partitions { partition_index: at.partition, offset }];
+        let topics = vec![delete_records::request::Topics { name: at.topic, partitions }];
+        self.tell_all(2, &delete_records::DeleteRecordsRequest { topics, timeout_ms: 5_000 });
+    }
+
+    fn configure(&mut self, topic: &str, name: &str, value: &str) {
+        use incremental_alter_configs::{IncrementalAlterConfigsRequest, request};
+        let configs = vec![request::Configs { name: name.into(), config_operation: 0, value: Some(value.into()) }];
+        let resources = vec![request::Resources { resource_type: 2, resource_name: topic.into(), configs }];
+        self.tell_all(1, &IncrementalAlterConfigsRequest { resources, validate_only: false });
     }
 
     fn add_partition(&mut self) {
@@ -71,7 +83,7 @@ impl Cluster {
     }
 
     #[track_caller]
-    fn expect_failure(&mut self, text: &str) {
+    pub fn expect_failure(&mut self, text: &str) {
         let end = self.end(0);
         assert!(matches!(&end, End::Failed(why) if why.contains(text)), "{end:?}");
     }
@@ -131,19 +143,6 @@ fn a_dead_letter_names_its_origin() {
     let expected =
         "own=kept topic=orders partition=1 offset=2 timestamp=7 query=query error=".replace(' ', " ottla.dead.letter.");
     assert!(letters[0].starts_with(&expected), "{letters:?}");
-}
-
-#[test]
-fn a_replayed_dead_letter_counts_only_for_its_query() {
-    let mut cluster = cluster(COPY);
-    for (addressee, value) in [("another", "1"), (NAME, "2")] {
-        let mut writer = Writer::new(None, Codec::None);
-        writer.header = (dead_letter::REPLAY_FOR, addressee);
-        cluster.write_with(writer, partition(ORDERS, 'a'), value);
-    }
-    cluster.start(empty());
-    assert_eq!(cluster.read(SINK), ["a:2"]);
-    assert_eq!(cluster.read_as(SINK, |found| found.record.headers.left().to_string()), ["0"]);
 }
 
 #[test]
@@ -230,6 +229,42 @@ fn an_input_that_is_created_again_is_read_from_its_start() {
 }
 
 #[test]
+fn an_input_that_is_created_again_between_two_checks_counts_once() {
+    let mut cluster = cluster(COPY);
+    cluster.start(empty());
+    cluster.delete(ORDERS);
+    cluster.create(&[ORDERS]);
+    cluster.write("1");
+    cluster.expect_failure("deleted and created again");
+    cluster.start(empty());
+    assert_eq!(cluster.read(SINK), ["a:1"]);
+}
+
+#[test]
+fn a_query_does_not_go_on_with_only_the_tail_of_its_changelog() {
+    let (mut cluster, changelog) = (cluster(SUM), changelog_topic(NAME));
+    cluster.write("1");
+    cluster.start(empty());
+    cluster.configure(&changelog, "cleanup.policy", "delete");
+    cluster.delete_records(TopicPartition::new(&changelog.as_str().into(), 0), -1);
+    cluster.write("bad");
+    cluster.start(empty());
+    cluster.expect_failure("has lost the state");
+}
+
+#[test]
+fn a_refused_result_names_the_setting_that_lets_it_pass() {
+    let mut cluster = cluster(COPY);
+    cluster.configure(SINK, "max.message.bytes", "70");
+    cluster.write("1234567890");
+    cluster.start(empty());
+    cluster.expect_failure("raise the topic's max.message.bytes");
+    cluster.configure(SINK, "max.message.bytes", "1000");
+    cluster.start(empty());
+    assert_eq!(cluster.read(SINK), ["a:1234567890"]);
+}
+
+#[test]
 fn an_added_partition_is_read_unless_the_query_has_state() {
     let [mut copy, mut sum] = [COPY, SUM].map(|statement| {
         let mut cluster = cluster(statement);
@@ -249,9 +284,7 @@ fn expired_input_is_counted() {
     cluster.start(empty());
     cluster.servers.clear();
     cluster.write("1 2 3");
-    let partitions = vec![delete_records::request::Partitions { partition_index: partition(ORDERS, 'a').partition, offset: 2 }];
-    let topics = vec![delete_records::request::Topics { name: ORDERS.into(), partitions }];
-    cluster.tell_all(2, &delete_records::DeleteRecordsRequest { topics, timeout_ms: 5_000 });
+    cluster.delete_records(partition(ORDERS, 'a'), 2);
     cluster.start(empty());
     assert_eq!((cluster.read(SINK), cluster.counters().expired_offsets), (vec!["a:3".to_owned()], 2));
     cluster.expect_warning("offsets 0 to 1 were deleted");

@@ -14,6 +14,8 @@ pub const SINK: &str = "RESULTS";
 const SOURCES: &str = "
     CREATE STREAM orders (k STRING KEY, id BIGINT) WITH (kafka_topic='orders', value_format='DELIMITED');
     CREATE STREAM offers (k STRING KEY, id BIGINT) WITH (kafka_topic='prices', value_format='DELIMITED');
+    CREATE STREAM words (k STRING KEY, id STRING) WITH (kafka_topic='orders', value_format='DELIMITED');
+    CREATE TABLE labels (k STRING PRIMARY KEY, id STRING) WITH (kafka_topic='prices', value_format='DELIMITED');
     CREATE TABLE prices (k STRING PRIMARY KEY, id BIGINT) WITH (kafka_topic='prices', value_format='DELIMITED');";
 const WINDOW_MS: i64 = 1000;
 

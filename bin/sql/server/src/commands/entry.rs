@@ -26,7 +26,7 @@ pub enum Entry {
     Statement { command: Box<Command>, user: Option<String>, deployment: Option<Deployment> },
     /// Flink has accepted the job of this name.
     Submitted { name: String },
-    /// The same transaction has sent the dead letters before these offsets again.
+    /// A query has committed the dead letters before these offsets, so no later query gets them.
     Replayed { offsets: BTreeMap<String, i64> },
 }
 

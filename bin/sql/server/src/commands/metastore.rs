@@ -22,6 +22,8 @@ pub struct Metastore {
     pub catalog: Catalog,
     /// By query id.
     deployments: BTreeMap<String, Arc<Deployment>>,
+    /// The users who created or last replaced the queries, by query id.
+    pub authors: BTreeMap<String, Option<String>>,
     /// The names of the deployments that Flink has accepted.
     pub submitted: BTreeSet<String>,
     /// The runners of terminated queries. A crash may have left their changelogs.
@@ -71,11 +73,13 @@ impl Metastore {
         let applied = self.catalog.apply(command).map_err(|error| error.to_string())?;
         for query in applied.terminated {
             let Some(deployment) = self.deployments.remove(&query.id) else { continue };
+            self.authors.remove(&query.id);
             self.submitted.remove(&deployment.name);
             self.retired.extend(Deployed { query, deployment }.runner().map(Arc::from));
         }
         let query_id = applied.started.map(|query| query.id.clone());
         self.deployments.extend(query_id.clone().zip(deployment.map(Arc::new)));
+        self.authors.extend(query_id.clone().map(|id| (id, user.clone())));
         self.outcomes.push_front(Arc::new(Outcome { command_id: applied.entity, user, message: applied.message, query_id }));
         self.outcomes.truncate(OUTCOMES_MAX);
         Ok(())

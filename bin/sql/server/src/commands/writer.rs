@@ -4,7 +4,7 @@ use super::entry::{Entry, KEY};
 use crate::error::{ApiError, Code};
 use crate::threads::lock;
 use ottla_client::producer::{Producer, Settings, Transactional};
-use ottla_client::{Client, Codec, Committed, Committer, Draft, Failure, TopicPartition};
+use ottla_client::{Client, Committed, Committer, Draft, Failure, TopicPartition};
 use ottla_system::entropy::random_hex;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,8 +23,7 @@ impl CommandWriter {
     /// Fences all earlier writers.
     pub fn start(client: Client, topic: &str) -> Result<CommandWriter, Failure> {
         let transactional = Some(Transactional { id: topic.into(), timeout_ms: TRANSACTION_TIMEOUT_MS });
-        // A dead letter may have fitted into its topic only because its producer compressed it.
-        let settings = Settings { transactional, codec: Codec::Zstd, ..Settings::default() };
+        let settings = Settings { transactional, ..Settings::default() };
         Ok(CommandWriter {
             term: random_hex::<16>().map_err(Failure::Nonsense)?,
             at: TopicPartition { topic: topic.into(), partition: 0 },
@@ -33,12 +32,11 @@ impl CommandWriter {
         })
     }
 
-    /// Commits an entry together with records for other topics. Returns the entry's offset.
-    pub fn write(&self, entry: &Entry, others: &[(&TopicPartition, Draft<'_>)]) -> Result<i64, ApiError> {
+    /// Commits an entry, and returns its offset.
+    pub fn write(&self, entry: &Entry) -> Result<i64, ApiError> {
         self.transact(|producer| {
             let offset_last = |producer: &Producer| producer.written().get(&self.at).and_then(|written| written.offset_last);
             let before = offset_last(producer);
-            others.iter().try_for_each(|(at, record)| producer.add(&at.topic, Some(at.partition), record))?;
             producer.add_now(
                 &self.at.topic,
                 Some(0),

@@ -57,8 +57,8 @@ pub(super) async fn handle(api: &Api, call: &mut Call) -> Result<Response<Body>,
             Ok(Body::text(StatusCode::OK, ""))
         }
         Route::Replay => {
-            let count = blocking(&api.handlers, move || dead_letters::replay(&service, &user, &query_id(&body)?)).await?;
-            Ok(ok(json!({ "replayed": count })))
+            let letters = blocking(&api.handlers, move || dead_letters::replay(&service, &user, &query_id(&body)?)).await?;
+            Ok(ok(json!({ "replayed": letters.finished - letters.skipped, "skipped": letters.skipped })))
         }
     }
 }

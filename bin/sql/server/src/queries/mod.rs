@@ -3,6 +3,7 @@
 mod cleanup;
 mod deployed;
 pub mod flink;
+mod mailbox;
 mod monitor;
 mod worker;
 
@@ -15,7 +16,9 @@ use crate::service::Service;
 use crate::settings::Settings;
 use crate::store::Stores;
 use crate::threads::{Flag, lock};
-use ottla_sql_runtime::{Phase, Status};
+use crate::user::PATIENCE;
+use ottla_sql_runtime::dead_letter::Letter;
+use ottla_sql_runtime::{Phase, Replayed, Status};
 use ottla_system::datetime::now_ms;
 use slog::{Logger, warn};
 use std::collections::{BTreeMap, BTreeSet};
@@ -98,6 +101,12 @@ impl Queries {
                 Err(error) => lock(&self.report_of(&name)).fail(&format!("The query's thread can't start: {error}.")),
             }
         }
+    }
+
+    /// Hands dead letters to a query, and waits until it has committed them or gives up.
+    pub fn replay(&self, deployed: &Deployed, letters: Vec<Letter>) -> Replayed {
+        let answer = lock(&self.workers).get(&deployed.deployment.name).and_then(Worker::mailbox).map(|to| to.send(letters));
+        answer.and_then(|answer| answer.recv_timeout(2 * PATIENCE).ok()).unwrap_or_default()
     }
 
     pub fn stop_all(&self) {

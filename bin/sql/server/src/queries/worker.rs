@@ -1,5 +1,6 @@
 //! [`Worker`]: the thread that drives one query's runner over sockets, and starts it again after a failure.
 
+use super::mailbox::Mailbox;
 use super::{Deployed, Report};
 use crate::commands::{CommandWriter, Metastore};
 use crate::error::ApiError;
@@ -35,6 +36,7 @@ struct Job {
     /// `None` if the worker only follows the changelog.
     writer: Option<Arc<CommandWriter>>,
     report: Arc<Mutex<Report>>,
+    mailbox: Mailbox,
     stop: Flag,
     log: Logger,
 }
@@ -55,6 +57,7 @@ impl Worker {
             deployed,
             writer,
             report: service.queries.report_of(name),
+            mailbox: Mailbox::default(),
             stop: Flag::default(),
         });
         lock(&job.report).error = None;
@@ -65,6 +68,11 @@ impl Worker {
     pub fn runs(&self, deployed: &Deployed, writer: Option<Arc<CommandWriter>>) -> bool {
         Arc::ptr_eq(&self.job.deployed.deployment, &deployed.deployment)
             && self.job.writer.as_ref().map(Arc::as_ptr) == writer.as_ref().map(Arc::as_ptr)
+    }
+
+    /// `None` if the worker only follows the changelog.
+    pub fn mailbox(&self) -> Option<&Mailbox> {
+        self.job.writer.as_ref().map(|_| &self.job.mailbox)
     }
 
     /// Stops the workers side by side, and waits for them.
@@ -111,11 +119,16 @@ impl Job {
         };
         let earlier = lock(&self.report).status.counters;
         let (mut healthy_since, mut next_warning) = (Instant::now(), Instant::now());
+        let mut delivery = None;
         let end = Driver::default().run(&mut self.service.own.client(), |exchange| {
             if self.stop.is_set() {
                 runner.stop();
             }
+            delivery = self.mailbox.deliver(&mut runner).or(delivery.take());
             let polled = runner.poll(exchange, now_ms());
+            if let Some(delivery) = delivery.take_if(|delivery| polled.is_ready() || delivery.is_over(&runner)) {
+                delivery.end(&mut runner);
+            }
             self.publish(runner.status(), earlier, &mut healthy_since);
             if let Some(warning) = runner.take_warnings().first().filter(|_| Instant::now() >= next_warning) {
                 warn!(self.log, "{warning}");

@@ -40,6 +40,7 @@ pub fn persistent_query(session: &Session, deployed: &Deployed) -> Result<Value,
         "queryType": "PERSISTENT",
         "queryErrors": errors(session, deployed, &report),
         "consumerGroupId": deployed.deployment.name,
+        "author": session.service.metastore().authors.get(&query.id),
         "deadLetterTopic": deployed.deployment.dead_letter_topic,
         "engine": deployed.engine(),
         "metrics": {
