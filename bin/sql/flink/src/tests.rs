@@ -1,11 +1,13 @@
 //! Refusals, secrets and the text of translations. The lane `sqlflink` compares their results on a real Flink.
 
 use crate::limits::{DECIMAL_DIGITS_MAX, INTERVAL_DAYS_MAX, STATEMENT_BYTES_MAX, VIEWS_MAX};
+use crate::record::Layout;
 use crate::settings::GATEWAY_URL;
+use crate::view::Views;
 use crate::{Job, Refusal, Request, Settings, translate};
 use ottla_sql_engine::{Catalog, Facts, Planned, Properties, TopicFacts};
-use ottla_sql_formats::{MemoryRegistry, Registry};
-use ottla_sql_language::{parse, quote_name, quote_string};
+use ottla_sql_formats::{Encoding, Format, MemoryRegistry, Part, Registry};
+use ottla_sql_language::{Column, parse, quote_name, quote_string};
 
 const SOURCES: &str = "
     CREATE STREAM s (k STRING KEY, n INT, d DECIMAL(4, 2), x STRING, a ARRAY<INT>) WITH (kafka_topic='s', value_format='JSON');
@@ -108,6 +110,20 @@ fn nested_calls_do_not_multiply_the_text() {
 }
 
 #[test]
+fn nested_structs_do_not_multiply_the_text_of_a_watermark() {
+    let nested = format!("{}INT{}", "STRUCT<a ".repeat(6), ">".repeat(6));
+    let columns = [Column::new("N", nested.parse().unwrap())];
+    let layout = Layout::new(Part::Value, &Encoding::new(Format::Json), &columns).unwrap();
+    let length = layout.read("v", &mut Views::inline()).unwrap().is_valid.len();
+    assert!(length < 1000, "{length}");
+}
+
+#[test]
+fn a_long_translation_ends_before_its_last_column() {
+    check_refused(&format!("STREAM r AS SELECT k, '{}', EXP(n) FROM s", "\t".repeat(STATEMENT_BYTES_MAX / 5)), "bytes");
+}
+
+#[test]
 fn names_and_literals_stay_inside_string_literals() {
     for text in ["evil'); DROP TABLE sink; --", "evil` FROM x /*", "\\' evil", "é\\0027 ' evil", "\"evil\"\u{2019}😀"] {
         let (name, literal) = (quote_name(text), quote_string(&format!("{text}\n\u{1b}")));
@@ -144,4 +160,13 @@ fn wrong_settings_are_named() {
 fn a_job_starts_at_the_stored_offsets() {
     let job = job_with("CREATE STREAM r AS SELECT * FROM s;", &Settings::default(), &[], &[vec![7, -1]]).unwrap();
     assert_eq!(job.tables[0].options["scan.startup.specific-offsets"], "partition:0,offset:7;partition:1,offset:-2");
+}
+
+#[test]
+fn a_job_reads_committed_records_and_waits_for_late_ones() {
+    let job = job("CREATE STREAM r AS SELECT s.k, m FROM s JOIN z WITHIN 1 HOUR GRACE PERIOD 5 SECONDS ON s.k = z.k;").unwrap();
+    for source in &job.tables[..2] {
+        assert_eq!(source.options["properties.isolation.level"], "read_committed");
+        assert!(source.statement().contains("WATERMARK FOR w AS w - INTERVAL '0 00:00:05.001'"), "{}", source.statement());
+    }
 }

@@ -1,6 +1,6 @@
 //! Moves rows from step to step, and works through the backlog.
 //!
-//! A row passes filters and new keys at once, and waits only before an operator with state. So a stored backlog stays valid when
+//! A row passes filters and new keys at once, and waits only at an operator with state. So a stored backlog stays valid when
 //! `CREATE OR REPLACE` changes a filter or the projection.
 
 use std::mem::take;
@@ -14,7 +14,9 @@ use super::backlog::{Action, Job};
 use super::flat_map::FlatMap;
 use super::foreign_key_join::ForeignKeyJoin;
 use super::group::Grouper;
+use super::result_table::ResultTable;
 use super::row::{Row, Side};
+use super::row_budget::RowBudget;
 use super::running_aggregate::RunningAggregate;
 use super::sessions::Sessions;
 use super::sink::Sink;
@@ -26,6 +28,7 @@ use crate::failure::Failure;
 use crate::limits::{PAGE_ENTRIES_MAX, WORK_PER_CALL_MAX};
 use crate::plan::{JoinMethod, Operator, Plan};
 use crate::source::{SourceField, WindowKind};
+use crate::state::key::QUERY;
 
 pub struct Pipeline {
     pub sink: Sink,
@@ -81,23 +84,41 @@ impl Pipeline {
     /// Runs jobs until none is left, or until the turn has done its share.
     pub fn run(&mut self, jobs: &mut Vec<Job>, turn: &mut Turn<'_>) -> Result<(), Failure> {
         while let Some(job) = jobs.pop_if(|_| turn.work < WORK_PER_CALL_MAX) {
-            let found = self.processors.get(usize::from(job.operator).wrapping_sub(1));
-            let (processor, step) = found.map(|(processor, step)| (processor, *step)).ok_or_else(Failure::damaged_state)?;
-            match job.action {
-                Action::Accept => processor.accept(job.side, job.row, turn)?,
-                Action::Expand | Action::Close => processor.resume(job, turn)?,
-                Action::Delete => delete(job, turn)?,
-            }
             let older = jobs.len();
-            let mut rows = take(&mut turn.space.rows);
-            rows.drain(..).try_for_each(|row| self.forward(step, row, jobs, turn))?;
-            turn.space.rows = rows;
+            if job.operator == QUERY {
+                ResultTable::expire(job, turn)?;
+            } else {
+                self.run_operator(job, jobs, turn)?;
+            }
             jobs.append(&mut turn.space.jobs);
             jobs[older..].reverse();
         }
         if self.sink.is_complete() {
             jobs.clear();
         }
+        Ok(())
+    }
+
+    fn run_operator(&mut self, job: Job, jobs: &mut Vec<Job>, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        let operator = job.operator;
+        let &(ref processor, step) = self.processors.get(usize::from(operator) - 1).ok_or_else(Failure::damaged_state)?;
+        match job.action {
+            Action::Accept => processor.accept(job.side, job.row, turn)?,
+            Action::Expand | Action::Close => processor.resume(job, turn)?,
+            Action::Delete => delete(job, turn)?,
+            Action::Emit => turn.emit(job.row),
+        }
+        let mut rows = take(&mut turn.space.rows);
+        // Headers and the projection can make each of these rows far larger than the operator knows.
+        let work_end = turn.work + WORK_PER_CALL_MAX;
+        for row in rows.drain(..) {
+            if turn.work < work_end {
+                self.forward(step, row, jobs, turn)?;
+            } else {
+                jobs.push(Job { operator, action: Action::Emit, row, ..Job::default() });
+            }
+        }
+        turn.space.rows = rows;
         Ok(())
     }
 }
@@ -135,9 +156,10 @@ fn processor(plan: &Plan, step: usize) -> Option<(Box<dyn Processor>, usize)> {
 /// For a record without a value, only expressions over its key have a result.
 fn rekey(row: &mut Row, key: &[Expr], fields: &[SourceField], turn: &mut Turn<'_>) {
     let reads_only_key = |part: &Expr| part.columns().iter().all(|at| fields.get(*at).is_some_and(|field| field.is_key()));
+    let budget = &mut RowBudget::default();
     row.key.clear();
     for part in key {
-        row.key.push(if !row.is_null || reads_only_key(part) { turn.evaluate(part, &row.values) } else { Value::Null });
+        row.key.push(if !row.is_null || reads_only_key(part) { turn.evaluate(part, &row.values, budget) } else { Value::Null });
     }
 }
 

@@ -25,6 +25,10 @@ fn json_values_are_coerced_or_refused_with_their_column() {
         ("DOUBLE", "20000000", "2.0E7"),
         ("DECIMAL(5, 2)", "1e2", "100.00"),
         ("STRING", r#""\u001f""#, r#""\u001F""#),
+        ("DECIMAL(5, 3)", "-0.05", "-0.050"),
+        ("DECIMAL(5, 0)", "-70", "-70"),
+        ("DECIMAL(19, 18)", "-9.223372036854775808", "-9.223372036854775808"),
+        ("DECIMAL(19, 19)", "0.9", "0.9000000000000000000"),
         ("STRING", "1.50", r#""1.50""#),
         ("STRING", r#"{"b": [1, " "]}"#, r#""{\"b\":[1,\" \"]}""#),
         ("STRING", r#"["x",[2]]"#, r#""[x, [2]]""#),
@@ -55,6 +59,7 @@ fn lines_have_the_quotes_of_ksqldb() {
     let mut topic = Topic::declared(Format::Delimited, "A INT, B STRING, C DATE");
     topic.pins(r#"[-3,"a,\"b\"\n","1969-12-31"]"#, "\"-3\",\"a,\"\"b\"\"\n\",-1");
     topic.pins("[null,null,null]", ",,");
+    Topic::declared(Format::Delimited, "A INT").pins("[null]", "");
     let mut reader = topic.reader();
     for line in ["\u{feff}1,x,\r\n", "1,x,", "\u{feff}1,\"x\",\n"] {
         assert_eq!(topic.read_with(&mut reader, line.as_bytes()).unwrap(), r#"[1,"x",null]"#);
@@ -114,4 +119,21 @@ fn print_guesses_the_format() {
     ] {
         assert_eq!(describe(bytes, &*topic.registry), (format, text.to_owned()));
     }
+}
+
+#[test]
+fn print_finds_the_window_of_a_key() {
+    let shown = |key: &[u8], times: &[i64]| {
+        describe_key(&Vec::from_iter(key.iter().copied().chain(times.iter().flat_map(|time| time.to_be_bytes()))), &NoRegistry).1
+    };
+    assert_eq!(shown(b"pier", &[1_800_000_000_000]), "[pier@1800000000000/-]");
+    assert_eq!(shown(&[0, 0, 0, 7], &[1_800_000_000_009, 1_800_000_000_000]), "[7@1800000000000/1800000000009]");
+    assert_eq!(shown(b"", &[1_800_000_000_000]), "1800000000000");
+    assert_eq!(shown(b"a key of some length", &[]), "a key of some length");
+}
+
+#[test]
+fn one_special_character_is_enough_for_an_escape_or_quotes() {
+    Topic::declared(Format::Json, "A STRING").pins(r#"["a\\b"]"#, r#"{"A":"a\\b"}"#);
+    Topic::declared(Format::Delimited, "A STRING, B STRING").pins(r#"["a "," b"]"#, r#""a "," b""#);
 }

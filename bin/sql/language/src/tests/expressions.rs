@@ -100,3 +100,23 @@ fn equal_values_have_equal_hashes() {
         assert_eq!((hasher.hash_one(&a), a), (hasher.hash_one(&b), b));
     }
 }
+
+#[test]
+fn one_part_of_a_text_is_the_element_of_its_array() {
+    for text in ["'/ä//b/'", "'a/b'", "''", "no_text"] {
+        for number in -1..7 {
+            assert_eq!(run(&format!("SPLIT({text}, '/')[{number}]")), run(&format!("SPLIT({text}, '/')[{number} + 0]")));
+        }
+    }
+}
+
+#[test]
+fn results_hold_at_the_edges_of_ranges() {
+    let cases = "qty BETWEEN 7 AND 7 ⇒ true
+        0E0 / 0 <> 1 ⇒ true
+        0E0 / 0 >= 1 ⇒ false
+        CAST(-price AS BIGINT) ⇒ -19
+        FORMAT_TIMESTAMP('2030-03-31T00:59:59.999', 'HH:mm', 'Europe/Berlin') ⇒ 01:59
+        FORMAT_TIMESTAMP('2030-03-31T01:00', 'HH:mm', 'Europe/Berlin') ⇒ 03:00";
+    check_all(cases, run);
+}

@@ -41,6 +41,9 @@ fn large_types_are_refused() {
     let wide = |count| SqlType::structure(vec![Field::new("A", SqlType::Date); count]).check_size();
     assert!(wide(TYPE_PARTS_MAX).is_ok() && wide(TYPE_PARTS_MAX + 1).is_err());
     check(&format!("{}tags{}", "TRANSFORM(".repeat(40), ", x => STRUCT(a := x, b := x))".repeat(40)), "refused: parts");
+    let large = format!("{}tags{}", "TRANSFORM(".repeat(12), ", x => STRUCT(a := x, b := x))".repeat(12));
+    let often = "y, ".repeat(EXPRESSION_TYPE_PARTS_MAX / 8000);
+    check(&format!("TRANSFORM({large}, y => ARRAY[{often}y] IS NULL)"), "refused: parts together");
 }
 
 #[test]
@@ -78,4 +81,21 @@ fn long_work_fails() {
     check(&format!("REGEXP_EXTRACT('{pattern}', city)"), "refused: more than");
     check(&format!("PARSE_DATE(city, '{pattern}')"), "refused: more than");
     check(&format!("PARSE_DATE(city, '{}')", "[".repeat(NESTING_MAX + 1)), "refused: levels");
+}
+
+#[test]
+fn operators_in_a_lambda_count_as_its_steps() {
+    let repeated =
+        |count, test| format!("TRANSFORM(ARRAY[LPAD('', 999999, 'x')], s => FILTER(GENERATE_SERIES(1, {count}), n => {test}))");
+    for (count, test) in [
+        (999, "s <> s"),
+        (999, "s + s IS NULL"),
+        (20, "s LIKE '%y'"),
+        (2000, "CAST(REGEXP_EXTRACT('(' + CAST(n AS STRING), '') AS INT) = 1"),
+    ] {
+        check(&repeated(1, test), "[[]]");
+        check(&repeated(count, test), &format!("fails: more than {STEPS_MAX} steps"));
+    }
+    check(&format!("{0} = {0}", repeated(100, "s <> s")), "true");
+    check("TRANSFORM(ARRAY[GENERATE_SERIES(1, 9999)], a => FILTER(a, n => a[n] < 2))", "[[1]]");
 }
