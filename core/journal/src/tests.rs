@@ -248,6 +248,42 @@ fn a_truncation_does_not_wait_for_a_file_to_grow() {
 }
 
 #[test]
+fn a_repair_waits_for_a_running_checkpoint_and_later_appends_cant_put_it_off() {
+    let mut fixture = Fixture::new(small());
+    fixture.append(1, 100);
+    fixture.now_us += small().checkpoint_us;
+    fixture.step();
+    fixture.submit(DiskAction::Overwrite { file: segment(1), position: 20, data: Bytes::from_static(b"x") });
+    fixture.append(1, 100);
+    assert_eq!((fixture.commit(), fixture.host.performed.len()), (0, 0));
+    fixture.settle();
+    assert!(matches!(fixture.host.performed[..], [DiskAction::Overwrite { .. }]));
+}
+
+#[test]
+fn a_checkpoint_waits_for_the_last_frame_of_its_file() {
+    let mut fixture = Fixture::new(small());
+    fixture.append(1, 100);
+    for _ in ["queued", "being written"] {
+        fixture.journal.attend(small().checkpoint_us, &mut fixture.host);
+        assert_eq!(fixture.host.chore, None);
+        fixture.journal.next_frame();
+    }
+    fixture.journal.frame_done();
+    assert!(matches!(fixture.step(), Some(Chore::Sync { .. })));
+}
+
+#[test]
+fn a_new_segment_begins_outside_the_journal_and_after_the_last_tail() {
+    let mut fixture = Fixture::new(Rules { busy_appends: 0, ..small() });
+    fixture.append(1, 100);
+    let file = FileName::Segment { log_id: LogId(1), base_offset: Offset(301), base_index: Index(3) };
+    let data = vec![Bytes::from_static(b"abc")];
+    fixture.submit(DiskAction::Append { file, position: 0, data, is_awaited: true, is_cold: false });
+    assert_eq!((fixture.host.pieces.as_slice(), fixture.host.performed.len()), (&[100][..], 1));
+}
+
+#[test]
 fn a_log_may_move_only_when_the_journal_has_nothing_of_it() {
     let mut fixture = Fixture::new(Rules { busy_appends: 0, ..small() });
     fixture.append(1, 100);
