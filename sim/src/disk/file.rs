@@ -108,6 +108,10 @@ impl SimFile {
         self.uncached > 0 || !self.journaled.is_empty()
     }
 
+    pub(super) fn needs_journal_before(&self, end: u64) -> bool {
+        self.journaled.iter().any(|range| range.from < end)
+    }
+
     /// The process ends, and the file is left with what it has by itself.
     pub(super) fn lose_journal(&mut self) {
         self.unsaved.append(&mut self.journaled);

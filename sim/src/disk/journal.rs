@@ -5,6 +5,7 @@
 //!
 //! All logs share one journal. It goes on after a further folder has failed, as if that folder's own journal were replayed.
 
+mod ledger;
 mod replay;
 
 use super::{DiskChange, DiskEvent, SimDisk, index, len64};
@@ -28,6 +29,7 @@ pub(super) struct SimJournal {
     /// `None` until the format level allows it, and while it is called.
     machine: Option<Box<Journal>>,
     files: Option<[Vec<u8>; 2]>,
+    ledger: ledger::Ledger,
     frame: Option<Frame>,
     chore: Option<Chore>,
     /// The segments of the running checkpoint, with their lengths in the page cache when it began.
@@ -170,8 +172,9 @@ impl SimDisk {
         let frame = self.journal.frame.take().expect("its event is due");
         let files = self.journal.files.as_mut().expect("a frame needs files");
         frame.write(&mut files[frame.file()][frame.position..][..frame.bytes()]);
-        for entry in frame.entries {
+        for entry in &frame.entries {
             let end = self.show(entry.file, entry.position, &entry.data);
+            self.journal.ledger[frame.file()].insert(entry.file, end);
             if self.journal.written.extract_if(.., |id| *id == entry.id).count() > 0 && self.cached(entry.file) < end {
                 self.breach(format!("reports append {} as written, although `kill -9` would have lost it", entry.id));
             }
@@ -205,6 +208,7 @@ impl SimDisk {
         }
         self.journal.news.checkpoints += u64::from(matches!(chore, Chore::Trim(_)));
         apply(&chore, &mut self.journal.files);
+        self.journal.ledger[ledger::emptied_by(&chore)].fill_with(Default::default);
         journal.chore_done();
     }
 
@@ -272,6 +276,7 @@ impl Host for SimDisk {
         {
             self.breach(format!("lets operation {} use bytes that {file:?} does not have yet", operation.id));
         }
+        self.check_not_undone(&operation);
         let events = self.begin_or_wait(self.journal.now, operation);
         self.journal.news.events.extend(events);
     }
@@ -307,6 +312,7 @@ impl Host for SimDisk {
         if let Chore::Sync { files, .. } = &chore {
             self.journal.syncing = files.iter().map(|file| (*file, self.cached(*file))).collect();
         }
+        self.check_not_needed(&chore);
         self.journal.chore = Some(chore);
         self.schedule_sync(CHORE);
     }

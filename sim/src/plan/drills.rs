@@ -17,7 +17,7 @@ use std::fmt::{Arguments, Write};
 
 /// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs. Two
 /// drills share a place if each reaches it in most runs.
-const DRILLS: [fn(&mut Drill); 23] = [
+const DRILLS: [fn(&mut Drill); 24] = [
     logs::compactions,
     |drill| match drill.heal_ms % 5 {
         0 => compacted::busy_move(drill),
@@ -46,7 +46,10 @@ const DRILLS: [fn(&mut Drill); 23] = [
     transactions::long_transactions,
     transactions::late_topic,
     transactions::changing_topics,
+    logs::journals,
 ];
+/// A seed draws one of so many places, about three for each drill. Another number would give most seeds another plan.
+const PLACES: usize = 69;
 
 /// Clients begin at this time, in milliseconds. The cluster has its leaders by then.
 const READY_MS: u64 = 1_000;
@@ -63,7 +66,7 @@ struct Drill {
 /// The lines that the drill of a seed states. `None` if the seed is no drill.
 pub(super) fn of(seed: u64) -> Option<Plan> {
     let mut dice = draw(seed, Stream::Swarm, &[200]);
-    let write = DRILLS.get(dice.index(3 * DRILLS.len()))?;
+    let write = DRILLS.get(dice.index(PLACES))?;
     let text = format!("ottla-plan 1\nseed {seed}\nset brokers 3\nset first_broker_id 0\n");
     let settings = vec![(Setting::Founders, u64::MAX), (Setting::Outdated, 0)];
     let mut drill = Drill { heal_ms: dice.between(4_000, 6_000), dice, text, settings, operations: 0 };

@@ -122,3 +122,26 @@ pub(super) fn truncations(drill: &mut Drill) {
         at += drill.dice.between(400, 750);
     }
 }
+
+/// Appends of several sectors to many partitions fill small journals on slow disks. So faults meet frames and checkpoints on their way.
+pub(super) fn journals(drill: &mut Drill) {
+    drill.set(Setting::DiskJournalBytes, 64 << 10, 256 << 10);
+    drill.set(Setting::DiskSyncMax, 10_000, 40_000);
+    drill.set(Setting::SegmentBytesCap, 8_192, 32_768);
+    drill.set(Setting::RaftTickMs, 50, 80);
+    drill.set(Setting::RaftElectionTicks, 4, 4);
+    drill.line(format_args!("topic t0 partitions=6 replicas=3"));
+    for (client, acks) in [(0, "all"), (1, "all"), (2, "1")] {
+        drill.writer(client, 6, acks, 50, 1_500);
+    }
+    for at in drill.times(1_500, 350) {
+        let (broker, lasts, how) =
+            (drill.dice.below(3), drill.dice.log_between(1, 400), *drill.dice.pick(&["kill", "power-cut"]));
+        match drill.dice.below(6) {
+            0 => drill.fault(at, format_args!("fail-fsync broker={broker}")),
+            1 | 2 => drill.fault(at, format_args!("fill-disk broker={broker} for={lasts}ms")),
+            3 => drill.fault(at, format_args!("isolate broker={broker} for=500ms")),
+            _ => drill.fault(at, format_args!("crash broker={broker} how={how} for={lasts}ms")),
+        }
+    }
+}
