@@ -63,8 +63,8 @@ def upgrade(args, cluster):
     first = cluster.brokers[0]
     first.kill()  # The earlier release meets a journal.
     refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20)
-    if refused.returncode == 0 or "level" not in refused.stderr:
-        raise LaneFailed("the earlier release must refuse the finalized format level:\n%s" % refused.stderr)
+    if refused.returncode == 0 or "format version" not in refused.stderr:
+        raise LaneFailed("the earlier release must refuse a folder with a journal before it reads any log:\n%s" % refused.stderr)
     say("the earlier release says: %s" % refused.stderr.strip().rpartition("\n")[2])
     restart(cluster, first, binary())
 

@@ -10,7 +10,7 @@ use crate::configuration::{
     CONSOLE_LISTENER, Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, NodeConfiguration,
     REGISTRY_LISTENER, SECRET_FILE, Sources, Thoroughness,
 };
-use crate::data_folder::cluster_id_of;
+use crate::data_folder::{cluster_id_of, mark_for_journals};
 use crate::data_folders::DataFolders;
 use crate::disk::{Folders, FoundDisk, Layout};
 use crate::embedded::{BOOK, CONSOLE};
@@ -265,7 +265,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
             .map_err(|error| format!("The disk threads can't start: {error}."))?
-            .with_journals(node.journal_bytes);
+            .with_journals(node.journal_bytes, mark_for_journals);
     drop(layout);
     let (lookout, flushes) = (inbox.lookout(), disk.flushes());
     let book = PeerBook {

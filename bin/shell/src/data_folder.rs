@@ -20,12 +20,16 @@ use ottla_core::ids::BrokerId;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::Mutex;
 
 const FORMAT_VERSION: &str = "2";
 /// The program upgrades a folder of version 1 to version 2. Then a program that knows only version 1 refuses the folder.
 const FORMAT_VERSION_BEFORE: &str = "1";
 /// The version of folders that belong together (see `data_folders`). A program that knows one folder only refuses them.
 const FORMAT_VERSION_SEVERAL: &str = "3";
+/// The version of a first folder whose broker has had a journal. Earlier programs notice the format level only after log recovery,
+/// which would change the segments without a replay.
+const FORMAT_VERSION_JOURNAL: &str = "4";
 const IDENTITY: &str = "identity.properties";
 /// The key with which a further folder names its first one.
 pub const FIRST_ID: &str = "first.directory.id";
@@ -111,9 +115,9 @@ fn check(text: &str, shown: &str, broker: BrokerId, cluster_id: Option<&str>) ->
     let pairs = parse_pairs(text);
     let value = |name: &str| pairs.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
     let version = value("format.version");
-    if ![FORMAT_VERSION_SEVERAL, FORMAT_VERSION, FORMAT_VERSION_BEFORE].contains(&version) {
+    if ![FORMAT_VERSION_JOURNAL, FORMAT_VERSION_SEVERAL, FORMAT_VERSION, FORMAT_VERSION_BEFORE].contains(&version) {
         return Err(format!(
-            "The data folder {shown} has format version {version:?}, but this version of Ottla reads up to {FORMAT_VERSION_SEVERAL}; use the version that wrote it."
+            "The data folder {shown} has format version {version:?}, but this version of Ottla reads up to {FORMAT_VERSION_JOURNAL}; use the version that wrote it."
         ));
     }
     let owner = value("node.id");
@@ -177,6 +181,15 @@ fn write_for_kafka(path: &Path) -> io::Result<()> {
 /// A first folder gets further ones.
 pub fn mark_as_one_of_several(path: &Path) -> io::Result<()> {
     upgrade(path, &fs::read_to_string(path.join(IDENTITY))?, FORMAT_VERSION, FORMAT_VERSION_SEVERAL)
+}
+
+/// A data folder of the broker with this first folder is about to get a journal.
+pub fn mark_for_journals(path: &Path) -> io::Result<()> {
+    // Each data folder calls this on its own thread.
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock();
+    let text = fs::read_to_string(path.join(IDENTITY))?;
+    [FORMAT_VERSION, FORMAT_VERSION_SEVERAL].iter().try_for_each(|from| upgrade(path, &text, from, FORMAT_VERSION_JOURNAL))
 }
 
 /// Upgrades a folder if it has the format version `from`.
@@ -243,10 +256,10 @@ mod tests {
         let folder = Scratch::new();
         drop(open(&folder, 1, None).expect("fresh"));
         let identity = folder.path().join(IDENTITY);
-        let text = fs::read_to_string(&identity).expect("written").replace("format.version=2", "format.version=4");
+        let text = fs::read_to_string(&identity).expect("written").replace("format.version=2", "format.version=5");
         fs::write(&identity, text).expect("writable");
         let refused = open(&folder, 1, None).expect_err("from the future");
-        assert!(refused.contains("has format version \"4\", but this version of Ottla reads up to 3"), "{refused}");
+        assert!(refused.contains("has format version \"5\", but this version of Ottla reads up to 4"), "{refused}");
     }
 
     #[test]

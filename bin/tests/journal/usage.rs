@@ -38,13 +38,27 @@ fn a_request_costs_one_fsync_for_any_number_of_partitions() {
     assert_eq!(fsyncs_of_a_request(12, 0), 12);
 }
 
+/// Earlier releases read this file before any log, and refuse a version above 3.
+fn identity(spread: &Spread) -> String {
+    std::fs::read_to_string(spread.broker.folder.join("data/identity.properties")).unwrap()
+}
+
+#[test]
+fn a_journal_in_a_further_folder_keeps_earlier_releases_out_of_the_first_one() {
+    let mut spread = Spread::in_second_folder("journal-format");
+    spread.produce_until_journalled();
+    has(&identity(&spread), "format.version=4\n");
+}
+
 #[test]
 fn an_upgraded_broker_has_no_journal_before_finalize() {
     let mut spread = Spread::on(crate::golden_folders::start("journal-upgrade", 3), 8);
     spread.produce(100);
     assert!(!spread.has_journal());
+    has(&identity(&spread), "format.version=2\n");
     spread.broker.print(&["cluster", "finalize"]);
     spread.crash();
+    has(&identity(&spread), "format.version=4\n");
     spread.broker.restart();
     spread.expect_records();
 }

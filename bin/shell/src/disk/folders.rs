@@ -58,7 +58,7 @@ pub struct Folders {
     rules: FolderRules,
     moves: Moves,
     /// Set until the format level allows the journals.
-    journal_rules: Option<ottla_journal::Rules>,
+    journal_rules: Option<(ottla_journal::Rules, super::MarkFormat)>,
     /// Deletions of logs in further folders that wait for a checkpoint.
     removals: Vec<DiskOp>,
     /// `ottla.disk.reserve.bytes`.

@@ -19,7 +19,7 @@ use files::{Buffer, JournalFiles};
 use ottla_core::disk::{DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use ottla_journal::{Chore, Host, Journal, Rules};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -28,6 +28,9 @@ use std::{io, thread};
 
 /// A chore, with the paths of the segments that it names.
 type Job = (Chore, Vec<(FileName, PathBuf)>);
+
+/// Makes releases without a journal refuse the broker with this first data folder.
+pub type MarkFormat = fn(&Path) -> io::Result<()>;
 
 /// The journal of a running broker. Its threads end when it is dropped.
 #[derive(Debug)]
@@ -77,8 +80,8 @@ impl Drop for FolderJournal {
 }
 
 impl FileDisk {
-    /// Gives the folder a journal. The start has replayed and deleted the one before.
-    pub(super) fn start_journal(&mut self, rules: Rules) -> io::Result<()> {
+    /// Gives the folder a journal. The start has replayed and deleted the one before. `mark` runs before its files are created.
+    pub(super) fn start_journal(&mut self, rules: Rules, mark: impl Fn() -> io::Result<()> + Send + 'static) -> io::Result<()> {
         let shared = Arc::new(Shared {
             state: Mutex::new(State { journal: Journal::new(rules), writer: Writer::Busy, is_dropped: false }),
             has_frame: Condvar::new(),
@@ -90,7 +93,7 @@ impl FileDisk {
         let ((jobs, waiting), for_frames, for_chores) = (channel(), shared.clone(), shared.clone());
         let journal = FolderJournal { shared, jobs, start: Instant::now() };
         thread::Builder::new().name("journal".to_owned()).spawn(move || write_frames(&for_frames))?;
-        thread::Builder::new().name("checkpoint".to_owned()).spawn(move || do_chores(&for_chores, waiting))?;
+        thread::Builder::new().name("checkpoint".to_owned()).spawn(move || do_chores(&for_chores, waiting, mark))?;
         self.journal = Some(journal);
         Ok(())
     }
@@ -210,12 +213,12 @@ fn write_frames(shared: &Shared) {
     }
 }
 
-fn do_chores(shared: &Shared, jobs: Receiver<Job>) {
+fn do_chores(shared: &Shared, jobs: Receiver<Job>, mark: impl Fn() -> io::Result<()>) {
     let mut evictions = [0; 2];
     // After a failed fsync, the journal may have the only durable copy of a record. It has to stay for the next start.
     for (chore, paths) in jobs.into_iter().take_while(|_| !shared.report.has_failed()) {
         let done = match &chore {
-            Chore::Create(headers) => shared.files.create(*headers),
+            Chore::Create(headers) => mark().and_then(|()| shared.files.create(*headers)),
             Chore::Sync { bytes, .. } => {
                 shared.syncs.segments(&paths, *bytes).and_then(|()| check_closed_files(shared, &mut evictions))
             }

@@ -36,7 +36,7 @@ pub use flush::sync_folder;
 pub use folders::{FolderSpec, Folders};
 pub use found::FoundDisk;
 pub use journal::counts::{JOURNAL_COUNTS, JournalCounts};
-pub use journal::{OnDamage, Replayed, has_journal, replay_journal};
+pub use journal::{MarkFormat, OnDamage, Replayed, has_journal, replay_journal};
 pub use layout::{Layout, META, partitions_in};
 pub use links::Links;
 pub use path_error::PathError;

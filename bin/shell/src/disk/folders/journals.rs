@@ -1,7 +1,7 @@
 //! Starts the journals of all data folders when the format level allows them, and keeps logs out of them that move or go away.
 
 use super::Folders;
-use crate::disk::FileDisk;
+use crate::disk::{FileDisk, MarkFormat};
 use ottla_core::controller::JOURNAL_LEVEL;
 use ottla_core::ids::LogId;
 use ottla_journal::Rules;
@@ -13,14 +13,17 @@ pub(super) const STOP_PATIENCE: Duration = Duration::from_millis(ottla_net::limi
 impl Folders {
     /// Gives each folder a journal of at most `bytes` (`ottla.journal.bytes`). With 0, they get none.
     #[must_use]
-    pub fn with_journals(self, bytes: usize) -> Folders {
-        Folders { journal_rules: (bytes > 0).then(|| Rules::with_size(bytes)), ..self }
+    pub fn with_journals(self, bytes: usize, mark: MarkFormat) -> Folders {
+        Folders { journal_rules: (bytes > 0).then(|| (Rules::with_size(bytes), mark)), ..self }
     }
 
     pub(super) fn set_level(&mut self, level: u16) {
-        let Some(rules) = self.journal_rules.take_if(|_| level >= JOURNAL_LEVEL) else { return };
+        let Some((rules, mark)) = self.journal_rules.take_if(|_| level >= JOURNAL_LEVEL) else { return };
+        let first = self.places[0].spec.root.clone();
         for disk in self.places.iter_mut().filter_map(|place| place.disk.as_mut()) {
-            disk.start_journal(rules).unwrap_or_else(|error| disk.report.broke(format!("its journal can't start: {error}")));
+            let first = first.clone();
+            let started = disk.start_journal(rules, move || mark(&first));
+            started.unwrap_or_else(|error| disk.report.broke(format!("its journal can't start: {error}")));
         }
         // A move that began without a journal has not excluded its log, and its copy would lack the tail.
         if let Some(log_id) = self.moves.copying() {

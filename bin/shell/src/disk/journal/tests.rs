@@ -60,7 +60,7 @@ impl Fixture {
         }
         let mut disk = FileDisk::of_test(folder.path(), inbox, Box::new(syncs.clone()));
         let rules = Rules { busy_appends: 0, tail_us_max: 1 << 40, checkpoint_us: 1 << 40, ..Rules::with_size(1 << 20) };
-        disk.start_journal(rules).expect("threads start");
+        disk.start_journal(rules, || Ok(())).expect("threads start");
         let mut fixture = Fixture { disk, inbox: receiver, syncs, partitions, content: Vec::new(), folder };
         fixture.round(b"first");
         fixture.disk.with_journal(|journal| journal.set_spare_bytes(u64::MAX));

@@ -12,7 +12,8 @@ impl Fixture {
     /// Gives a folder a journal that keeps each small append in memory, and begins no checkpoint by itself.
     fn start_journal_in(&mut self, place: usize) {
         let rules = Rules { calm_appends: u32::MAX, busy_appends: 0, ..Rules::with_size(1 << 20) };
-        self.folders.journal_rules = Some(Rules { tail_us_max: 1 << 40, checkpoint_us: 1 << 40, ..rules });
+        let mark: crate::disk::MarkFormat = |_| Ok(());
+        self.folders.journal_rules = Some((Rules { tail_us_max: 1 << 40, checkpoint_us: 1 << 40, ..rules }, mark));
         self.folders.order(FolderOrder::Level(JOURNAL_LEVEL));
         let path = self.root(place).join("orders-0.8").join(segment(OTHER, 1).base_name());
         let stays_in_memory = |length| {
