@@ -108,3 +108,14 @@ fn a_damaged_entry_stops_the_query_without_a_panic() {
         assert!(matches!(world.send_all(["rides a x,1 @1"]), Err(Failure::Fatal(_))));
     }
 }
+
+/// A replay plans the text again, so another type would refuse this statement and change the schemas of sinks.
+#[test]
+fn rounding_keeps_the_type_of_a_decimal() {
+    World::new(
+        "CREATE STREAM s (k STRING KEY, p DECIMAL(10, 2)) WITH (KAFKA_TOPIC='fares');
+         CREATE STREAM t (k STRING KEY, a DECIMAL(10, 2), b DECIMAL(10, 2), c DECIMAL(8, 0)) WITH (KAFKA_TOPIC='rides');
+         INSERT INTO t SELECT k, ROUND(p, 1) AS a, CEIL(p) AS b, ROUND(p) AS c FROM s",
+    )
+    .check("fares a 1.26 @1 => a 1.30,2.00,1 @1");
+}

@@ -8,15 +8,12 @@ use crate::limits::DECIMAL_DIGITS_MAX;
 use crate::{Failure, SqlType, Value, decimal};
 
 const REAL: &str = "x DOUBLE -> DOUBLE";
-/// Rounding can carry into a new digit, as from 9.6 to 10. ksqlDB's types lack that digit, so its result does not fit them.
-const WHOLE: &str = "x DECIMAL -> DECIMAL(P + 1, S); x NUMBER -> NUMBER";
-const ROUNDED: &str = "x BIGINT -> BIGINT; x DECIMAL -> DECIMAL(P - S + 1, 0); x DOUBLE -> BIGINT; \
-                       x DECIMAL, places INT -> DECIMAL(P + 1, S); x DOUBLE, places INT -> DOUBLE";
-const TRUNCATED: &str = "x BIGINT -> BIGINT; x DECIMAL -> DECIMAL(P - S, 0); x DOUBLE -> BIGINT; \
-                         x DECIMAL, places INT -> DECIMAL; x DOUBLE, places INT -> DOUBLE";
+const SAME: &str = "x NUMBER -> NUMBER";
+const ROUNDED: &str = "x BIGINT -> BIGINT; x DECIMAL -> DECIMAL(P, 0); x DOUBLE -> BIGINT; \
+                       x DECIMAL, places INT -> DECIMAL; x DOUBLE, places INT -> DOUBLE";
 
 pub(super) const FUNCTIONS: &[Function] = &[
-    strict("ABS", "x NUMBER -> NUMBER", "The number without its sign.", abs),
+    strict("ABS", SAME, "The number without its sign.", abs),
     strict("ACOS", REAL, "The arc cosine, in radians.", |call| Ok(call.double(0).acos().into())),
     strict("ASIN", REAL, "The arc sine, in radians.", |call| Ok(call.double(0).asin().into())),
     strict("ATAN", REAL, "The arc tangent, in radians.", |call| Ok(call.double(0).atan().into())),
@@ -24,13 +21,13 @@ pub(super) const FUNCTIONS: &[Function] = &[
         Ok(call.double(0).atan2(call.double(1)).into())
     }),
     strict("CBRT", REAL, "The cube root.", |call| Ok(call.double(0).cbrt().into())),
-    strict("CEIL", WHOLE, "Rounds up to a whole number.", |call| round(call, RoundingMode::Ceiling, f64::ceil)),
+    strict("CEIL", SAME, "Rounds up to a whole number.", |call| round(call, RoundingMode::Ceiling, f64::ceil)),
     strict("COS", REAL, "The cosine of radians.", |call| Ok(call.double(0).cos().into())),
     strict("COSH", REAL, "The hyperbolic cosine.", |call| Ok(call.double(0).cosh().into())),
     strict("COT", REAL, "The cotangent of radians.", |call| Ok(call.double(0).tan().recip().into())),
     strict("DEGREES", REAL, "Converts radians to degrees.", |call| Ok(call.double(0).to_degrees().into())),
     strict("EXP", REAL, "Raises e to this power.", |call| Ok(call.double(0).exp().into())),
-    strict("FLOOR", WHOLE, "Rounds down to a whole number.", |call| round(call, RoundingMode::Floor, f64::floor)),
+    strict("FLOOR", SAME, "Rounds down to a whole number.", |call| round(call, RoundingMode::Floor, f64::floor)),
     lenient(
         "GEO_DISTANCE",
         "lat1 DOUBLE, lon1 DOUBLE, lat2 DOUBLE, lon2 DOUBLE, unit STRING? -> DOUBLE",
@@ -61,7 +58,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     strict("SQRT", REAL, "The square root.", |call| Ok(call.double(0).sqrt().into())),
     strict("TAN", REAL, "The tangent of radians.", |call| Ok(call.double(0).tan().into())),
     strict("TANH", REAL, "The hyperbolic tangent.", |call| Ok(call.double(0).tanh().into())),
-    strict("TRUNC", TRUNCATED, "Like ROUND, but always toward zero.", |call| round(call, RoundingMode::Down, f64::trunc)),
+    strict("TRUNC", ROUNDED, "Like ROUND, but always toward zero.", |call| round(call, RoundingMode::Down, f64::trunc)),
 ];
 
 fn abs(call: &mut Call) -> Outcome {
@@ -88,9 +85,7 @@ fn round(call: &Call, mode: RoundingMode, to_whole: fn(f64) -> f64) -> Outcome {
         x.with_scale_round(places.min(x.fractional_digit_count()), mode)
     };
     Ok(match (call.value(0), call.result_type) {
-        (Value::Decimal(x), SqlType::Decimal { precision, scale }) => {
-            decimal::fit_decimal(&rounded(x), *precision, *scale)?.into()
-        }
+        (Value::Decimal(x), SqlType::Decimal { scale, .. }) => rounded(x).with_scale((*scale).into()).into(),
         (Value::Double(x), SqlType::Bigint) => (to_whole(*x) as i64).into(),
         (Value::Double(x), _) if call.values.len() == 1 => to_whole(*x).into(),
         (Value::Double(x), _) => decimal::to_double(&rounded(&decimal::from_double(*x)?)).into(),

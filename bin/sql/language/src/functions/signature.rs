@@ -2,12 +2,10 @@
 //!
 //! `?` marks an optional parameter, and `...` one or more arguments. `ANY` takes every type. Another word that is no type is a
 //! variable, with one type in all its places: `NUMBER` is a number, `TEXT` a string or bytes, and `SIMPLE` no array, map or struct.
-//! In a result, `P` and `S` are the precision and the scale of the `DECIMAL` argument.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::limits::DECIMAL_DIGITS_MAX;
 use crate::sql_type::listed;
 use crate::typed::coerce::widen;
 use crate::{Expr, Field, SqlType};
@@ -111,11 +109,9 @@ impl Bindings {
 
     /// The type of `pattern`, if all its variables have one.
     pub fn resolve(&self, pattern: &'static str) -> Option<SqlType> {
-        if pattern.starts_with("DECIMAL(P") {
+        if pattern == "DECIMAL(P, 0)" {
             let (precision, scale) = self.0.get("DECIMAL")?.digits()?;
-            let (precision, scale) =
-                if pattern.contains("- S") { (precision.saturating_sub(scale), 0) } else { (precision, scale) };
-            return SqlType::decimal((precision + u32::from(pattern.contains("+ 1"))).clamp(1, DECIMAL_DIGITS_MAX), scale).ok();
+            return SqlType::decimal(precision.saturating_sub(scale).max(1), 0).ok();
         }
         match compound(pattern) {
             None => SqlType::simple(pattern).or_else(|| self.0.get(pattern).cloned()),
