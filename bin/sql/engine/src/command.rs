@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The version also fixes the plan of the statement and the layout of its state. A build that changes either of them must do so
-//! only for a higher version. A replay never refuses a statement that an earlier build has accepted.
+//! only for a higher version. A replay must not refuse a statement that an earlier build has accepted.
 
 use std::collections::BTreeMap;
 

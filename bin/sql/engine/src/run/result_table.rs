@@ -34,10 +34,11 @@ impl ResultTable {
             let time = row.window.end.min(row.timestamp.saturating_add(window.size_ms.unwrap_or(0)));
             let (before, now) = turn.clock(QUERY, row.task)?.advance(Side::Left, time);
             let expired = before.time() - retention_ms..now.time() - retention_ms;
-            if values.is_none() {
+            if row.window.end < expired.end {
+                // A reader may still have this row, so its tombstone must go out. State from before the timers may have it too.
+                return turn.remove(&key).map(|_| true);
+            } else if values.is_none() {
                 turn.remove(&timer)?;
-            } else if row.window.end < expired.end {
-                return Ok(true);
             } else if turn.get(&timer)?.is_none() {
                 turn.state.put(&timer, &[1])?;
             }

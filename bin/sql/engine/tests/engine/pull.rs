@@ -112,3 +112,11 @@ fn the_copy_of_a_table_on_flink_has_the_windows_of_an_embedded_table() {
     }
     assert_eq!([embedded, copy].map(|mut world| world.pull("SELECT * FROM o")), ["a,50,60,1; a,60,70,1; a,70,80,1"; 2]);
 }
+
+#[test]
+fn a_push_query_can_retract_an_expired_window() {
+    let mut world =
+        World::new(&(windowed_table("WINDOW_TYPE='SESSION', RETENTION_MS=10") + "SELECT n FROM o WHERE n > 5 EMIT CHANGES"));
+    let records = [(40, "9"), (70, "8"), (40, "1")].map(|(end, value)| windowed("docks", &[end, end], value, 100));
+    assert_eq!(world.send_all(records).unwrap().lines, ["9", "8", "deleted null"]);
+}
