@@ -45,6 +45,7 @@ pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<Replayed
         deployed: &deployed,
         topic_id: user.topic(name)?.ok_or_else(none)?.id.to_string(),
         inputs: inputs.into_iter().flat_map(|topic| topic.partitions).map(|partition| partition.at).collect(),
+        writers: metastore.retired.iter().map(|name| &**name).chain([deployed.deployment.name.as_str()]).collect(),
     };
     let _replaying = lock(&service.replaying);
     let replayed = replay.run(user, name, &*service.writer()?)?;
@@ -57,6 +58,8 @@ struct Replay<'a> {
     deployed: &'a Deployed,
     topic_id: String,
     inputs: BTreeSet<TopicPartition>,
+    /// The query and this service's terminated ones. If one joined during the replay, its mark would hide its earlier letters.
+    writers: BTreeSet<&'a str>,
 }
 
 impl Replay<'_> {
@@ -88,15 +91,11 @@ impl Replay<'_> {
 
     /// `None` if the record is not for this query, or is behind a mark.
     fn open(&self, found: &Found<'_>) -> Option<(Mark, Letter)> {
-        let letter = Letter::read(found).filter(|letter| self.inputs.contains(&letter.at))?;
-        let metastore = self.service.metastore();
-        // The letters of running queries and of other services stay for them.
-        if letter.query != self.deployed.deployment.name && !metastore.retired.iter().any(|name| **name == letter.query) {
-            return None;
-        }
+        let letter =
+            Letter::read(found).filter(|letter| self.inputs.contains(&letter.at) && self.writers.contains(&*letter.query))?;
         // One mark for each input, because the successor of a join may read only one of its topics.
         let key = format!("{}/{}/{}/{}", letter.query, self.topic_id, found.at.partition, letter.at.topic);
-        let is_new = metastore.replayed.get(&key).is_none_or(|next| found.offset >= *next);
+        let is_new = self.service.metastore().replayed.get(&key).is_none_or(|next| found.offset >= *next);
         is_new.then(|| ((key, found.offset.saturating_add(1)), letter))
     }
 
