@@ -126,3 +126,16 @@ fn a_replay_counts_once_through_kills_and_lost_answers() {
         assert_eq!(found, if statement == COPY { (String::new(), 4) } else { ("a:x a:y".into(), 2) }, "seed {seed}");
     }
 }
+
+#[test]
+fn a_query_skips_a_letter_only_after_it_has_committed_the_original() {
+    let mut cluster = Cluster::with_letters("1 2 3 4 5 6 bad");
+    cluster.succeed("CREATE TABLE results AS SELECT k, COUNT(id) + 10 FROM words GROUP BY k;", None);
+    cluster.servers.clear();
+    let letters = cluster.letters();
+    // With this buffer, each record needs a commit.
+    cluster.servers = vec![cluster.active(crate::store::SimulatedStore::new(100))];
+    cluster.servers[0].runner.replay(letters);
+    assert_eq!(cluster.await_replay(1, RECOVERY_US), Some(1));
+    assert_eq!(cluster.servers[0].runner.status().counters.records_in, 7);
+}
