@@ -33,7 +33,7 @@ impl Replay {
         let count = &answer["replayed"];
         writeln!(io::stdout(), "Sent {count} dead letter{} again.", if count == 1 { "" } else { "s" })?;
         if let Some(skipped @ 1..) = answer["skipped"].as_u64() {
-            writeln!(io::stdout(), "Skipped {skipped}: the query has had the record, or a newer row of its key.")?;
+            writeln!(io::stdout(), "Skipped {skipped}: the query has had the record, or it may not be a table's newest row.")?;
         }
         Ok(())
     }

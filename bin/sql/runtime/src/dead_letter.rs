@@ -3,7 +3,7 @@
 use crate::origin::Origin;
 use crate::status::truncated;
 use ottla_client_core::{Found, TopicPartition};
-use ottla_sql_engine::InputRecord;
+use ottla_sql_engine::{Context, Failure, Header, InputRecord, Query};
 
 /// All of these headers begin so.
 pub const PREFIX: &str = "ottla.dead.letter.";
@@ -21,6 +21,27 @@ pub const QUERY: &str = "ottla.dead.letter.query";
 pub const ERROR: &str = "ottla.dead.letter.error";
 /// The id of the bad record's topic. Without it, the record is from the present topic of that name.
 pub const TOPIC_ID: &str = "ottla.dead.letter.topic.id";
+/// Earlier versions copied a replayed letter to its input topic, and gave it this header with the name of the query.
+const COPY_FOR: &[u8] = b"ottla.dead.letter.replay.for";
+
+/// Gives a record to the engine, unless it is a copy for another query than `name`.
+pub(crate) fn process_own(
+    query: &mut Query,
+    name: &str,
+    record: &InputRecord<'_>,
+    context: &mut Context<'_>,
+) -> Result<(), Failure> {
+    let is_mark = |(header, _): &Header<'_>| *header == COPY_FOR;
+    match record.headers.iter().copied().rfind(is_mark) {
+        None => query.process(record, context),
+        Some((_, addressee)) if addressee == Some(name.as_bytes()) => {
+            // Results inherit headers. With the mark, the queries that read the sink would pass over them.
+            let headers = &Vec::from_iter(record.headers.iter().copied().filter(|header| !is_mark(header)));
+            query.process(&InputRecord { headers, ..*record }, context)
+        }
+        Some(_) => Ok(()),
+    }
+}
 
 /// A bad record, as it was in its own topic.
 #[derive(Clone, Debug)]

@@ -134,7 +134,9 @@ impl Processor {
         let at = &letter.at;
         let origin = letter.topic_id.clone().map_or_else(|| Origin::of(at, topics), |topic_id| Origin { at, topic_id });
         let state = &mut Overlay { pending: &mut self.transaction.pending, store: host.store };
-        if is_missing(letter, &origin, &job.plan.inputs[input], &job.settings.name, state)? {
+        // The rows of a later topic with this name don't clear the bad rows of a deleted one.
+        let is_deleted_row = job.plan.inputs[input].is_table && origin.topic_id != Origin::of(at, topics).topic_id;
+        if !is_deleted_row && is_missing(letter, &origin, &job.plan.inputs[input], &job.settings.name, state)? {
             let replayed = origin.replayed(letter.offset);
             match letter.with_record(input, |record| self.transaction.process(host, job, &mut self.query, record, || origin))? {
                 Outcome::Counted => replayed.write(&mut self.transaction.pending, COUNTED),

@@ -1,6 +1,6 @@
 //! [`PushQuery`]: a query whose rows go to one client. It reads committed records, and writes nothing to the cluster.
 
-use crate::dead_letter::BadRecord;
+use crate::dead_letter::{BadRecord, process_own};
 use crate::inputs::Inputs;
 use crate::interruption::Interruption;
 use crate::limits::PUSH_STATE_BYTES_MAX;
@@ -96,7 +96,7 @@ fn advance(query: &mut Query, inputs: &mut Inputs, topics: &Topics, context: &mu
         return Ok(true);
     }
     inputs.next(query, |query, at, record| {
-        match query.process(record, context) {
+        match process_own(query, "", record, context) {
             Err(Failure::BadRecord(error)) => {
                 context.output.warning(&BadRecord { origin: Origin::of(at, topics), record, error: &error }.message());
             }

@@ -17,7 +17,7 @@ pub(crate) const COUNTED: i64 = i64::MAX;
 pub struct Replayed {
     /// The query has finished so many, from the first one on.
     pub finished: usize,
-    /// It has skipped so many of those, because it has had their record or a newer row.
+    /// It has skipped so many of those, because it has had their record, or because that may not be a table's newest row.
     pub skipped: usize,
 }
 

@@ -1,6 +1,6 @@
 //! [`Transaction`]: gives one record to the engine, and keeps its effects until the commit. It applies the strategy for bad records.
 
-use crate::dead_letter::BadRecord;
+use crate::dead_letter::{BadRecord, process_own};
 use crate::interruption::Interruption;
 use crate::origin::Origin;
 use crate::outputs::{Outputs, Sink};
@@ -42,7 +42,8 @@ impl Transaction {
         record: &InputRecord<'_>,
         origin: impl FnOnce() -> Origin<'a>,
     ) -> Result<Outcome, Interruption> {
-        let outcome = match self.with_context(host, &mut job.producer, |context| query.process(record, context)) {
+        let process = |context: &mut Context<'_>| process_own(query, &job.settings.name, record, context);
+        let outcome = match self.with_context(host, &mut job.producer, process) {
             Ok(()) => {
                 if self.has_bad_rows && job.plan.inputs[record.input].is_table {
                     let bad_row = origin().bad_row(record.key);

@@ -139,3 +139,16 @@ fn a_query_skips_a_letter_only_after_it_has_committed_the_original() {
     assert_eq!(cluster.await_replay(1, RECOVERY_US), Some(1));
     assert_eq!(cluster.servers[0].runner.status().counters.records_in, 7);
 }
+
+#[test]
+fn a_letter_from_a_deleted_topic_replaces_no_row_of_its_successor() {
+    let mut cluster = cluster("CREATE TABLE results AS SELECT * FROM prices;");
+    cluster.write_to(partition(PRICES, 'a'), "old");
+    cluster.start(empty());
+    cluster.delete(PRICES);
+    cluster.create(&[PRICES]);
+    cluster.replace("CREATE TABLE results AS SELECT * FROM labels;");
+    cluster.write_to(partition(PRICES, 'a'), "new");
+    assert_eq!(cluster.replay(), 1);
+    assert_eq!(cluster.read(SINK), ["a:new"]);
+}

@@ -43,7 +43,10 @@ impl Cluster {
     }
 
     pub fn write_to(&mut self, at: TopicPartition, values: &str) {
-        let mut writer = Writer::new(None, Codec::None);
+        self.write_with(Writer::new(None, Codec::None), at, values);
+    }
+
+    fn write_with(&mut self, mut writer: Writer, at: TopicPartition, values: &str) {
         let events = values.split(' ').map(|value| Event { key: 'a', time: 7, value: value.to_owned() }).collect();
         writer.chunks.push_back(Chunk { at, events, is_aborted: false });
         self.run_for(RECOVERY_US, |exchange, _| writer.poll(exchange)).unwrap();
@@ -143,6 +146,19 @@ fn a_dead_letter_names_its_origin() {
     let expected =
         "own=kept topic=orders partition=1 offset=2 timestamp=7 query=query error=".replace(' ', " ottla.dead.letter.");
     assert!(letters[0].starts_with(&expected), "{letters:?}");
+}
+
+#[test]
+fn an_earlier_versions_copy_of_a_dead_letter_counts_only_for_its_query() {
+    let mut cluster = cluster(COPY);
+    for (addressee, value) in [("another", "1"), (NAME, "2")] {
+        let mut writer = Writer::new(None, Codec::None);
+        writer.header = ("ottla.dead.letter.replay.for", addressee);
+        cluster.write_with(writer, partition(ORDERS, 'a'), value);
+    }
+    cluster.start(empty());
+    assert_eq!(cluster.read(SINK), ["a:2"]);
+    assert_eq!(cluster.read_as(SINK, |found| found.record.headers.left()), [0]);
 }
 
 #[test]

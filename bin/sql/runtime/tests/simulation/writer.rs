@@ -9,6 +9,8 @@ use std::task::{Poll, ready};
 pub struct Writer {
     producer: Producer,
     pub chunks: VecDeque<Chunk>,
+    /// Each record has this header.
+    pub header: (&'static str, &'static str),
     is_added: bool,
 }
 
@@ -16,7 +18,7 @@ impl Writer {
     pub fn new(transactional_id: Option<&str>, codec: Codec) -> Writer {
         let transactional = transactional_id.map(|id| Transactional { id: id.into(), timeout_ms: 600_000 });
         let producer = Producer::new(Settings { transactional, codec, ..Settings::default() });
-        Writer { producer, chunks: VecDeque::new(), is_added: false }
+        Writer { producer, chunks: VecDeque::new(), header: ("own", "kept"), is_added: false }
     }
 
     /// Ready when it has written all of its chunks.
@@ -24,8 +26,12 @@ impl Writer {
         while let Some(chunk) = self.chunks.front() {
             for event in chunk.events.iter().filter(|_| !self.is_added) {
                 let (key, value) = (event.key.to_string(), Some(event.value.as_bytes()));
-                let record =
-                    Draft { timestamp: event.time, key: Some(key.as_bytes()), value, headers: &[(b"own", Some(b"kept"))] };
+                let record = Draft {
+                    timestamp: event.time,
+                    key: Some(key.as_bytes()),
+                    value,
+                    headers: &[(self.header.0.as_bytes(), Some(self.header.1.as_bytes()))],
+                };
                 self.producer.add(chunk.at.clone(), &record).unwrap();
             }
             self.is_added = true;

@@ -57,6 +57,17 @@ fn look(service: &Service, client: &mut Client) -> Result<Option<String>, Failur
     }
 }
 
+/// Whether a later topic has the name. Waits for a broker's answer.
+fn is_replaced(service: &Service, client: &mut Client, topic_id: &str) -> bool {
+    loop {
+        match look(service, client) {
+            Ok(found) => return found.is_some_and(|id| id != topic_id),
+            Err(failure) => service.update(|view| view.reading_problem = Some(failure.to_string())),
+        }
+        std::thread::sleep(LOOK_EVERY);
+    }
+}
+
 /// Returns when the topic with this id is gone.
 fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Flag) -> Result<(), String> {
     let mut metastore = Arc::new(Metastore::new(topic_id.to_owned()));
@@ -73,7 +84,7 @@ fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Fla
         });
         // The reader finds the topic by its name, so these records may be from a later topic.
         let has_read = applied.is_err() || metastore.offset_end != before;
-        if has_read && look(service, client).is_ok_and(|found| found.is_some_and(|id| id != topic_id)) {
+        if has_read && is_replaced(service, client, topic_id) {
             return Ok(());
         }
         applied?;
