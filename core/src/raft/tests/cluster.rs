@@ -5,7 +5,7 @@
 //! commit index have the same log, and acknowledged entries are never truncated.
 
 use super::mem_disk::MemDisk;
-use crate::disk::{DiskAction, DiskDone, DiskOp, FileName};
+use crate::disk::{DiskAction, DiskDone, DiskOp, FileName, FolderOrder};
 use crate::ids::{BrokerId, Index, LogId, Offset, Term};
 use crate::log::{EntryKind, ProducedBatch, ProducerEntry, ProducerRules, ProducerTable, Promises, test_batch};
 use crate::mutant::Mutant;
@@ -280,6 +280,7 @@ impl Cluster {
                     self.messages.push((self.voters[number], to, class, Bytes::from(frame.concat())));
                 }
                 Output::Halt(fatal) => panic!("broker {number} halts: {fatal}"),
+                Output::Folders(FolderOrder::Level(_)) => {}
                 Output::Reply { .. }
                 | Output::Close { .. }
                 | Output::Search { .. }
