@@ -11,8 +11,8 @@ use crate::sector::{BLOCK, BLOCK_PAYLOAD, PAYLOAD, SECTOR, Stamp, file_of};
 use bytes::Bytes;
 use ottla_core::disk::FileName;
 use ottla_core::ids::{DiskId, Index, LogId, Offset};
+use protobuf::CodedOutputStream;
 use protobuf::rt::compute_raw_varint64_size;
-use protobuf::{CodedInputStream, CodedOutputStream};
 
 /// Five varints.
 const HEAD_BYTES_MAX: usize = 50;
@@ -112,17 +112,21 @@ fn put(sectors: &mut [u8], mut at: usize, mut bytes: &[u8]) -> usize {
     at
 }
 
+fn take_varint(rest: &mut &[u8]) -> Option<u64> {
+    let last = rest.iter().take(HEAD_BYTES_MAX / 5).position(|byte| *byte < 0x80)?;
+    Some(rest.split_off(..=last)?.iter().rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)))
+}
+
 /// Calls `each` with the segment, position and bytes of each entry in these intact sectors. `None` if they hold something else.
 pub(crate) fn read_entries(sectors: &[u8], mut each: impl FnMut(FileName, u64, &[u8])) -> Option<()> {
     let payload = sectors.chunks_exact(SECTOR).map(|sector| &sector[..PAYLOAD]).collect::<Vec<_>>().concat();
     let mut rest = payload.as_slice();
     while rest.first().is_some_and(|byte| *byte != 0) {
-        let mut stream = CodedInputStream::from_bytes(rest);
-        let mut number = || stream.read_raw_varint64().ok();
+        let mut number = || take_varint(&mut rest);
         let (length, log_id, base_offset) = (number()?, LogId(number()?), Offset(number()?.cast_signed()));
         let (base_index, position) = (Index(number()?), number()?);
         i64::try_from(position.checked_add(length)?).ok()?;
-        let (data, next) = rest.get(usize::try_from(stream.pos()).ok()?..)?.split_at_checked(usize::try_from(length).ok()?)?;
+        let (data, next) = rest.split_at_checked(usize::try_from(length).ok()?)?;
         each(FileName::Segment { log_id, base_offset, base_index }, position, data);
         rest = next;
     }
