@@ -6,6 +6,7 @@
 
 mod alarm;
 mod gateway;
+mod inputs;
 mod look;
 mod machine;
 mod start;
@@ -28,7 +29,6 @@ use crate::peer::Peers;
 use crate::reception::Reception;
 use ottla_core::output::{Output, Outputs};
 use ottla_core::security::SecurityNews;
-use ottla_core::time::Now;
 use ottla_core::{Broker, disk::DiskOp, error::Fatal, input::Input};
 use slog::Logger;
 use std::sync::Arc;
@@ -121,23 +121,6 @@ impl<H: Host, M: Machine> Node<H, M> {
         self.chronicle.take().for_each(&mut self.timeline);
         self.show_all();
         ended
-    }
-
-    #[inline(always)]
-    fn take_in(&mut self, now: Now, mut input: Input) {
-        if let Input::Peer { from, frame } = &input {
-            self.peers.taken(*from, frame.len());
-        } else if let Input::Request { request, .. } = &mut input {
-            request.tell_folders(|| self.disk.folders());
-        } else if let Input::Closed { connection } = &input {
-            self.clients.home.release(*connection);
-        } else if let Input::Stop = &input {
-            self.disk.begin_stop();
-        }
-        self.chronicle.sees(&input, now);
-        self.watch.sees(&input, now.monotonic);
-        self.broker.take_in(now, input, &mut self.outputs);
-        self.check_stores(now);
     }
 
     fn hand_out(&mut self) -> Option<Ended> {
