@@ -91,6 +91,8 @@ fn a_fetch_of_several_batches_copies_none() {
         let number = bare.submit(leader, api::decode(frame).expect("a served request"));
         bare.settle();
         bare.answer(leader, number).expect("one replica is enough");
+        // Only a log with a consumer keeps its batches in memory.
+        bare.call(leader, &bare::fetch_request(TOPIC, 0, 1), VERSION);
     }
     bare.tap = true;
     bare.call(leader, &bare::fetch_request(TOPIC, 0, 1), VERSION);
