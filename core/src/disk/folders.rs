@@ -55,7 +55,7 @@ pub enum FolderOrder {
     Rules(FolderRules),
     /// The log is removed: complete its operations that wait for space as abandoned.
     Abandon(LogId),
-    /// The meta log has this format level durably, so no earlier release opens the folders. The host may use its forms.
+    /// The meta log has this format level durably. The host may use its forms, once it has marked the folders against earlier releases.
     Level(u16),
 }
 
