@@ -5,7 +5,7 @@
 pub struct Replays {
     /// Starts that found a journal.
     pub all: u64,
-    /// Those of them that found records which only the journal had.
+    /// The replays that found records which only the journal had.
     pub needed: u64,
 }
 
