@@ -22,6 +22,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
     ("ottla-plan", &[]),
     ("ottla-regex", &[]),
+    ("ottla-store", &[]),
     ("ottla-history", &[]),
     ("ottla-formats", &[]),
     ("ottla-registry", &["ottla-formats"]),
