@@ -62,7 +62,7 @@ pub(crate) use placement::with_further_replicas;
 pub use plan_access::AccessChange;
 pub use plan_cluster::not_finalized;
 pub use plan_voters::VoterRequest;
-pub use profile::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, Profile};
+pub use profile::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, Profile, REMOTE_LEVEL, SHARE_LEVEL};
 pub use recovered::RecoveredState;
 pub use request::{
     ConfigChange, ConfigTarget, ControllerRequest, ControllerResponse, CreatedTopic, Growth, NewTopic, Reassignment, Refusal,

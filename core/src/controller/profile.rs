@@ -9,6 +9,7 @@
 //! - Level 2: the controller's log has ACLs, SCRAM users, delegation tokens and quotas.
 //! - Level 3: logs are compacted in pieces, and the index of a compacted file has a hash for each row.
 //! - Level 4: a data folder may have a journal, with records that its segments lack.
+//! - Level 5: logs have the records of share groups and streams groups, imported batches, and lists of remote segments.
 //!
 //! A broker's profile, which it reports to the controller, is encoded with its length first. Then come the highest level of
 //! `ottla.version` that the broker supports (u16), and its address (text). Three flags of one byte follow: has the broker role,
@@ -18,13 +19,17 @@
 use super::bytes_io::{ByteReader, ByteWriter};
 
 /// The highest level that this version knows.
-pub const LEVEL_MAX: u16 = 4;
+pub const LEVEL_MAX: u16 = 5;
 /// The first level with ACLs, users, tokens and quotas.
 pub const ACCESS_LEVEL: u16 = 2;
 /// The first level with the formats for compaction in pieces and for the repair of damage.
 pub const HEALING_LEVEL: u16 = crate::raft::HEALING_LEVEL;
 /// The first level with a journal.
 pub const JOURNAL_LEVEL: u16 = 4;
+/// The first level with share groups and streams groups.
+pub const SHARE_LEVEL: u16 = 5;
+/// The first level with imported batches and tiered storage.
+pub const REMOTE_LEVEL: u16 = 5;
 /// Kafka's tools show the level as a feature with this name.
 pub const LEVEL_FEATURE: &str = "ottla.version";
 
