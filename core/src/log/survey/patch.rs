@@ -83,10 +83,14 @@ impl Span {
     fn choose(&self, own: &Bytes, other: &Bytes, choice: u32) -> (Bytes, u32) {
         let starts = |bytes| self.survey(bytes).into_iter().filter(|part| !part.is_gap()).map(|part| part.bytes.start);
         let (mut merged, mut choices, mut islands) = (BytesMut::from(&own[..]), 0, None);
-        let (mut at, mut next) = (0, self.first);
+        // `agreed` follows the last batch that both copies have alike. Any later batch may have a moved offset.
+        let (mut at, mut next, mut agreed) = (0, self.first, self.first);
         while at <= merged.len() && at < other.len() {
-            let whole = |bytes| self.batch_at(bytes, at, *self.terms.start()).filter(|it| self.continues(it, at, next, false));
-            let (batch, is_other) = match (whole(own), whole(other)) {
+            let whole =
+                |bytes, after| self.batch_at(bytes, at, *self.terms.start()).filter(|it| self.continues(it, at, after, false));
+            let its = whole(other, next);
+            let mine = whole(own, if its.is_some() { agreed } else { next });
+            let (batch, is_other) = match (mine, its) {
                 (Some(mine), Some(its)) if mine != its && (!its.is_filler || choice == u32::MAX) => {
                     let is_other = choice.rotate_right(choices) & 1 == 1;
                     choices += 1;
@@ -106,6 +110,9 @@ impl Span {
                 merged[at..end].copy_from_slice(&other[at..end]);
             }
             (at, next.offset) = (end, batch.end_offset);
+            if mine == its {
+                agreed = next;
+            }
         }
         (merged.freeze(), choices)
     }

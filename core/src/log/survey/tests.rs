@@ -146,3 +146,14 @@ fn two_damaged_copies_of_an_archived_row_make_a_whole_one_and_no_read_takes_a_mo
         assert_eq!(patched(&own, &span.merge(&own, &other).expect("a patch")), whole, "byte {at}");
     }
 }
+
+#[test]
+fn a_moved_offset_does_not_make_a_repair_replace_the_whole_batch_after_it() {
+    let whole = Bytes::from([0, 16, 32].map(|offset| records(offset, 2, 19)).concat());
+    let file = ArchivedFile::new(Offset(0), Index(9)).range.file(LogId(7));
+    let span = Span::unindexed(file, 0, 240, Border { index: Index(0), offset: Offset(0) }, Term(2)..=Term(2));
+    // Both copies lack the first batch. This one has moved the second batch past the third, and the other has moved the third.
+    let own = changed(&whole, |bytes| (bytes[70], bytes[87]) = (!bytes[70], 40));
+    let other = changed(&whole, |bytes| (bytes[70], bytes[167]) = (!bytes[70], 44));
+    assert_eq!(span.merge(&own, &other), None);
+}
