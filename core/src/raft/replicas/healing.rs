@@ -17,6 +17,7 @@
 mod checking;
 mod donating;
 mod holding;
+mod passed;
 mod repairing;
 mod scrubbing;
 

@@ -114,6 +114,9 @@ impl Replicas {
         let settled = log.settled().max(self.meta.state().logs[&log_id].commit);
         if !span.epochs.is_empty() {
             self.note_survey(log_id, span, &parts);
+            if verdict == Verdict::Damaged {
+                self.note_hidden_entry(log_id, ask.first, &parts);
+            }
         }
         self.answer(log_id, to, ask, verdict, Donation { entries, settled, term_before, crc_before, begins_segment });
     }

@@ -36,6 +36,8 @@ pub(super) struct Held {
     /// The first place in each file at which the scan has assumed fillers.
     bridged: SortedMap<FileName, u64>,
     tail_until: Option<Instant>,
+    /// An entry that another replica needs, and that earlier damage in its row hides.
+    pub hidden: Option<Index>,
 }
 
 impl Held {
@@ -59,7 +61,8 @@ impl Replicas {
             self.operate(log_id, DiskAction::CreateLog { log_id, label: self.label(log_id) }, Purpose::Repair, out);
         }
         let (members, files) = (self.meta.state().logs[&log_id].members.clone(), files.into_iter().collect());
-        self.repair_of(log_id).held = Some(Box::new(Held { scan, files, members, bridged: SortedMap::new(), tail_until: None }));
+        self.repair_of(log_id).held =
+            Some(Box::new(Held { scan, files, members, bridged: SortedMap::new(), tail_until: None, hidden: None }));
         self.offline.insert(log_id, Offline::Damaged);
         self.healing.wake(log_id);
     }
@@ -68,7 +71,7 @@ impl Replicas {
         self.healing.repairs.get(&log_id)?.held.as_deref()
     }
 
-    fn held_mut(&mut self, log_id: LogId) -> Option<&mut Held> {
+    pub(super) fn held_mut(&mut self, log_id: LogId) -> Option<&mut Held> {
         self.healing.repairs.get_mut(&log_id)?.held.as_deref_mut()
     }
 
@@ -103,7 +106,7 @@ impl Replicas {
                 repair.tries.retain(|other, _| *other == key);
                 let tries = repair.tries.entry(key).or_default();
                 match held.scan.stuck_span(Held::window(tries.widenings)) {
-                    _ if now.monotonic < tries.due => {}
+                    _ if now.monotonic < tries.due => self.read_passed_row(log_id, out),
                     None => self.ask_for_held(now, log_id, Hole::somewhere_in(key.0, 0..0), None),
                     Some(span) if span.length == 0 => self.held_span_read(now, log_id, span, Bytes::new()),
                     Some(span) => {

@@ -5,6 +5,7 @@
 //! If all have the same damage, the hole is *lost* until the operator gives it up.
 
 use super::holding::Held;
+use super::passed::{is_for_passed, is_passed};
 use super::{Purpose, Replicas, inspect};
 use crate::disk::{DiskAction, FileName};
 use crate::ids::{BrokerId, Index, LogId, Offset, Term};
@@ -99,6 +100,8 @@ pub(super) enum Step {
     Asking(Box<Attempt>),
     /// It writes into this file, up to this position.
     Writing(FileName, u64),
+    /// A held replica writes into a row that its scan has passed.
+    WritingPassed,
 }
 
 /// The repair of one replica.
@@ -166,7 +169,9 @@ impl Replicas {
             Step::Idle if repair.held.is_some() => self.go_on_holding(now, log_id, out),
             Step::Idle => self.read_next_hole(now, log_id, out),
             Step::Asking(attempt) => self.weigh_answers(now, log_id, attempt, out),
-            step @ (Step::Creating | Step::Scanning | Step::Reading(..) | Step::Writing(..)) => repair.step = step,
+            step @ (Step::Creating | Step::Scanning | Step::Reading(..) | Step::Writing(..) | Step::WritingPassed) => {
+                repair.step = step
+            }
         }
         self.remind_leader(now, log_id);
     }
@@ -210,6 +215,7 @@ impl Replicas {
         match (core::mem::take(&mut repair.step), &mut repair.held, data) {
             (Step::Scanning, Some(held), Some(data)) => held.scan.read_done(data),
             (Step::Writing(file, end), Some(held), _) => held.patched(file, end),
+            (Step::Reading(span, _), Some(_), Some(data)) if is_passed(&span) => self.passed_row_read(now, log_id, span, data),
             (Step::Reading(span, _), Some(_), Some(data)) => self.held_span_read(now, log_id, span, data),
             (Step::Reading(span, position), None, Some(data)) => {
                 let parts = span.survey(&data);
@@ -219,7 +225,8 @@ impl Replicas {
                     self.ask_for(now, log_id, hole, Some((span, data, parts)));
                 }
             }
-            (Step::Idle | Step::Creating | Step::Scanning | Step::Reading(..) | Step::Asking(_) | Step::Writing(..), ..) => {}
+            (Step::Idle | Step::Creating | Step::Scanning | Step::Reading(..) | Step::Asking(_), ..)
+            | (Step::Writing(..) | Step::WritingPassed, ..) => {}
         }
     }
 
@@ -293,6 +300,7 @@ impl Replicas {
         }
         let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
         let waits = is_open && now.monotonic < attempt.until;
+        let is_passed = self.held(log_id).is_some() && is_for_passed(&attempt);
         let doubtful = || if waits { None } else { self.find_patch(log_id, &attempt, true) };
         if let Some((file, patch)) = self.find_patch(log_id, &attempt, false).or_else(doubtful) {
             // The patch of a missing file takes space.
@@ -302,10 +310,17 @@ impl Replicas {
             }
             self.healing.totals.bytes_repaired += patch.data.len() as u64;
             self.repair_of(log_id).bytes += patch.data.len() as u64;
-            return self.write_patch(log_id, file, patch, out);
+            self.write_patch(log_id, file, patch, out);
+            if is_passed {
+                self.repair_of(log_id).step = Step::WritingPassed;
+            }
+            return;
         }
         if waits {
             return self.repair_of(log_id).step = Step::Asking(attempt);
+        }
+        if is_passed {
+            return self.healing.wake(log_id);
         }
         let tries = self.repair_of(log_id).tries.entry(attempt.hole.key()).or_default();
         let waited_ms = (now.monotonic.0 - tries.since.get_or_insert(now.monotonic).0) / 1000;
@@ -345,10 +360,11 @@ impl Replicas {
         if span.is_archived() {
             return donations.find_map(|donation| Some((span.file, span.merge(own, &donation.entries.first()?.1)?)));
         }
-        if let Some(held) = self.held(log_id) {
+        if let Some(held) = self.held(log_id).filter(|_| !is_passed(span)) {
             return donations.find_map(|donation| held.scan.prove(span, own, parts, donation));
         }
-        let (log, gap) = (self.group(log_id)?.log(), attempt.gap()?);
+        let log = self.group(log_id).map(|group| group.log()).or_else(|| Some(self.held(log_id)?.scan.log()))?;
+        let gap = attempt.gap()?;
         let in_memory = (gap.first.index.0..gap.end.index.0).map(Index).filter_map(|index| Some((index, log.entry(index)?)));
         let before = parts.iter().find(|part| part.bytes.end == gap.bytes.start).and_then(|part| part.batch);
         let mut donations = donations.filter(|donation| {
