@@ -14,6 +14,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
+/// A campaign looks through so many seeds for one with the wanted kinds of clients, before it gives up.
+const SEARCH_SEEDS: usize = 100_000;
+
 /// The deliberate bug with this number; 0 is none.
 ///
 /// # Errors
@@ -184,7 +187,8 @@ pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn
     run_plans(campaign, &plan, &on_failure)
 }
 
-/// The same, but only the seeds whose plan has a client of this kind run and count.
+/// The same, but only the seeds whose plan has a client of this kind run and count. Commas separate several kinds, of which a
+/// plan must have each.
 ///
 /// # Errors
 /// Plans have no such kind of client.
@@ -192,14 +196,29 @@ pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn
 /// # Panics
 /// As for [`run`].
 pub fn run_with_client(campaign: &Campaign, kind: &str) -> Result<Summary, String> {
-    let kinds: Vec<&str> = ClientKind::blanks().iter().map(|kind| kind.row().name).collect();
-    if !kinds.contains(&kind) {
-        return Err(format!("there is no kind of client {kind}; choose one of {}", kinds.join(", ")));
+    let (known, wanted) = (kinds(), kind.split(',').map(str::trim));
+    if let Some(unknown) = wanted.clone().find(|kind| !known.contains(kind)) {
+        return Err(format!("there is no kind of client {unknown}; choose one of {}", known.join(", ")));
     }
-    let has_it = |seed: &u64| draw_plan(*seed).clients.iter().any(|client| client.kind.row().name == kind);
+    let has_it = |seed: &u64| {
+        let plan = draw_plan(*seed);
+        wanted.clone().all(|kind| has_kind(&plan, kind))
+    };
     let all = (0..).map(|n| campaign.base.wrapping_add(n));
+    if !all.clone().take(SEARCH_SEEDS).any(|seed| has_it(&seed)) {
+        return Err(format!("none of {SEARCH_SEEDS} seeds has all of {kind}"));
+    }
     let seeds: SortedMap<u64, u64> = (0..campaign.seeds).zip(all.filter(has_it)).collect();
     Ok(run_plans(campaign, &|n| draw_plan(seeds[&n]), &|_| ()))
+}
+
+/// The kinds by which a campaign can choose its seeds.
+fn kinds() -> Vec<&'static str> {
+    ClientKind::blanks().iter().map(|kind| kind.row().name).collect()
+}
+
+fn has_kind(plan: &Plan, kind: &str) -> bool {
+    plan.clients.iter().any(|client| client.kind.row().name == kind)
 }
 
 /// Runs the plans with the numbers from 0 on.

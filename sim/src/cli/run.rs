@@ -17,7 +17,7 @@ Usage: cargo sim run [OPTIONS]
   --seeds N              number of seeds (default 1000)
   --base SEED            first seed (default 0)
   --plan FILE            keep the faults of this plan and all else that it states; each seed draws the rest anew
-  --with KIND            run and count only the seeds that have a client of this kind, such as registry
+  --with KIND            run and count only the seeds that have a client of this kind, such as registry; commas join kinds
   --workers N            number of threads (default: one per processor)
   --keep-going           do not stop after 10 failures
   --check-determinism    run each seed twice and compare the runs
