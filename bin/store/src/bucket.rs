@@ -1,0 +1,35 @@
+//! Makes the client of an S3 bucket. The client takes its endpoint and keys only from [`StoreSettings`].
+
+use crate::StoreSettings;
+use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::{ClientOptions, RetryConfig};
+use std::time::Duration;
+
+/// A request fails after this time. A segment object then needs 35 KB/s.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+/// The client repeats a failed request within this time. The caller hears of a longer outage.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRIES_MAX: usize = 5;
+
+pub(crate) fn client(bucket: &str, settings: &StoreSettings) -> object_store::Result<AmazonS3> {
+    // An error means that the process has its provider already.
+    #[expect(deprecated, reason = "ring is our only library for cryptography")]
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let is_plain = settings.endpoint.as_deref().is_some_and(|endpoint| endpoint.starts_with("http://"));
+    // A machine without root certificates can still reach a server without TLS.
+    let options = ClientOptions::new().with_allow_http(is_plain).with_no_system_certificates(is_plain);
+    let mut builder = AmazonS3Builder::new()
+        .with_bucket_name(bucket)
+        .with_client_options(options.with_timeout(REQUEST_TIMEOUT))
+        .with_retry(RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT, ..RetryConfig::default() });
+    if let Some(endpoint) = &settings.endpoint {
+        builder = builder.with_endpoint(endpoint);
+    }
+    if let Some(region) = &settings.region {
+        builder = builder.with_region(region);
+    }
+    for (name, value) in &settings.credentials {
+        builder = builder.with_config(name.to_ascii_lowercase().parse()?, value);
+    }
+    builder.build()
+}

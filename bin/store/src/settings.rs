@@ -1,0 +1,123 @@
+//! Reads the endpoint and the keys of a bucket from settings, or else from AWS's variables. This module does no I/O.
+
+use crate::Place;
+use std::fmt;
+
+/// The settings of a bucket, without the caller's prefix.
+pub const KEYS: [&str; 6] = [ENDPOINT, REGION, KEY_SETTINGS[0], KEY_SETTINGS[1], KEY_SETTINGS[2], INSTANCE_ROLE];
+
+const ENDPOINT: &str = "s3.endpoint";
+const REGION: &str = "s3.region";
+const INSTANCE_ROLE: &str = "s3.instance.role";
+const KEY_SETTINGS: [&str; 3] = ["s3.access.key.id", "s3.secret.access.key", "s3.session.token"];
+const KEY_VARIABLES: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+/// EKS and ECS give a role to a container with these variables.
+const ROLE_VARIABLES: [&str; 6] = [
+    "AWS_WEB_IDENTITY_TOKEN_FILE",
+    "AWS_ROLE_ARN",
+    "AWS_ROLE_SESSION_NAME",
+    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+];
+
+type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// A place, and all that is needed to reach it. `Debug` shows only the place.
+#[derive(Clone, PartialEq, Eq)]
+pub struct StoreSettings {
+    pub(crate) place: Place,
+    pub(crate) endpoint: Option<String>,
+    pub(crate) region: Option<String>,
+    /// The keys or the role, by the names of AWS's variables.
+    pub(crate) credentials: Vec<(&'static str, String)>,
+}
+
+impl StoreSettings {
+    /// Asks `setting` for each of [`KEYS`], with `prefix` before it, and `variable` for the environment. A folder needs neither.
+    ///
+    /// # Errors
+    /// A sentence that names the setting to change, and never its value.
+    pub fn read(place: Place, prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Result<StoreSettings, String> {
+        if matches!(place, Place::Folder(_)) {
+            return Ok(StoreSettings { place, endpoint: None, region: None, credentials: Vec::new() });
+        }
+        let given = |value: Option<String>| Some(value?.trim().to_string()).filter(|value| !value.is_empty());
+        let setting = |key: &str| given(setting(&format!("{prefix}{key}")));
+        let variable = |name: &str| given(variable(name));
+        let endpoint = setting(ENDPOINT).or_else(|| variable("AWS_ENDPOINT_URL_S3")).or_else(|| variable("AWS_ENDPOINT_URL"));
+        if endpoint.as_deref().is_some_and(|endpoint| !is_endpoint(endpoint)) {
+            return Err(format!(
+                "{prefix}{ENDPOINT} or AWS_ENDPOINT_URL must be like https://host:9000, without a user or password"
+            ));
+        }
+        let region = setting(REGION).or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
+        if region.as_deref().is_some_and(|region| !consists_of(region, "-_")) {
+            return Err(format!("{prefix}{REGION} or AWS_REGION must be a name like eu-west-1"));
+        }
+        Ok(StoreSettings { place, endpoint, region, credentials: credentials(prefix, &setting, &variable)? })
+    }
+
+    /// The place.
+    #[must_use]
+    pub fn place(&self) -> &Place {
+        &self.place
+    }
+
+    /// Makes one line of an error of the library, without credentials. S3 repeats keys, tokens and signatures in the XML of a
+    /// refusal, also those of a role, so only the code of that XML stays.
+    pub(crate) fn redact(&self, error: &str) -> String {
+        let mut line = error.split(['<', '{']).next().unwrap_or_default().to_string();
+        if let Some((code, _)) = error.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')) {
+            line.push_str(code);
+        }
+        let mut secrets: Vec<&str> = self.credentials.iter().map(|(_, value)| value.as_str()).collect();
+        // One secret may be a part of another.
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        let line = secrets.into_iter().fold(line, |line, secret| line.replace(secret, "[hidden]"));
+        // The query of a request for a role has a token.
+        let words: Vec<&str> = line.split_whitespace().filter_map(|word| word.split('?').next()).collect();
+        words.join(" ").chars().filter(|letter| !letter.is_control()).take(600).collect()
+    }
+}
+
+impl fmt::Debug for StoreSettings {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("StoreSettings").field("place", &self.place).finish_non_exhaustive()
+    }
+}
+
+fn credentials(prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Result<Vec<(&'static str, String)>, String> {
+    let has_role = setting(INSTANCE_ROLE).map_or(Ok(false), |value| value.to_ascii_lowercase().parse());
+    if has_role.map_err(|_| format!("{prefix}{INSTANCE_ROLE} must be true or false"))? {
+        return Ok(ROLE_VARIABLES.into_iter().filter_map(|name| Some((name, variable(name)?))).collect());
+    }
+    // The three values belong together, so they come from one source.
+    let (names, keys) = match KEY_SETTINGS.map(setting) {
+        [None, None, None] => (KEY_VARIABLES.map(str::to_string), KEY_VARIABLES.map(variable)),
+        keys => (KEY_SETTINGS.map(|key| format!("{prefix}{key}")), keys),
+    };
+    let is_odd = |key: &String| key.contains(|letter: char| !letter.is_ascii() || letter.is_control());
+    if let Some(odd) = keys.iter().position(|key| key.as_ref().is_some_and(is_odd)) {
+        return Err(format!("{} has a character that is not printable ASCII", names[odd]));
+    }
+    match keys {
+        [Some(_), Some(_), _] => Ok(KEY_VARIABLES.into_iter().zip(keys).filter_map(|(name, key)| Some((name, key?))).collect()),
+        [Some(_), None, _] => Err(format!("{} is set, so set {} too", names[0], names[1])),
+        [None, Some(_), _] => Err(format!("{} is set, so set {} too", names[1], names[0])),
+        [None, None, _] => Err(format!(
+            "the bucket needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or {prefix}{} and {prefix}{}. \
+             To use the role of this machine, set {prefix}{INSTANCE_ROLE}=true",
+            KEY_SETTINGS[0], KEY_SETTINGS[1]
+        )),
+    }
+}
+
+fn is_endpoint(text: &str) -> bool {
+    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
+    rest.is_some_and(|rest| !rest.starts_with('/') && consists_of(rest, ".-_:/[]")) && reqwest::Url::parse(text).is_ok()
+}
+
+fn consists_of(text: &str, signs: &str) -> bool {
+    text.chars().all(|letter| letter.is_ascii_alphanumeric() || signs.contains(letter))
+}

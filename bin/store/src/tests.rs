@@ -1,0 +1,82 @@
+//! Tests of places, settings and a store in a folder. The lane `tiered` tests a bucket.
+
+use super::*;
+use bytes::Bytes;
+
+fn read(settings: &[(&str, &str)], variables: &[(&str, &str)]) -> Result<StoreSettings, String> {
+    let find = |pairs: &[(&str, &str)], name: &str| pairs.iter().find(|pair| pair.0 == name).map(|pair| pair.1.to_string());
+    StoreSettings::read(Place::parse("s3://b/p")?, "x.", &|name| find(settings, name), &|name| find(variables, name))
+}
+
+const VARIABLES: [(&str, &str); 3] =
+    [("AWS_ACCESS_KEY_ID", "sesame"), ("AWS_SECRET_ACCESS_KEY", "sesame-opens\r\n"), ("AWS_SESSION_TOKEN", "ticket")];
+
+#[test]
+fn a_place_is_a_folder_or_a_bucket() {
+    for (text, shown) in [("S3://b/x/y/", "s3://b/x/y"), ("s3://b", "s3://b"), ("file:///a b", "/a b"), ("at 10:30", "at 10:30")]
+    {
+        assert_eq!(Place::parse(text).unwrap().to_string(), shown);
+    }
+    for text in ["", "s3://", "s3:/b", "s3://b/../c", "s3://b//c", "gs://b", "s3://me:sesame@b", "“/a”", "https://me:sesame@b"]
+    {
+        assert!(!Place::parse(text).unwrap_err().contains("sesame"), "{text}");
+    }
+}
+
+#[test]
+fn a_bucket_without_keys_is_refused_unless_a_setting_asks_for_the_role() {
+    let role = [("AWS_ROLE_ARN", "role")];
+    assert!(read(&[], &role).unwrap_err().ends_with("set x.s3.instance.role=true"));
+    assert_eq!(read(&[("x.s3.instance.role", "TRUE")], &role).unwrap().credentials, [("AWS_ROLE_ARN", "role".to_string())]);
+    assert_eq!(read(&[("x.s3.instance.role", "yes")], &[]).unwrap_err(), "x.s3.instance.role must be true or false");
+}
+
+#[test]
+fn keys_come_from_one_source() {
+    let keys = [("x.s3.access.key.id", "a"), ("x.s3.secret.access.key", "b")];
+    assert_eq!(read(&keys, &VARIABLES), read(&keys, &[]));
+    assert_eq!(read(&keys[..1], &VARIABLES).unwrap_err(), "x.s3.access.key.id is set, so set x.s3.secret.access.key too");
+    assert_eq!(read(&[], &VARIABLES).unwrap().credentials[1].1, "sesame-opens");
+}
+
+#[test]
+fn no_message_has_a_credential() {
+    for bad in [("x.s3.endpoint", "http://me:sesame@host"), ("x.s3.region", "sesame/"), ("x.s3.access.key.id", "“sesame”")] {
+        let error = read(&[bad], &VARIABLES).unwrap_err();
+        assert!(error.starts_with(bad.0) && !error.contains("sesame"), "{error}");
+    }
+    let settings = read(&[], &VARIABLES).unwrap();
+    assert!(!format!("{settings:?}").contains("sesame"));
+    let error = "POST /?Token=other with sesame-opens\n403: <Error><Code>ExpiredToken</Code><Token-0>other</Token-0>";
+    assert_eq!(settings.redact(error), "POST / with [hidden] 403: ExpiredToken");
+}
+
+#[test]
+fn a_folder_keeps_objects_and_names_the_damaged_ones() {
+    let root = std::env::temp_dir().join(format!("ottla-store-{}", std::process::id()));
+    let settings = StoreSettings::read(Place::Folder(root.clone()), "", &|_| None, &|_| None).unwrap();
+    assert!(Store::open(&settings).is_err());
+    let store = Store::create(&settings).unwrap();
+    let parts = vec![Bytes::from("1234"), Bytes::from("56789")];
+    let object = SegmentObject::of(5, 7, &parts);
+    let name = object.name("a/b");
+    assert_eq!(name, "a/b/00000000000000000005-00000000000000000007-ae8b14860a799888.log");
+    assert_eq!(store.get_segment("a/b", &object), Err(StoreError::Missing(name.clone())));
+    store.put_new(&name, parts.clone()).unwrap();
+    assert_eq!(store.put_new(&name, parts), Err(StoreError::Exists(name.clone())));
+    assert_eq!(store.get_segment("a/b", &object).unwrap(), "123456789");
+    assert_eq!(store.list("a").unwrap().iter().map(SegmentObject::parse).collect::<Vec<_>>(), [Some(object)]);
+    for wrong in ["123456780", "12345678", "1234567890"] {
+        store.put(&name, vec![wrong.into()]).unwrap();
+        assert_eq!(store.get_segment("a/b", &object), Err(StoreError::Damaged(name.clone())));
+    }
+    store.put("a/bc/d", vec!["x".into()]).unwrap();
+    assert_eq!(store.children("a").unwrap(), ["b", "bc"]);
+    assert!(store.delete_folder("/").is_err() && store.delete_folder("a/..").is_err());
+    store.delete_folder("a/b").unwrap();
+    assert_eq!(store.length("a/bc/d"), Ok(1));
+    store.delete(&[name, "a/bc/d".to_string()]).unwrap();
+    assert_eq!(store.list("a"), Ok(Vec::new()));
+    std::fs::remove_dir(&root).unwrap();
+    assert!(matches!(store.put("a", Vec::new()), Err(StoreError::Failed(_))), "a vanished folder is not made again");
+}
