@@ -67,6 +67,7 @@ mod security;
 mod status;
 mod stopping;
 mod store_checks;
+mod streams_topics;
 #[cfg(any(test, feature = "mutants"))]
 mod tally;
 mod throttles;

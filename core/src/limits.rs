@@ -68,6 +68,15 @@ pub const CONSUMER_MEMBERS_MAX: usize = 20_000;
 /// Bytes of the members of one such group, with their ids, subscriptions and metadata. Equal subscriptions count once. More get
 /// GROUP_MAX_SIZE_REACHED. Also bounds the time of an assignment, which has to look at each topic of each different subscription.
 pub const CONSUMER_GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Share groups in one partition of `__consumer_offsets`. They never expire. More get GROUP_MAX_SIZE_REACHED.
+pub const SHARE_GROUPS_MAX: usize = 2_000;
+/// Bytes of the topology of a streams group, which is one record. More get STREAMS_INVALID_TOPOLOGY.
+pub const TOPOLOGY_BYTES_MAX: usize = 1024 * 1024;
+/// Topics that such a topology names. The coordinator looks at each when any topic changes. More get STREAMS_INVALID_TOPOLOGY.
+pub const TOPOLOGY_TOPICS_MAX: usize = 5_000;
+/// Active tasks of a streams group, which the coordinator assigns in one step. A group with more gets none, and the status
+/// INCORRECTLY_PARTITIONED_TOPICS.
+pub const STREAMS_TASKS_MAX: usize = 20_000;
 /// Groups or transactional ids that one request may name, as DescribeGroups and FindCoordinator do. Each one takes microseconds from all other clients. The
 /// remaining ones get COORDINATOR_LOAD_IN_PROGRESS, and clients ask again.
 pub const GROUPS_PER_REQUEST_MAX: usize = 10_000;

@@ -334,6 +334,12 @@ catalogue! {
     JournalDamageTakenForTorn = 216,
     /// A read does not wait for the appends that are in the journal but not in their segment.
     ReadOvertakesTail = 217,
+    /// A member of a streams group gets an active task that another process has not given up.
+    TaskRevocationNotAwaited = 240,
+    /// A member of a streams group gets a task that its process still has in the other role.
+    TaskTwiceInProcess = 241,
+    /// A member of a streams group gets its tasks only once, even if that answer is lost.
+    LostTasksNotRepeated = 242,
 }
 
 impl Mutant {

@@ -2,16 +2,16 @@
 //!
 //! The broker answers a request of an unknown version in version 0, so that a newer client learns which versions to speak.
 //!
-//! The broker advertises three of Kafka's feature flags ([`FEATURES`]). `group.version` lets Java's consumers use the consumer
+//! The broker always advertises three of Kafka's feature flags ([`FEATURES`]). `group.version` lets Java's consumers use the consumer
 //! protocol (KIP-848). `transaction.version` lets Java's producers use version 2 of transactions. Kafka's tools need
-//! `metadata.version`. The broker leaves out Kafka's other feature flags, so that clients do not use protocols that Ottla
-//! lacks.
+//! `metadata.version`. `share.version` and `streams.version` follow the cluster's level. The broker leaves out Kafka's other
+//! feature flags, so that clients do not use protocols that Ottla lacks.
 //!
 //! Source: KIP-35, KIP-511 (software names, unknown versions), KIP-584 (features). Tests compare with the recorded answers of a
 //! real Kafka: the cases `api-versions-*` in `tests/golden`.
 
 use super::{ReplyTo, SERVED, Served, served};
-use crate::controller::{LEVEL_FEATURE, LEVEL_MAX};
+use crate::controller::{LEVEL_FEATURE, LEVEL_MAX, SHARE_LEVEL};
 use crate::output::Outputs;
 use crate::protocol::messages::api_versions::response::{ApiKeys, FinalizedFeatures, SupportedFeatures};
 use crate::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -35,6 +35,10 @@ pub const FEATURES: [Feature; 3] = [
     Feature { name: "transaction.version", min: 0, max: 2 },
 ];
 
+/// Kafka's features that are finalized from [`SHARE_LEVEL`] on.
+pub(super) const GROUP_FEATURES: [Feature; 2] =
+    [Feature { name: "share.version", min: 0, max: 1 }, Feature { name: "streams.version", min: 0, max: 1 }];
+
 /// The first version in which a supported feature may have level 0. Older clients can't read it (KAFKA-17011).
 const LEVEL_0_FROM: i16 = 4;
 
@@ -46,7 +50,8 @@ pub(crate) fn answer(request: &ApiVersionsRequest, level: u16, is_controller: bo
         response.api_keys.retain(|entry| is_for_controllers(entry.api_key));
     }
     if response.error_code == 0 {
-        // Ottla's own feature is the only one that changes.
+        response.supported_features.extend(GROUP_FEATURES.iter().filter(|_| version >= LEVEL_0_FROM).map(supported));
+        response.finalized_features.extend(GROUP_FEATURES.iter().filter(|_| level >= SHARE_LEVEL).map(finalized));
         let own = |max: u16| Feature { name: LEVEL_FEATURE, min: 0, max: max.cast_signed() };
         response.supported_features.extend((version >= LEVEL_0_FROM).then(|| supported(&own(LEVEL_MAX))));
         response.finalized_features.extend((level > 0).then(|| finalized(&own(level))));

@@ -66,6 +66,7 @@ pub(crate) mod describe_quorum;
 pub(crate) mod describe_topic_partitions;
 pub(crate) mod describe_transactions;
 pub(crate) mod describe_user_scram_credentials;
+mod described_groups;
 mod dispatch;
 pub(crate) mod elect_leaders;
 pub(crate) mod end_txn;
@@ -105,6 +106,10 @@ pub(crate) mod renew_delegation_token;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod served;
+mod share_group_describe;
+mod share_group_heartbeat;
+mod streams_group_describe;
+mod streams_group_heartbeat;
 pub(crate) mod sync_group;
 mod tokens;
 #[cfg(test)]

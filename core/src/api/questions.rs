@@ -92,11 +92,20 @@ pub(super) fn without_coordinator<'a>(view: &View<'a>) -> Context<'a> {
     Context { now, random, broker, cluster, settings, room: Err(ErrorCode::NotCoordinator), first_producer_epoch: 0, mutant }
 }
 
-/// Fails if the operator has switched off the consumer protocol (KIP-848).
-pub(super) fn require_consumer_protocol(view: &View<'_>) -> Result<(), ErrorCode> {
+/// Fails if the operator has switched off this protocol: `consumer` (KIP-848) or `streams` (KIP-1071).
+pub(super) fn require_protocol(view: &View<'_>, protocol: &str) -> Result<(), ErrorCode> {
     let protocols = view.settings.given.get("group.coordinator.rebalance.protocols");
-    let is_on = protocols.is_none_or(|names| names.split(',').any(|name| name.trim().eq_ignore_ascii_case("consumer")));
+    let is_on = protocols.is_none_or(|names| names.split(',').any(|name| name.trim().eq_ignore_ascii_case(protocol)));
     if is_on { Ok(()) } else { Err(ErrorCode::UnsupportedVersion) }
+}
+
+/// The log of a member's coordinator, if the client has the ACL that its API needs on each of these topics.
+pub(super) fn require_topics<'a>(
+    view: &View<'_>,
+    log_id: Result<LogId, ErrorCode>,
+    mut topics: impl Iterator<Item = &'a Text>,
+) -> Result<LogId, ErrorCode> {
+    log_id.and_then(|log_id| topics.try_for_each(|topic| view.require(ResourceType::Topic, topic)).map(|()| log_id))
 }
 
 /// A question to the coordinator of this group, if the client has the ACL that its API needs on groups.

@@ -95,6 +95,10 @@ serve! {
         end_txn::EndTxn: versions(0, 5).needs(&[(Write, TransactionalId)]);
         describe_transactions::DescribeTransactions: versions(0, 0).large_answer().needs(&[(Describe, TransactionalId)]);
         list_transactions::ListTransactions: versions(0, 2).large_answer().needs(OWN_RULE);
+        share_group_heartbeat::ShareGroupHeartbeat: versions(1, 1).needs(&[(Read, Group), (Describe, Topic)]);
+        share_group_describe::ShareGroupDescribe: versions(1, 1).large_answer().needs(&[(Describe, Group)]);
+        streams_group_heartbeat::StreamsGroupHeartbeat: versions(0, 0).large_answer().needs(&[(Read, Group), (Describe, Topic)]);
+        streams_group_describe::StreamsGroupDescribe: versions(0, 0).large_answer().needs(&[(Describe, Group)]);
     }
 }
 

@@ -5,9 +5,9 @@
 //! Source: KIP-584, KIP-778 (kinds of upgrades), KIP-1022; Kafka `FeatureControlManager.updateFeature`. Tests compare with the
 //! recorded answers of a real Kafka: the cases `update-features-*` in `tests/golden`, and further answers of Kafka 4.3.1.
 
-use super::api_versions::{FEATURES, Feature};
+use super::api_versions::{FEATURES, Feature, GROUP_FEATURES};
 use super::{Plan, View};
-use crate::controller::{ControllerRequest, ControllerResponse, LEVEL_FEATURE, LEVEL_MAX};
+use crate::controller::{ControllerRequest, ControllerResponse, LEVEL_FEATURE, LEVEL_MAX, SHARE_LEVEL, not_finalized};
 use crate::ids::BrokerId;
 use crate::protocol::messages::update_features::request::FeatureUpdates;
 use crate::protocol::messages::update_features::response::Results;
@@ -78,7 +78,7 @@ fn judge(broker: BrokerId, finalized: u16, update: &FeatureUpdates) -> Result<()
             _ => Ok(()),
         };
     }
-    let Some(Feature { min, max, .. }) = FEATURES.iter().find(|feature| *name == *feature.name) else {
+    let Some(Feature { min, max, .. }) = FEATURES.iter().chain(&GROUP_FEATURES).find(|feature| *name == *feature.name) else {
         return wrong(&match level {
             0 => format!("Feature {name} not found."),
             _ => format!("Local controller {broker} does not support this feature."),
@@ -86,6 +86,9 @@ fn judge(broker: BrokerId, finalized: u16, update: &FeatureUpdates) -> Result<()
     };
     if !(*min..=*max).contains(&level) {
         return wrong(&format!("Local controller {broker} only supports versions {min}-{max}"));
+    }
+    if finalized < SHARE_LEVEL && GROUP_FEATURES.iter().any(|feature| *name == *feature.name) {
+        return if level == 0 { Ok(()) } else { wrong(&not_finalized(ErrorCode::InvalidUpdateVersion).message) };
     }
     if level == *max {
         return Ok(());

@@ -6,7 +6,7 @@ use super::work::Work;
 use super::{Broker, StoreCheck};
 use crate::api::View;
 use crate::api::{ControllerJob, Notes, ReplyTo, find_coordinator, metadata};
-use crate::controller::{ControllerRequest, auto_created_topic};
+use crate::controller::{ControllerRequest, NewTopic, auto_created_topic};
 use crate::controller::{ControllerResponse, Refusal};
 use crate::output::Outputs;
 use crate::partition::Asker;
@@ -91,6 +91,11 @@ impl Broker {
         let members = self.members(crate::ids::LogId::CONTROLLER);
         let brokers = || members.map_or(1, |all| all.brokers().filter(|id| self.cluster().takes_replicas(*id)).count().max(1));
         let topics: Vec<_> = names.map(|name| auto_created_topic(name, &self.settings, brokers())).collect();
+        self.submit_topics(now, topics);
+    }
+
+    /// The same, for topics with their own partitions and settings.
+    pub(super) fn submit_topics(&mut self, now: Now, topics: Vec<NewTopic>) {
         if !topics.is_empty() {
             let asked = ControllerRequest::CreateTopics { topics, validate_only: false, timeout_ms: AUTO_CREATE_MS };
             self.local.controller.submit(now, asked, Some(Asker::TopicsNeeded));

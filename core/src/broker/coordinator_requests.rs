@@ -158,7 +158,10 @@ impl Broker {
                 Part::Answered(answer) => answer,
                 Part::Asked(_) | Part::NeedsProducerId(_) => unreachable!("{part:?} is not answered"),
             });
-            let answers: Vec<_> = answers.collect();
+            let mut answers: Vec<_> = answers.collect();
+            if let [Ok(Answer::Group(group::Answer::StreamsGroupHeartbeat(answer)))] = &mut answers[..] {
+                self.create_streams_topics(now, reply, answer);
+            }
             if let Some((joiner, answer)) = joiner.zip(answers.first()) {
                 self.note_join(*joiner, answer);
             }

@@ -141,9 +141,13 @@ impl Broker {
 
     /// Counts the partitions of topics that a Metadata request creates. Returns whether it may create them: the client asks again.
     pub(super) fn charge_auto_creation(&mut self, now: Now, connection: ConnectionId, topics: usize) -> bool {
+        self.charge_new_partitions(now, connection, topics as u64 * u64::from(self.settings.num_partitions.unsigned_abs()))
+    }
+
+    /// The same, for so many partitions.
+    pub(super) fn charge_new_partitions(&mut self, now: Now, connection: ConnectionId, partitions: u64) -> bool {
         let is_within = self.throttling.charge(now, connection, QuotaKind::Mutations, 0) == 0;
-        let partitions =
-            (topics as u64 * u64::from(self.settings.num_partitions.unsigned_abs())).min(PARTITIONS_PER_REQUEST_MAX as u64);
+        let partitions = partitions.min(PARTITIONS_PER_REQUEST_MAX as u64);
         self.throttling.charge(now, connection, QuotaKind::Mutations, if is_within { partitions } else { 0 });
         is_within
     }

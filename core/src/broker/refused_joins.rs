@@ -1,4 +1,4 @@
-//! Reports to the operator's log that a client could not join its group, with either protocol.
+//! Reports to the operator's log that a client could not join its group, with any protocol.
 
 use super::Broker;
 use crate::api::CoordinatorJob;
@@ -33,6 +33,14 @@ impl Joiner {
             && request.member_epoch == 0
         {
             (&request.group_id, &request.member_id)
+        } else if let CoordinatorJob::ShareGroupHeartbeat(request) = job
+            && request.member_epoch == 0
+        {
+            (&request.group_id, &request.member_id)
+        } else if let CoordinatorJob::StreamsGroupHeartbeat(request) = job
+            && request.member_epoch == 0
+        {
+            (&request.group_id, &request.member_id)
         } else {
             return None;
         };
@@ -48,6 +56,10 @@ impl Broker {
             Err(error) => (error.code(), None),
             Ok(Answer::Group(group::Answer::JoinGroup(answer))) => (answer.error_code, None),
             Ok(Answer::Group(group::Answer::ConsumerGroupHeartbeat(answer))) => (answer.error_code, answer.error_message.clone()),
+            Ok(Answer::Group(group::Answer::ShareGroupHeartbeat(answer))) => (answer.error_code, answer.error_message.clone()),
+            Ok(Answer::Group(group::Answer::StreamsGroupHeartbeat(answer))) => {
+                (answer.response.error_code, answer.response.error_message.clone())
+            }
             Ok(_) => return,
         };
         if let Some(error) = ErrorCode::from_code(code).filter(|error| !ROUTINE.contains(error)) {

@@ -61,6 +61,7 @@ pub use output::{ClusterChange, ControllerOutput};
 pub(crate) use placement::with_further_replicas;
 pub use plan_access::AccessChange;
 pub use plan_cluster::not_finalized;
+pub(crate) use plan_create::check_new_topic;
 pub use plan_voters::VoterRequest;
 pub use profile::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, Profile, REMOTE_LEVEL, SHARE_LEVEL};
 pub use recovered::RecoveredState;

@@ -86,6 +86,22 @@ pub(super) fn plan_create(
     (creations, commands)
 }
 
+/// Why a controller with this state would refuse a topic, unless the topic exists.
+pub(crate) fn check_new_topic(state: &ClusterState, topic: &NewTopic, settings: &BrokerSettings) -> Result<(), Refusal> {
+    if state.topic(&topic.name).is_some() {
+        return Ok(());
+    }
+    let verdict = check(state, topic, settings, RequestId::default());
+    if partitions_of(&verdict) > PARTITIONS_PER_REQUEST_MAX {
+        let message = format!("A new topic may have {PARTITIONS_PER_REQUEST_MAX} partitions.");
+        return Err(Refusal::new(ErrorCode::PolicyViolation, message));
+    }
+    let Verdict::Go(checked) = verdict? else { return Ok(()) };
+    check_name_is_free(state, &topic.name)?;
+    check_room(state)?;
+    command_for(state, topic, checked, TopicId::default(), RequestId::default()).map(drop)
+}
+
 /// A topic of the state, as CreateTopics tells it.
 fn describe(topic: &TopicState) -> CreatedTopic {
     CreatedTopic {

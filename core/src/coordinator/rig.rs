@@ -126,6 +126,11 @@ impl World {
         now.monotonic = to;
     }
 
+    /// The cluster uses the newest formats from now on.
+    pub fn finalize(&mut self) {
+        self.command(Command::Finalize { level: crate::controller::LEVEL_MAX, voters: vec![BrokerId(1)] });
+    }
+
     /// Creates a topic.
     pub fn create_topic(&mut self, name: &str, partitions: i32) -> TopicId {
         let next = self.cluster.next_log().0;

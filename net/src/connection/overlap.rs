@@ -30,7 +30,9 @@ impl Overlap {
             Fetch | ListOffsets | OffsetForLeaderEpoch | OffsetFetch | Metadata | FindCoordinator | ApiVersions
         ) {
             Overlap::Read
-        } else if matches!(api, OffsetCommit | Heartbeat | JoinGroup | SyncGroup | LeaveGroup | ConsumerGroupHeartbeat) {
+        } else if matches!(api, OffsetCommit | Heartbeat | JoinGroup | SyncGroup | LeaveGroup | ConsumerGroupHeartbeat)
+            || matches!(api, ApiKey::ShareGroupHeartbeat | ApiKey::StreamsGroupHeartbeat)
+        {
             Overlap::Member
         } else {
             Overlap::Never

@@ -6,7 +6,8 @@
 use crate::coordinator::answers::answers;
 use crate::protocol::messages::{
     consumer_group_describe, consumer_group_heartbeat, describe_groups, heartbeat, join_group, leave_group, list_groups,
-    offset_commit, offset_delete, offset_fetch, sync_group, txn_offset_commit,
+    offset_commit, offset_delete, offset_fetch, share_group_describe, share_group_heartbeat, streams_group_describe,
+    streams_group_heartbeat, sync_group, txn_offset_commit,
 };
 use crate::protocol::{Bytes, Text};
 use crate::security::Requester;
@@ -68,6 +69,10 @@ pub enum Question {
     DeleteGroup(Text),
     ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest),
     ConsumerGroupDescribe(Text),
+    ShareGroupHeartbeat(share_group_heartbeat::ShareGroupHeartbeatRequest),
+    ShareGroupDescribe(Text),
+    StreamsGroupHeartbeat(Box<streams_group_heartbeat::StreamsGroupHeartbeatRequest>),
+    StreamsGroupDescribe(Text),
 }
 
 answers! {
@@ -87,6 +92,10 @@ answers! {
         ListGroups(Vec<list_groups::response::Groups>),
         ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatResponse),
         ConsumerGroupDescribe(consumer_group_describe::response::Groups),
+        ShareGroupHeartbeat(share_group_heartbeat::ShareGroupHeartbeatResponse),
+        ShareGroupDescribe(share_group_describe::response::Groups),
+        StreamsGroupHeartbeat(Box<super::StreamsAnswer>),
+        StreamsGroupDescribe(streams_group_describe::response::Groups),
     }
     DeleteGroup,
 }

@@ -1,6 +1,6 @@
 //! OffsetCommit and TxnOffsetCommit: the coordinator checks that the member may commit, then writes one record for each offset.
 //!
-//! This file does not decide whether a member may commit. The code of the group's protocol, classic or consumer, does that.
+//! This file does not decide whether a member may commit. The code of the group's protocol does that.
 //!
 //! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`. Tests compare with the recorded answers of a real
 //! Kafka: the cases `txn-offset-*` in `tests/golden`.
@@ -69,7 +69,7 @@ fn write(turn: &mut Turn<'_>, new: NewOffsets<'_>) -> Vec<offset_commit::respons
                 let place = TopicPartition { topic: topic.id, partition: offset.partition_index };
                 let allowed = allowed?;
                 if !turn.context.mutant.is(Mutant::OldEpochCommits) {
-                    allowed.check(place)?;
+                    allowed.check(&topic.name, place)?;
                 }
                 if metadata.len() > metadata_max { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(topic) }
             });
@@ -105,6 +105,12 @@ fn may_commit<'a>(
     let (member, epoch) = (&request.member_id, request.generation_id_or_member_epoch);
     if let Some(group) = groups.consumer(&request.group_id) {
         return group.check_commit(client.version >= MEMBER_EPOCH_FROM, member, epoch);
+    }
+    if let Some(group) = groups.streams(&request.group_id) {
+        return group.check_commit(client.version >= MEMBER_EPOCH_FROM, member, epoch);
+    }
+    if groups.share(&request.group_id).is_some() {
+        return Err(ErrorCode::GroupIdNotFound);
     }
     if let Some(group) = classic.get(&request.group_id) {
         let instance = request.group_instance_id.as_deref();
@@ -168,6 +174,12 @@ fn producer_may_commit<'a>(
     let is_named = generation >= 0 || !member.is_empty() || instance.is_some();
     if let Some(group) = groups.consumer(&request.group_id) {
         return if is_named { group.check_commit(true, member, generation) } else { Ok(Commits::All) };
+    }
+    if let Some(group) = groups.streams(&request.group_id) {
+        return if is_named { group.check_commit(true, member, generation) } else { Ok(Commits::All) };
+    }
+    if groups.share(&request.group_id).is_some() {
+        return Err(ErrorCode::GroupIdNotFound);
     }
     if let Some(group) = classic.get(&request.group_id) {
         return if is_named {

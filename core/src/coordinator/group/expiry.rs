@@ -66,6 +66,9 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics
     let live = classic.get(id).filter(|live| !live.is_empty() || live.is_rebalancing());
     let (is_kept, empty_since): (&dyn Fn(&str) -> bool, i64) = match (&group.members, live) {
         (Members::Consumer(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
+        (Members::Streams(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
+        // As in Kafka, a share group stays until a client deletes it.
+        (Members::Share(_), _) => return true,
         (_, Some(live)) => (&|topic| live.keeps_offsets(topic), i64::MIN),
         (Members::Classic(value), None) => (&|_| false, value.current_state_timestamp),
         (Members::None, None) => (&|_| false, i64::MIN),
@@ -96,11 +99,7 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics
         }
         remove(turn, id, topic, partition);
     }
-    let is_in_use = match &group.members {
-        Members::Consumer(members) => !members.is_empty(),
-        Members::Classic(_) | Members::None => classic.get(id).is_some(),
-    };
-    if is_all && !is_in_use {
+    if is_all && group.members.is_empty().unwrap_or_else(|| classic.get(id).is_none()) {
         group.delete(turn, id);
     }
     true

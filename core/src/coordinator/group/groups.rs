@@ -4,18 +4,22 @@
 //! memory ([`Live`]): the members that wait for a rebalance, and the current subscriptions. A new coordinator initializes that
 //! state from the record of the group's last generation.
 //!
-//! The rules of the two group protocols are not in this file, but in the modules `classic` and `consumer`.
+//! The rules of the group protocols are not in this file, but in the modules `classic`, `consumer`, `share` and `streams`.
 //!
 //! Invariant: a group without members and without offsets stays in memory only while `__consumer_offsets` has a record of it.
 
 use super::classic::ClassicGroups;
 use super::consumer::{self, ConsumerGroup};
+pub(super) use super::members::Members;
 use super::offsets::Offsets;
 use super::record::{GroupMetadataKey, GroupMetadataValue, OffsetCommitValue, Record};
+use super::share::{self, ShareGroup, ShareRecord};
+use super::streams::{self, StreamsGroup, StreamsRecord};
 use super::unknown_topics::UnknownTopics;
-use super::{Answer, Ask, Question, Turn, classic, commit, expiry, listing, offsets};
+use super::{Answer, Ask, Client, Question, Turn, classic, commit, expiry, listing, offsets};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorRecord, Decision, Timers};
-use crate::protocol::Text;
+use crate::protocol::messages::join_group::JoinGroupRequest;
+use crate::protocol::{ErrorCode, Text};
 use crate::record::EndMarker;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
@@ -26,6 +30,8 @@ pub struct Groups {
     pub(super) groups: SortedMap<Text, Group>,
     /// Group, topic and partition of each offset in an open transaction, by producer id.
     transactions: SortedMap<i64, SortedSet<(Text, Text, i32)>>,
+    /// How many of the groups are share groups.
+    pub(super) share_groups: usize,
 }
 
 /// A group, as its records say.
@@ -35,24 +41,14 @@ pub(super) struct Group {
     pub(super) offsets: Offsets,
 }
 
-/// The members of a group, by protocol.
-#[derive(Debug, Default, PartialEq)]
-pub(super) enum Members {
-    /// The group has offsets only.
-    #[default]
-    None,
-    /// The last generation of a group of the classic protocol.
-    Classic(GroupMetadataValue),
-    /// A group of the consumer protocol.
-    Consumer(Box<ConsumerGroup>),
-}
-
 /// The state beside the records. The broker drops it when it loses the leadership.
 #[derive(Debug, Default)]
 pub struct Live {
     /// Groups of the classic protocol with members.
     pub(super) classic: ClassicGroups,
     pub(super) consumer: consumer::Live,
+    share: share::Live,
+    streams: streams::Live,
     pub(super) timers: Timers<Timer>,
     pub(super) expiry: expiry::Progress,
     pub(crate) unknown_topics: UnknownTopics,
@@ -73,6 +69,14 @@ pub enum Timer {
     ConsumerMatching(Text),
     /// Offsets and groups may have expired.
     Expiry,
+    /// A member of a share group has sent no heartbeat for the session timeout.
+    ShareSession(Text, Text),
+    /// A member of a streams group has sent no heartbeat for the session timeout.
+    StreamsSession(Text, Text),
+    /// A member of a streams group has not given up its tasks within its rebalance timeout.
+    StreamsRebalance(Text, Text),
+    /// A streams group has waited long enough for its first members.
+    StreamsDelay(Text),
 }
 
 impl Coordinator for Groups {
@@ -88,6 +92,8 @@ impl Coordinator for Groups {
                     live.classic.load(&mut turn, id, Some(value));
                 }
                 Members::Consumer(group) => group.begin(&mut turn, id),
+                Members::Share(group) => group.begin(&mut turn, id),
+                Members::Streams(group) => group.begin(&mut turn, &mut live.streams, id),
                 Members::Classic(_) | Members::None => {}
             }
         }
@@ -102,7 +108,7 @@ impl Coordinator for Groups {
         match question {
             Question::JoinGroup(request) => match self.consumer(&request.group_id) {
                 Some(group) => consumer::join(group, turn_now, classic, consumer, caller, &client, request),
-                None => classic::join(self.classic(&request.group_id), turn_now, classic, caller, &client, request),
+                None => self.join_classic(turn_now, classic, caller, &client, request),
             },
             Question::SyncGroup(request) => match self.consumer(&request.group_id) {
                 Some(group) => consumer::sync(group, turn_now, caller, &client, &request),
@@ -120,6 +126,18 @@ impl Coordinator for Groups {
                 consumer::heartbeat(self, turn_now, classic, consumer, caller, &client, &request);
             }
             Question::ConsumerGroupDescribe(id) => consumer::describe(self, turn_now, caller, id),
+            Question::ShareGroupHeartbeat(request) => {
+                share::heartbeat(self, turn_now, &mut live.share, caller, &client, &request)
+            }
+            Question::ShareGroupDescribe(id) => {
+                turn_now.answer(caller, Answer::ShareGroupDescribe(share::describe(self, context, id)))
+            }
+            Question::StreamsGroupHeartbeat(request) => {
+                streams::heartbeat(self, turn_now, classic, &mut live.streams, caller, &client, &request);
+            }
+            Question::StreamsGroupDescribe(id) => {
+                turn_now.answer(caller, Answer::StreamsGroupDescribe(streams::describe(self, context, id)));
+            }
             Question::OffsetCommit(request) => commit::offsets(self, turn_now, classic, caller, &client, request),
             Question::TxnOffsetCommit(request) => commit::offsets_in_transaction(self, turn_now, classic, caller, request),
             Question::OffsetFetch(request) => {
@@ -157,6 +175,12 @@ impl Coordinator for Groups {
                 }
             }
             Some(Timer::ConsumerMatching(id)) => consumer::go_on_matching(self, &mut turn, &mut live.consumer, &id),
+            Some(Timer::ShareSession(id, member)) => share::session_over(self, &mut turn, &mut live.share, &id, &member),
+            Some(Timer::StreamsSession(id, member)) => streams::session_over(self, &mut turn, &mut live.streams, &id, &member),
+            Some(Timer::StreamsRebalance(id, member)) => {
+                streams::rebalance_over(self, &mut turn, &mut live.streams, &id, &member)
+            }
+            Some(Timer::StreamsDelay(id)) => streams::delay_over(self, &mut turn, &live.streams, &id),
             Some(Timer::Expiry) => expiry::expire(self, &mut turn, &live.classic, &live.unknown_topics, &mut live.expiry),
             None => {}
         }
@@ -172,26 +196,13 @@ impl Coordinator for Groups {
     }
 
     fn replay(&mut self, record: &CoordinatorRecord) {
-        let Some(record) = Record::decode(record) else { return };
-        let id = record.group().clone();
-        let group = self.groups.entry(id.clone()).or_default();
-        match record {
-            Record::OffsetCommit(key, value) => group.offsets.replay(key, value),
-            Record::GroupMetadata(_, Some(value)) => group.members = Members::Classic(value),
-            Record::GroupMetadata(_, None) => {
-                if let Members::Classic(_) = group.members {
-                    group.members = Members::None;
-                }
-            }
-            record @ (Record::ConsumerGroupMetadata(..)
-            | Record::ConsumerGroupPartitionMetadata(..)
-            | Record::ConsumerGroupMemberMetadata(..)
-            | Record::ConsumerGroupTargetAssignmentMetadata(..)
-            | Record::ConsumerGroupTargetAssignmentMember(..)
-            | Record::ConsumerGroupCurrentMemberAssignment(..)
-            | Record::ConsumerGroupRegularExpression(..)) => group.replay_consumer(record),
+        if let Some(record) = Record::decode(record) {
+            self.change(record.group().clone(), |group| group.replay(record));
+        } else if let Some(record) = ShareRecord::decode(record) {
+            self.change(record.group().clone(), |group| group.members.replay_share(record));
+        } else if let Some(record) = StreamsRecord::decode(record) {
+            self.change(record.group().clone(), |group| group.members.replay_streams(record));
         }
-        self.drop_if_unused(&id);
     }
 
     /// Only offsets are written in transactions.
@@ -213,6 +224,37 @@ impl Coordinator for Groups {
 }
 
 impl Groups {
+    /// JoinGroup to any group but one of the consumer protocol. A streams group without members becomes a classic group.
+    fn join_classic(
+        &self,
+        turn: &mut Turn<'_>,
+        live: &mut ClassicGroups,
+        caller: Caller,
+        client: &Client,
+        request: JoinGroupRequest,
+    ) {
+        let id = &request.group_id;
+        if classic::check(turn.context, &request).is_ok() {
+            if self.share(id).is_some() || self.streams(id).is_some_and(|group| !group.is_empty()) {
+                let response = classic::join_error(ErrorCode::InconsistentGroupProtocol, Text::default());
+                return turn.answer(caller, Answer::JoinGroup(response));
+            }
+            if let Some(group) = self.streams(id).filter(|_| request.member_id.is_empty() && turn.context.room.is_ok()) {
+                group.delete(turn, id);
+            }
+        }
+        classic::join(self.classic(id), turn, live, caller, client, request);
+    }
+
+    /// Applies a record to the group with this id.
+    fn change(&mut self, id: Text, replay: impl FnOnce(&mut Group)) {
+        let group = self.groups.entry(id.clone()).or_default();
+        self.share_groups -= usize::from(matches!(group.members, Members::Share(_)));
+        replay(group);
+        self.share_groups += usize::from(matches!(group.members, Members::Share(_)));
+        self.drop_if_unused(&id);
+    }
+
     fn drop_if_unused(&mut self, id: &str) {
         if self.groups.get(id).is_some_and(|group| group.members == Members::None && group.offsets.is_empty()) {
             self.groups.remove(id);
@@ -242,15 +284,25 @@ impl Groups {
     pub(super) fn consumer(&self, id: &str) -> Option<&ConsumerGroup> {
         match &self.groups.get(id)?.members {
             Members::Consumer(group) => Some(group),
-            Members::Classic(_) | Members::None => None,
+            Members::Share(_) | Members::Streams(_) | Members::Classic(_) | Members::None => None,
         }
+    }
+
+    /// The group, if it is a share group.
+    pub(super) fn share(&self, id: &str) -> Option<&ShareGroup> {
+        if let Members::Share(group) = &self.groups.get(id)?.members { Some(group) } else { None }
+    }
+
+    /// The group, if it is a streams group.
+    pub(super) fn streams(&self, id: &str) -> Option<&StreamsGroup> {
+        if let Members::Streams(group) = &self.groups.get(id)?.members { Some(group) } else { None }
     }
 
     /// The last record of the group, if it has the classic protocol.
     pub(super) fn classic(&self, id: &str) -> Option<&GroupMetadataValue> {
         match &self.groups.get(id)?.members {
             Members::Classic(value) => Some(value),
-            Members::Consumer(_) | Members::None => None,
+            Members::Share(_) | Members::Streams(_) | Members::Consumer(_) | Members::None => None,
         }
     }
 }
@@ -260,8 +312,29 @@ impl Group {
     pub(super) fn delete(&self, turn: &mut Turn<'_>, id: &Text) {
         match &self.members {
             Members::Consumer(group) => group.delete(turn, id),
+            Members::Share(group) => group.delete(turn, id),
+            Members::Streams(group) => group.delete(turn, id),
             Members::Classic(_) => turn.write((GroupMetadataKey { group: id.clone() }, None)),
             Members::None => {}
+        }
+    }
+
+    fn replay(&mut self, record: Record) {
+        match record {
+            Record::OffsetCommit(key, value) => self.offsets.replay(key, value),
+            Record::GroupMetadata(_, Some(value)) => self.members = Members::Classic(value),
+            Record::GroupMetadata(_, None) => {
+                if let Members::Classic(_) = self.members {
+                    self.members = Members::None;
+                }
+            }
+            record @ (Record::ConsumerGroupMetadata(..)
+            | Record::ConsumerGroupPartitionMetadata(..)
+            | Record::ConsumerGroupMemberMetadata(..)
+            | Record::ConsumerGroupTargetAssignmentMetadata(..)
+            | Record::ConsumerGroupTargetAssignmentMember(..)
+            | Record::ConsumerGroupCurrentMemberAssignment(..)
+            | Record::ConsumerGroupRegularExpression(..)) => self.replay_consumer(record),
         }
     }
 

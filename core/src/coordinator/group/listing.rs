@@ -26,7 +26,9 @@ pub fn describe(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, c
     } else {
         match groups.groups.get(&id).map(|group| &group.members) {
             None => missing(format!("Group {id} not found.")),
-            Some(Members::Consumer(_)) => missing(format!("Group {id} is not a classic group.")),
+            Some(Members::Consumer(_) | Members::Share(_) | Members::Streams(_)) => {
+                missing(format!("Group {id} is not a classic group."))
+            }
             Some(members) => Described {
                 error_message: None,
                 group_id: id.clone(),
@@ -43,7 +45,7 @@ fn protocol_type(members: &Members) -> Text {
     match members {
         Members::None => Text::default(),
         Members::Classic(value) => value.protocol_type.clone(),
-        Members::Consumer(_) => "consumer".into(),
+        Members::Consumer(_) | Members::Share(_) | Members::Streams(_) => members.group_type().into(),
     }
 }
 
@@ -51,13 +53,15 @@ fn protocol_type(members: &Members) -> Text {
 pub fn list(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, caller: Caller, request: &ListGroupsRequest) {
     let passes = |filter: &[Text], value: &str| filter.is_empty() || filter.iter().any(|name| name.eq_ignore_ascii_case(value));
     let entry = |(id, group): (&Text, &Group)| {
-        let (state, protocol_type) = match (classic.get(id), &group.members) {
-            (Some(live), _) => (live.state(), live.protocol_type().clone()),
-            (None, Members::Consumer(members)) => (members.state(), protocol_type(&group.members)),
-            (None, Members::Classic(_) | Members::None) => ("Empty", protocol_type(&group.members)),
+        let (state, protocol_type) = match classic.get(id) {
+            Some(live) => (live.state(), live.protocol_type().clone()),
+            None => (group.members.state().unwrap_or("Empty"), protocol_type(&group.members)),
         };
-        let group_type = if matches!(group.members, Members::Consumer(_)) { "consumer" } else { "classic" };
-        let is_asked = passes(&request.states_filter, state) && passes(&request.types_filter, group_type);
+        let group_type = group.members.group_type();
+        // Kafka's filter knows this state only as `not_ready`, and its Admin client sends `NotReady`.
+        let has_state =
+            passes(&request.states_filter, state) || state == "NotReady" && passes(&request.states_filter, "not_ready");
+        let is_asked = has_state && passes(&request.types_filter, group_type);
         let (group_state, group_type) = (state.into(), group_type.into());
         is_asked.then(|| Listed { group_id: id.clone(), protocol_type, group_state, group_type })
     };
@@ -67,11 +71,7 @@ pub fn list(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, calle
 /// DeleteGroups: one group, which must have no members.
 pub fn delete(groups: &Groups, turn: &mut Turn<'_>, classic: &mut ClassicGroups, caller: Caller, id: &Text) {
     let Some(group) = groups.groups.get(id) else { return turn.refuse(caller, ErrorCode::GroupIdNotFound) };
-    let has_members = match &group.members {
-        Members::Consumer(members) => !members.is_empty(),
-        Members::Classic(_) | Members::None => classic.get(id).is_some_and(|live| !live.is_empty()),
-    };
-    if has_members {
+    if !group.members.is_empty().unwrap_or_else(|| classic.get(id).is_none_or(|live| live.is_empty())) {
         return turn.refuse(caller, ErrorCode::NonEmptyGroup);
     }
     if turn.context.room.is_ok() {

@@ -1,4 +1,4 @@
-//! Consumer groups: both protocols, and committed offsets. The records of `__consumer_offsets` define the state.
+//! Groups of all types, and committed offsets. The records of `__consumer_offsets` define the state.
 //!
 //! | file | what |
 //! |---|---|
@@ -8,6 +8,10 @@
 //! | `turn` | collects the records, responses and timers that result from one request or timeout |
 //! | `classic` | the classic protocol: members join, the leader assigns |
 //! | `consumer` | the consumer protocol (KIP-848): the coordinator assigns |
+//! | `share` | the members of share groups (KIP-932) |
+//! | `streams` | streams groups (KIP-1071): the coordinator assigns the tasks of Kafka Streams |
+//! | `admission`, `timing` | the checks and settings that those three have in common |
+//! | `members` | the type of a group |
 //! | `commit` | commits of offsets, also in transactions |
 //! | `offsets` | committed offsets, their look-ups and deletions |
 //! | `by_topic` | a small map for the topics of a group |
@@ -18,6 +22,7 @@
 //!
 //! Source: Kafka `GroupMetadataManager`, `OffsetMetadataManager`; KIP-62, 134, 345, 394, 429, 848; answers of a real Kafka 4.3.1.
 
+mod admission;
 mod ask;
 mod by_topic;
 mod classic;
@@ -28,11 +33,15 @@ mod expiry;
 mod foreign_tests;
 mod groups;
 mod listing;
+mod members;
 mod offsets;
 mod pending;
 mod record;
 #[cfg(test)]
 mod rig;
+mod share;
+mod streams;
+mod timing;
 mod turn;
 mod unknown_topics;
 
@@ -43,6 +52,10 @@ pub(crate) use consumer::refuse_heartbeat;
 pub use groups::{Groups, Timer};
 pub use offsets::belongs_to;
 pub use record::Record;
+pub use share::ShareRecord;
+pub(crate) use share::refuse_heartbeat as refuse_share_heartbeat;
+pub(crate) use streams::refuse_heartbeat as refuse_streams_heartbeat;
+pub use streams::{StreamsAnswer, StreamsRecord};
 pub use turn::Turn;
 
 /// The topic whose records are the state of all groups.

@@ -114,7 +114,7 @@ pub fn fetch(
 ) {
     let mut answer = response::Groups { group_id: request.group_id.clone(), topics: Vec::new(), error_code: 0 };
     let group = groups.groups.get(&request.group_id);
-    if let Some(Members::Consumer(members)) = group.map(|group| &group.members)
+    if let Some(members) = group.map(|group| &group.members)
         && let Err(error) = members.check_fetch(request.member_id.as_deref(), request.member_epoch)
     {
         answer.error_code = error.code();
@@ -185,7 +185,7 @@ pub fn delete(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, cal
     let refuse = |error: ErrorCode| {
         Answer::OffsetDelete(OffsetDeleteResponse { error_code: error.code(), ..OffsetDeleteResponse::default() })
     };
-    let Some(group) = groups.groups.get(&request.group_id) else {
+    let Some(group) = groups.groups.get(&request.group_id).filter(|group| !matches!(group.members, Members::Share(_))) else {
         return turn.answer(caller, refuse(ErrorCode::GroupIdNotFound));
     };
     let live = classic.get(&request.group_id);
@@ -193,10 +193,8 @@ pub fn delete(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, cal
     if live.is_some_and(|live| !live.is_empty() && *live.protocol_type() != CONSUMER) {
         return turn.answer(caller, refuse(ErrorCode::NonEmptyGroup));
     }
-    let subscribes = |topic: &str| match &group.members {
-        Members::Consumer(members) => members.subscribes(topic),
-        Members::Classic(_) | Members::None => live.is_some_and(|live| live.subscribes(topic)),
-    };
+    let subscribes =
+        |topic: &str| group.members.subscribes(topic).unwrap_or_else(|| live.is_some_and(|live| live.subscribes(topic)));
     let mut topics = Vec::with_capacity(request.topics.len());
     for asked in request.topics {
         let found = turn.context.cluster.topic(&asked.name);

@@ -10,7 +10,7 @@
 //! such records.
 
 use crate::coordinator::CoordinatorRecord;
-use crate::protocol::{Bytes, Reader, Text, Writer};
+use crate::protocol::{Bytes, Reader, Text};
 
 pub use crate::protocol::messages::stored::consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey;
 pub use crate::protocol::messages::stored::consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue;
@@ -31,25 +31,26 @@ pub use crate::protocol::messages::stored::group_metadata_value::GroupMetadataVa
 pub use crate::protocol::messages::stored::offset_commit_key::OffsetCommitKey;
 pub use crate::protocol::messages::stored::offset_commit_value::OffsetCommitValue;
 
+/// Makes an enum of records, with their encoder and decoder.
 macro_rules! records {
-    ($($(#[$doc:meta])* $name:ident = $code:literal: $key:ident by $group:ident => $value:ident, reads $versions:expr, writes $written:expr;)*) => {
+    ($record:ident: $($(#[$doc:meta])* $name:ident = $code:literal: $key:ident by $group:ident => $value:ident, reads $versions:expr, writes $written:expr;)*) => {
         /// A record of `__consumer_offsets`. Without a value it is a tombstone.
         #[derive(Clone, PartialEq, Debug)]
-        pub enum Record {
+        pub enum $record {
             $($(#[$doc])* $name($key, Option<$value>),)*
         }
 
-        impl Record {
+        impl $record {
             /// The bytes of the record.
             #[must_use]
             pub fn encode(&self) -> CoordinatorRecord {
                 match self {
-                    $(Record::$name(key, value) => CoordinatorRecord {
-                        key: Writer::versioned($code, |writer| key.encode(writer, 0)).to_vec(),
+                    $($record::$name(key, value) => CoordinatorRecord {
+                        key: $crate::protocol::Writer::versioned($code, |writer| key.encode(writer, 0)).to_vec(),
                         value: value.as_ref().map(|value| {
                             let written: fn(&$value) -> i16 = $written;
                             let version = written(value);
-                            Writer::versioned(version, |writer| value.encode(writer, version)).to_vec()
+                            $crate::protocol::Writer::versioned(version, |writer| value.encode(writer, version)).to_vec()
                         }),
                     },)*
                 }
@@ -59,7 +60,7 @@ macro_rules! records {
             #[must_use]
             pub fn group(&self) -> &Text {
                 match self {
-                    $(Record::$name(key, _) => &key.$group,)*
+                    $($record::$name(key, _) => &key.$group,)*
                 }
             }
 
@@ -67,36 +68,38 @@ macro_rules! records {
             #[must_use]
             pub fn is_tombstone(&self) -> bool {
                 match self {
-                    $(Record::$name(_, value) => value.is_none(),)*
+                    $($record::$name(_, value) => value.is_none(),)*
                 }
             }
 
             /// Reads a record. `None`: this version of Ottla does not know it.
             #[must_use]
-            pub fn decode(record: &CoordinatorRecord) -> Option<Record> {
-                let (code, mut key) = read_version(&record.key)?;
-                let value = record.value.as_ref().map(|value| read_version(value));
+            pub fn decode(record: &CoordinatorRecord) -> Option<$record> {
+                let (code, mut key) = $crate::coordinator::group::record::read_version(&record.key)?;
+                let value = record.value.as_ref().map(|value| $crate::coordinator::group::record::read_version(value));
                 match code {
                     $($code => {
                         let key = $key::decode(&mut key, 0).ok()?;
-                        let Some(value) = value else { return Some(Record::$name(key, None)) };
+                        let Some(value) = value else { return Some($record::$name(key, None)) };
                         let (version, mut value) = value.filter(|(version, _)| ($versions).contains(version))?;
-                        Some(Record::$name(key, Some($value::decode(&mut value, version).ok()?)))
+                        Some($record::$name(key, Some($value::decode(&mut value, version).ok()?)))
                     })*
                     _ => None,
                 }
             }
         }
 
-        $(impl From<($key, Option<$value>)> for Record {
-            fn from((key, value): ($key, Option<$value>)) -> Record {
-                Record::$name(key, value)
+        $(impl From<($key, Option<$value>)> for $record {
+            fn from((key, value): ($key, Option<$value>)) -> $record {
+                $record::$name(key, value)
             }
         })*
     };
 }
+pub(super) use records;
 
 records! {
+    Record:
     /// A committed offset.
     OffsetCommit = 1: OffsetCommitKey by group => OffsetCommitValue, reads 0..=4, writes |value| if value.expire_timestamp == -1 { 4 } else { 1 };
     /// A group of the classic protocol.
@@ -117,7 +120,7 @@ records! {
     ConsumerGroupRegularExpression = 16: ConsumerGroupRegularExpressionKey by group_id => ConsumerGroupRegularExpressionValue, reads 0..=0, writes |_| 0;
 }
 
-fn read_version(bytes: &[u8]) -> Option<(i16, Reader)> {
+pub(super) fn read_version(bytes: &[u8]) -> Option<(i16, Reader)> {
     Reader::versioned(Bytes::copy_from_slice(bytes)).ok()
 }
 

@@ -27,10 +27,28 @@ impl<'a> Turn<'a> {
     /// Appends a record, unless the decision is too large for a batch already: the runtime refuses it then. Each record repeats
     /// the id of the group, so a small request can ask for gigabytes.
     pub fn write(&mut self, record: impl Into<Record>) {
+        if self.bytes <= COORDINATOR_BATCH_BYTES_MAX {
+            self.write_encoded(record.into().encode());
+        }
+    }
+
+    /// Appends all of these records, or none if the log would refuse them.
+    pub(super) fn write_all(&mut self, records: Vec<CoordinatorRecord>) -> Result<(), ErrorCode> {
+        if !records.is_empty() {
+            self.context.room?;
+        }
+        if self.bytes + bytes_of(&records) > COORDINATOR_BATCH_BYTES_MAX {
+            return Err(ErrorCode::RecordListTooLarge);
+        }
+        records.into_iter().for_each(|record| self.write_encoded(record));
+        Ok(())
+    }
+
+    /// As [`Turn::write`], for a record of any type.
+    pub(super) fn write_encoded(&mut self, record: CoordinatorRecord) {
         if self.bytes > COORDINATOR_BATCH_BYTES_MAX {
             return;
         }
-        let record = record.into().encode();
         self.bytes += bytes_of(core::slice::from_ref(&record));
         self.decision.records.push(record);
     }

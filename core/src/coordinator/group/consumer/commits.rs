@@ -8,6 +8,7 @@
 
 use super::group::ConsumerGroup;
 use super::member::Member;
+use crate::coordinator::group::streams::OlderEpoch;
 use crate::ids::TopicPartition;
 use crate::protocol::ErrorCode;
 
@@ -18,12 +19,18 @@ pub enum Commits<'a> {
     All,
     /// Those that the member has had since this epoch or longer.
     Since(&'a Member, i32),
+    /// The same for a member of a streams group.
+    Tasks(OlderEpoch<'a>),
 }
 
 impl Commits<'_> {
     /// Whether the partition is one of them.
-    pub fn check(self, partition: TopicPartition) -> Result<(), ErrorCode> {
-        let Commits::Since(member, epoch) = self else { return Ok(()) };
+    pub fn check(self, topic: &str, partition: TopicPartition) -> Result<(), ErrorCode> {
+        let (member, epoch) = match self {
+            Commits::All => return Ok(()),
+            Commits::Tasks(older) => return older.check(topic, partition.partition),
+            Commits::Since(member, epoch) => (member, epoch),
+        };
         let since = member.assigned.epoch_of(partition).or_else(|| member.revoking.epoch_of(partition));
         if since.is_some_and(|since| epoch >= since) { Ok(()) } else { Err(stale(member)) }
     }

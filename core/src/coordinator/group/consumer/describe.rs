@@ -72,7 +72,7 @@ fn describe_member(id: &Text, member: &Member, group: &ConsumerGroup, cluster: &
 }
 
 /// Partitions by topic, without topics that no longer exist.
-fn named(
+pub fn named(
     cluster: &ClusterState,
     partitions: impl Iterator<Item = TopicPartition>,
 ) -> impl Iterator<Item = (Uuid, Text, Vec<i32>)> {

@@ -21,10 +21,10 @@ use crate::protocol::{Text, Uuid};
 use crate::sorted::SortedMap;
 
 /// The epoch of a group without a record of it, and of its empty target assignment.
-const FIRST_EPOCH: i32 = 1;
+pub const FIRST_EPOCH: i32 = 1;
 
 /// Records of each member. Each has the ids of group and member in its key.
-const KEYS_PER_MEMBER: usize = 3;
+pub const KEYS_PER_MEMBER: usize = 3;
 
 /// A group of the consumer protocol.
 #[derive(Clone, Debug, PartialEq)]
@@ -251,6 +251,6 @@ impl ConsumerGroup {
 }
 
 /// Partitions of one topic in a message.
-pub(super) fn partitions(topic: Uuid, numbers: Vec<i32>) -> impl Iterator<Item = TopicPartition> {
+pub fn partitions(topic: Uuid, numbers: Vec<i32>) -> impl Iterator<Item = TopicPartition> {
     numbers.into_iter().map(move |partition| TopicPartition { topic: topic.into(), partition })
 }

@@ -21,7 +21,7 @@ use super::update::Update;
 use super::{Live, Refusal, convert, fence, group, records, settings};
 use crate::coordinator::group::classic::ClassicGroups;
 use crate::coordinator::group::groups::{Groups, Timer};
-use crate::coordinator::group::{Answer, Client, Record, Turn};
+use crate::coordinator::group::{Answer, Client, Record, Turn, admission};
 use crate::coordinator::{Caller, Context};
 use crate::protocol::messages::consumer_group_heartbeat::request::TopicPartitions as Owned;
 use crate::protocol::messages::consumer_group_heartbeat::response::{Assignment, TopicPartitions};
@@ -46,6 +46,9 @@ pub fn heartbeat(
     let decided = check(request, client.version, turn.context).and_then(|()| match (group, request.member_epoch) {
         (Some(group), LEAVES | LEAVES_FOR_A_WHILE) => fence::leave(group, turn, classic, live, request),
         (Some(group), _) => stay(group, turn, live, client, request, Vec::new()),
+        (None, _) if groups.share(&request.group_id).is_some() || groups.streams(&request.group_id).is_some() => {
+            Err(admission::not_found(groups, &request.group_id, "consumer"))
+        }
         (None, 0) => enter(groups, turn, classic, live, client, request),
         (None, _) => Err(Refusal::new(ErrorCode::GroupIdNotFound, format!("Group {} not found.", request.group_id))),
     });
@@ -188,11 +191,7 @@ fn check_epoch(member: &Member, epoch: i32, owned: Option<&[Owned]>) -> Result<(
     if epoch == member.epoch || epoch < member.epoch && is_previous {
         return Ok(());
     }
-    let message = format!(
-        "The member has epoch {epoch}, but the coordinator knows epoch {}. It must give up all partitions and join again.",
-        member.epoch
-    );
-    Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
+    Err(admission::fenced(epoch, member.epoch))
 }
 
 /// The member with what the request says about it. Fields that it leaves out are as before.

@@ -5,7 +5,7 @@ use super::Refusal;
 use super::group::ConsumerGroup;
 use super::member::{LEAVES_FOR_A_WHILE, Member};
 use crate::coordinator::Context;
-use crate::limits::CONSUMER_MEMBERS_MAX;
+use crate::coordinator::group::admission;
 use crate::protocol::{ErrorCode, Text};
 
 /// A member as it was before the request.
@@ -77,15 +77,7 @@ pub fn check_size(group: &ConsumerGroup, context: &Context<'_>, id: &str) -> Res
     if group.members.contains_key(id) {
         return Ok(());
     }
-    let setting = usize::try_from(context.number("group.consumer.max.size")).unwrap_or(0);
-    if group.members.len() < setting.min(CONSUMER_MEMBERS_MAX) {
-        return Ok(());
-    }
-    let message = format!(
-        "The group has {} members already. group.consumer.max.size allows {setting}, and Ottla at most {CONSUMER_MEMBERS_MAX}.",
-        group.members.len()
-    );
-    Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+    admission::check_members(context, "group.consumer.max.size", group.members.len())
 }
 
 /// A random id, in the form that Kafka gives it. Command line tools take a `-` at the beginning for an option.

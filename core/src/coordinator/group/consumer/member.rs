@@ -19,7 +19,7 @@ pub const LEAVES: i32 = -1;
 pub const LEAVES_FOR_A_WHILE: i32 = -2;
 
 /// About the memory of a member beside its texts.
-const MEMBER_BYTES: usize = 512;
+pub const MEMBER_BYTES: usize = 512;
 
 /// A member.
 #[derive(Clone, PartialEq, Debug, Default)]

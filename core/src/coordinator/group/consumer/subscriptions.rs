@@ -54,7 +54,8 @@ impl Subscription {
         Subscription { topics, pattern }
     }
 
-    fn bytes(&self) -> usize {
+    /// About its memory.
+    pub fn bytes(&self) -> usize {
         self.pattern.len() + self.topics.iter().map(|topic| TOPIC_BYTES + topic.len()).sum::<usize>()
     }
 }

@@ -16,12 +16,13 @@ use super::reconcile::{Subscribed, Target, reconcile};
 use super::subscriptions::Subscriptions;
 use super::target::{Members, Order};
 use super::{Live, Refusal, Turn, fence, matching, records, settings};
-use crate::coordinator::group::Record;
 use crate::coordinator::group::groups::Timer;
+use crate::coordinator::group::timing::Timing;
+use crate::coordinator::group::{Record, admission};
 use crate::coordinator::pattern::Pattern;
 use crate::coordinator::{CoordinatorChange, Why};
 use crate::ids::TopicPartition;
-use crate::limits::{CONSUMER_GROUP_BYTES_MAX, PATTERNS_PER_GROUP_MAX};
+use crate::limits::PATTERNS_PER_GROUP_MAX;
 use crate::mutant::Mutant;
 use crate::protocol::messages::consumer_group_heartbeat::request::TopicPartitions;
 use crate::protocol::{ErrorCode, Text};
@@ -65,10 +66,8 @@ impl Update<'_> {
             member.subscription = subscriptions.add(&new);
             needs_epoch |= old.pattern != new.pattern && self.change_pattern(subscriptions, &old.pattern, &new.pattern)?;
         }
-        if member != self.before && self.group.bytes_with(id, &member, &subscriptions) > CONSUMER_GROUP_BYTES_MAX {
-            let message =
-                format!("The subscriptions and metadata of the group's members exceed {} MiB.", CONSUMER_GROUP_BYTES_MAX >> 20);
-            return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
+        if member != self.before {
+            admission::check_bytes(self.group.bytes_with(id, &member, &subscriptions))?;
         }
         let revision = live.revision(context);
         let has_seen = live.has_seen(id, self.group, revision);
@@ -170,11 +169,7 @@ impl Update<'_> {
     fn target(&mut self, turn: &Turn<'_>, member: &Member, subscriptions: &Subscriptions, epoch: i32) -> Result<Target, Refusal> {
         let (context, group) = (turn.context, self.group);
         let now = context.now.wall.0;
-        let is_due = || {
-            // If the last assignment is in the future, the clock was set back.
-            let last = group.assignment_timestamp;
-            !(last..last.saturating_add(settings::assignment_interval_ms(context, self.group_id))).contains(&now)
-        };
+        let is_due = || Timing::CONSUMER.may_assign(context, self.group_id, group.assignment_timestamp);
         if epoch <= group.assignment_epoch || !is_due() {
             let partitions = group.target(self.replaces.as_ref().unwrap_or(&self.id));
             return Ok(Target { epoch: group.assignment_epoch, partitions });

@@ -1,0 +1,35 @@
+//! Creates the internal topics of a streams group, with the rights and the quota of the member whose heartbeat found them missing.
+//!
+//! The heartbeat does not wait for the controller: the next one finds the topics, or asks for them again. So this broker tells the
+//! application from its own metadata why the controller would refuse a topic.
+
+use super::Broker;
+use crate::api::ReplyTo;
+use crate::controller::check_new_topic;
+use crate::coordinator::group::StreamsAnswer;
+use crate::security::{Operation, ResourceType};
+use crate::time::Now;
+
+impl Broker {
+    /// As in Kafka, the broker creates no topic unless the client may create all.
+    pub(super) fn create_streams_topics(&mut self, now: Now, reply: ReplyTo, answer: &mut StreamsAnswer) {
+        let topics = core::mem::take(&mut answer.missing_topics);
+        if topics.is_empty() {
+            return;
+        }
+        let view = self.local.view_of(now, reply);
+        let is_denied = |name: &str| view.allow_or_on_cluster(Operation::Create, ResourceType::Topic, name).is_err();
+        if let Some(topic) = topics.iter().find(|topic| is_denied(&topic.name)) {
+            return answer.explain(&topic.name, "The client lacks the ACL CREATE on it.");
+        }
+        let mut refusals =
+            topics.iter().filter_map(|topic| Some((topic, check_new_topic(view.cluster, topic, view.settings).err()?)));
+        if let Some((topic, refusal)) = refusals.next() {
+            answer.explain(&topic.name, &refusal.message);
+        }
+        let partitions = topics.iter().map(|topic| u64::from(topic.partitions.unsigned_abs())).sum();
+        if self.charge_new_partitions(now, reply.connection, partitions) {
+            self.submit_topics(now, topics);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! [`StreamsRecord`]: the records of a streams group in `__consumer_offsets`, byte for byte as Kafka 4.3 writes them.
+//!
+//! `core/protocol/layouts/records.txt` lists their fields.
+
+use crate::coordinator::CoordinatorRecord;
+use crate::coordinator::group::record::records;
+use crate::protocol::Text;
+use crate::protocol::messages::stored::streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey;
+pub use crate::protocol::messages::stored::streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue;
+use crate::protocol::messages::stored::streams_group_member_metadata_key::StreamsGroupMemberMetadataKey;
+pub use crate::protocol::messages::stored::streams_group_member_metadata_value::StreamsGroupMemberMetadataValue;
+use crate::protocol::messages::stored::streams_group_metadata_key::StreamsGroupMetadataKey;
+pub use crate::protocol::messages::stored::streams_group_metadata_value::StreamsGroupMetadataValue;
+use crate::protocol::messages::stored::streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey;
+pub use crate::protocol::messages::stored::streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue;
+use crate::protocol::messages::stored::streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey;
+pub use crate::protocol::messages::stored::streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue;
+use crate::protocol::messages::stored::streams_group_topology_key::StreamsGroupTopologyKey;
+pub use crate::protocol::messages::stored::streams_group_topology_value::StreamsGroupTopologyValue;
+
+records! {
+    StreamsRecord:
+    /// The epoch of the group.
+    Metadata = 17: StreamsGroupMetadataKey by group_id => StreamsGroupMetadataValue, reads 0..=0, writes |_| 0;
+    /// A member's process, endpoint and tags.
+    MemberMetadata = 19: StreamsGroupMemberMetadataKey by group_id => StreamsGroupMemberMetadataValue, reads 0..=0, writes |_| 0;
+    /// The epoch of the target assignment.
+    TargetAssignmentMetadata = 20: StreamsGroupTargetAssignmentMetadataKey by group_id => StreamsGroupTargetAssignmentMetadataValue, reads 0..=0, writes |_| 0;
+    /// The tasks that a member will have.
+    TargetAssignmentMember = 21: StreamsGroupTargetAssignmentMemberKey by group_id => StreamsGroupTargetAssignmentMemberValue, reads 0..=0, writes |_| 0;
+    /// The tasks that a member has.
+    CurrentMemberAssignment = 22: StreamsGroupCurrentMemberAssignmentKey by group_id => StreamsGroupCurrentMemberAssignmentValue, reads 0..=0, writes |_| 0;
+    /// The topology of the application.
+    Topology = 23: StreamsGroupTopologyKey by group_id => StreamsGroupTopologyValue, reads 0..=0, writes |_| 0;
+}
+
+/// Builds the records of the group with this id. `None` makes a tombstone.
+#[derive(Clone, Copy, Debug)]
+pub struct Records<'a>(pub &'a Text);
+
+impl Records<'_> {
+    /// The epoch of the group.
+    pub fn epoch(self, value: Option<StreamsGroupMetadataValue>) -> CoordinatorRecord {
+        StreamsRecord::Metadata(StreamsGroupMetadataKey { group_id: self.0.clone() }, value).encode()
+    }
+
+    /// A member's process, endpoint and tags.
+    pub fn member(self, id: &Text, value: Option<StreamsGroupMemberMetadataValue>) -> CoordinatorRecord {
+        StreamsRecord::MemberMetadata(StreamsGroupMemberMetadataKey { group_id: self.0.clone(), member_id: id.clone() }, value)
+            .encode()
+    }
+
+    /// The epoch of the target assignment.
+    pub fn target_epoch(self, value: Option<StreamsGroupTargetAssignmentMetadataValue>) -> CoordinatorRecord {
+        StreamsRecord::TargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataKey { group_id: self.0.clone() }, value)
+            .encode()
+    }
+
+    /// The tasks that a member will have.
+    pub fn target(self, id: &Text, value: Option<StreamsGroupTargetAssignmentMemberValue>) -> CoordinatorRecord {
+        StreamsRecord::TargetAssignmentMember(
+            StreamsGroupTargetAssignmentMemberKey { group_id: self.0.clone(), member_id: id.clone() },
+            value,
+        )
+        .encode()
+    }
+
+    /// The tasks that a member has.
+    pub fn assignment(self, id: &Text, value: Option<StreamsGroupCurrentMemberAssignmentValue>) -> CoordinatorRecord {
+        StreamsRecord::CurrentMemberAssignment(
+            StreamsGroupCurrentMemberAssignmentKey { group_id: self.0.clone(), member_id: id.clone() },
+            value,
+        )
+        .encode()
+    }
+
+    /// The topology of the application.
+    pub fn topology(self, value: Option<StreamsGroupTopologyValue>) -> CoordinatorRecord {
+        StreamsRecord::Topology(StreamsGroupTopologyKey { group_id: self.0.clone() }, value).encode()
+    }
+
+    /// Removes a member.
+    pub fn no_member(self, id: &Text) -> Vec<CoordinatorRecord> {
+        vec![self.assignment(id, None), self.target(id, None), self.member(id, None)]
+    }
+}

@@ -1,0 +1,74 @@
+//! [`Timing`]: the session timeout and the intervals of a consumer group, share group or streams group.
+//!
+//! A group's settings override the broker's, within the broker's limits (`group.consumer.min.…`, `…max.…`).
+
+use crate::coordinator::Context;
+
+/// The names of the settings for one type of group.
+#[derive(Debug)]
+pub struct Timing {
+    session_timeout: Names,
+    heartbeat_interval: Names,
+    assignment_interval: Names,
+}
+
+/// The names of one setting.
+#[derive(Debug)]
+struct Names {
+    group: &'static str,
+    broker: &'static str,
+    min: &'static str,
+    max: &'static str,
+}
+
+macro_rules! timing {
+    ($kind:literal) => {
+        Timing {
+            session_timeout: timing!($kind, "session.timeout.ms"),
+            heartbeat_interval: timing!($kind, "heartbeat.interval.ms"),
+            assignment_interval: timing!($kind, "assignment.interval.ms"),
+        }
+    };
+    ($kind:literal, $name:literal) => {
+        Names {
+            group: concat!($kind, ".", $name),
+            broker: concat!("group.", $kind, ".", $name),
+            min: concat!("group.", $kind, ".min.", $name),
+            max: concat!("group.", $kind, ".max.", $name),
+        }
+    };
+}
+
+impl Timing {
+    /// For groups of the consumer protocol.
+    pub const CONSUMER: Timing = timing!("consumer");
+    /// For share groups.
+    pub const SHARE: Timing = timing!("share");
+    /// For streams groups.
+    pub const STREAMS: Timing = timing!("streams");
+
+    /// Milliseconds without a heartbeat after which the coordinator removes a member.
+    pub fn session_timeout_ms(&self, context: &Context<'_>, group: &str) -> u64 {
+        self.session_timeout.milliseconds(context, group)
+    }
+
+    /// Milliseconds between two heartbeats of a member.
+    pub fn heartbeat_interval_ms(&self, context: &Context<'_>, group: &str) -> i32 {
+        i32::try_from(self.heartbeat_interval.milliseconds(context, group)).unwrap_or(i32::MAX)
+    }
+
+    /// Whether the assignment interval has passed since the last target assignment, at `last_ms` since 1970. If that time is in
+    /// the future, the clock was set back.
+    pub fn may_assign(&self, context: &Context<'_>, group: &str, last_ms: i64) -> bool {
+        let next_ms = last_ms.saturating_add_unsigned(self.assignment_interval.milliseconds(context, group));
+        !(last_ms..next_ms).contains(&context.now.wall.0)
+    }
+}
+
+impl Names {
+    fn milliseconds(&self, context: &Context<'_>, group: &str) -> u64 {
+        let own = context.group_setting(group, self.group).and_then(|value| value.parse::<i64>().ok());
+        let bounded = |own: i64| own.min(context.number(self.max)).max(context.number(self.min));
+        u64::try_from(own.map_or_else(|| context.number(self.broker), bounded)).unwrap_or(0)
+    }
+}
