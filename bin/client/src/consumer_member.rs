@@ -17,9 +17,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The epoch of a member that joins.
-const JOIN: i32 = 0;
+pub(super) const JOIN: i32 = 0;
 /// The epoch of a member that leaves.
-const LEAVE: i32 = -1;
+pub(super) const LEAVE: i32 = -1;
 /// Time for a member to release partitions: the default of Kafka's consumers.
 const REBALANCE_TIMEOUT_MS: i32 = 300_000;
 /// Time for an answer.
@@ -60,13 +60,10 @@ impl Heard {
 impl ConsumerMember {
     /// A member that has not joined yet. Clients choose their ids themselves.
     pub fn new(group: &str) -> Result<ConsumerMember, std::io::Error> {
-        let [high, low] = entropy()?;
-        // Without the highest bit, the id never begins with a dash, as in Kafka.
-        let id = Uuid(u128::from(high >> 1) << 64 | u128::from(low));
         Ok(ConsumerMember {
             group: Text::from(group),
             topics: BTreeSet::new(),
-            id: Text::from(id.to_string()),
+            id: member_id()?,
             owned: Owned::new(),
             heard: Arc::default(),
             heartbeats: None,
@@ -200,4 +197,12 @@ impl Member for ConsumerMember {
         let request = self.request(LEAVE);
         client.ask_coordinator(&self.group, &request, |answer| Failure::check(answer.error_code, None, || self.about()))
     }
+}
+
+/// A random member id.
+pub(super) fn member_id() -> Result<Text, std::io::Error> {
+    let [high, low] = entropy()?;
+    // Without the highest bit, the id never begins with a dash, as in Kafka.
+    let id = Uuid(u128::from(high >> 1) << 64 | u128::from(low));
+    Ok(Text::from(id.to_string()))
 }

@@ -5,6 +5,7 @@
 //! | connect, with TLS and a login | [`Client::new`], [`ClientFile`], [`Security`] |
 //! | write records and offsets, also in transactions | [`producer::Producer`] |
 //! | follow partitions | [`Reader`]; in a group, with [`ClassicMember`] or [`ConsumerMember`] |
+//! | work off a queue | [`ShareConsumer`] |
 //! | read ranges of offsets | [`RangeReader`] |
 //! | manage topics, groups, ACLs and users | the methods of [`Client`], and [`topics`] |
 //! | send any other request | [`Client::ask`], with [`protocol`] |
@@ -50,6 +51,7 @@ mod consumer_member;
 mod coordinator;
 mod driver;
 mod encryption;
+mod group_type;
 mod groups;
 mod heartbeats;
 pub mod lag;
@@ -70,6 +72,9 @@ pub mod reset;
 mod retries;
 mod scope;
 mod security;
+mod share_consumer;
+mod share_offsets;
+mod share_session;
 mod spread;
 pub mod sql;
 mod stream;
@@ -83,6 +88,7 @@ pub use admin::Resource;
 pub use classic_member::ClassicMember;
 pub use consumer_member::ConsumerMember;
 pub use driver::Driver;
+pub use group_type::GroupType;
 pub use groups::{Group, GroupMember};
 pub use link::Link;
 pub use log_offsets::ByLeader;
@@ -104,6 +110,9 @@ pub use registry::{RegistryClient, RegistryFailure};
 pub use retries::Retries;
 pub use scope::Scope;
 pub use security::{CONFIG_VARIABLE, Security};
+pub use share_consumer::ShareConsumer;
+pub use share_offsets::{ShareOffset, ShareOffsets};
+pub use share_session::Acknowledgement;
 pub use stream::Stream;
 pub use tokens::Token;
 pub use tunnel::{Tunnel, is_idle};

@@ -138,6 +138,21 @@ impl Fetched {
         Ok(fetched)
     }
 
+    /// The batches of a ShareFetch response, which has no aborted transactions. Its watermarks are unknown, and -1.
+    pub fn of_batches(at: TopicPartition, offset: i64, batches: Bytes) -> Fetched {
+        let (aborted_ahead, aborted) = Default::default();
+        Fetched {
+            at,
+            offset,
+            high_watermark: -1,
+            last_stable_offset: -1,
+            rest: batches,
+            offset_next: offset,
+            aborted_ahead,
+            aborted,
+        }
+    }
+
     /// The headers of the whole batches that are left, to plan further reads. Their CRCs are not checked yet.
     pub fn headers(&self) -> impl Iterator<Item = BatchHeader> {
         let mut rest = &self.rest[..];

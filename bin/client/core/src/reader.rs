@@ -164,7 +164,7 @@ impl Reader {
             let mut fetched = fetched?;
             while let Some(batch) = fetched.next_batch()? {
                 let mut offset = self.positions[&fetched.at].offset;
-                let flow = self.walk(&fetched.at, &batch, &mut offset, take);
+                let flow = batch.walk(&fetched.at, self.decompressed_bytes_max, &mut offset, take);
                 self.seek(&fetched.at, Committed { offset, leader_epoch: batch.header.partition_leader_epoch.0 });
                 if flow? == Flow::Enough {
                     return Poll::Ready(Ok(Flow::Enough));
@@ -345,19 +345,23 @@ impl Reader {
         }
         None
     }
+}
 
-    /// Gives the records from offset `next` on to `take`, and moves `next` behind them.
-    fn walk(
+impl Batch {
+    /// Gives the records from offset `next` on to `take`, and moves `next` behind them. Fails if the records have more than
+    /// `bytes_max` after decompression.
+    pub fn walk(
         &self,
         at: &TopicPartition,
-        batch @ Batch { header, is_hidden, .. }: &Batch,
+        bytes_max: usize,
         next: &mut i64,
         take: &mut dyn FnMut(&Found<'_>) -> Flow,
     ) -> Result<Flow, Failure> {
+        let Batch { header, is_hidden, .. } = self;
         if !is_hidden {
             let base = header.base_offset.0;
             let damaged = |why: String| Failure::damaged(at, base, why);
-            let body = batch.decompress(at, self.decompressed_bytes_max)?;
+            let body = self.decompress(at, bytes_max)?;
             let is_log_append_time = header.is_log_append_time();
             for record in Records::new(&body, header.record_count) {
                 let record = record.map_err(|fault| damaged(format!("a record can't be read: {fault:?}")))?;
