@@ -58,7 +58,7 @@ const REFUSED: &str = "ottla kafka-cluster unregister";
 const SILENT: [&str; 2] = ["ottla kafka-console-producer", "ottla kafka-acls --remove"];
 
 /// Examples that others need come first, and examples that delete something come last.
-const FIRST: [&str; 11] = [
+const FIRST: [&str; 12] = [
     "ottla schema register",
     "ottla security init",
     "ottla topic create ",
@@ -70,6 +70,7 @@ const FIRST: [&str; 11] = [
     "ottla bench produce",
     "ottla consume orders --group",
     "ottla kafka-console-consumer --topic user-events --group",
+    "ottla kafka-console-share-consumer --topic user-events --group",
 ];
 const LAST: [&str; 9] = [
     "ottla schema import",

@@ -9,7 +9,7 @@ use super::names::GroupName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
-use crate::client::{Assignment, Client, Committer, Failure, Group, Scope, TopicPartition, lag, printable};
+use crate::client::{Assignment, Client, Committer, Failure, Group, GroupType, Scope, TopicPartition, lag, printable};
 use crate::datetime::{datetime, duration, now_ms};
 use crate::text_file;
 use offsets_file::Row;
@@ -40,7 +40,7 @@ pub enum GroupCommand {
     /// Show the members of a group, and its offsets and lag in each partition.
     ///
     /// In the output, the LAG column counts the records after the group's committed offset. The LAG SECONDS column shows the age
-    /// of the oldest of these records.
+    /// of the oldest of these records. For a share group, the columns count the waiting, locked and dead records.
     #[command(
         visible_long_flag_alias = "describe",
         after_help = "Examples:\n  ottla group describe billing\n  ottla group describe billing --output json"
@@ -233,6 +233,9 @@ impl GroupCommand {
             }
             GroupCommand::DeleteOffsets { group, topic, reach, print } => {
                 let (group, mut client) = (group.as_str(), reach.client());
+                if client.group_of_type(GroupType::Share, group).is_ok() {
+                    return Err(refuse_share_group(group, "--delete-offsets"));
+                }
                 let partitions = Scope::partitions(&mut client, &topic)?;
                 let answers = client.delete_offsets(group, &partitions).map_err(|failure| explain(group, &failure))?;
                 let mut named = Assignment::new();
@@ -289,7 +292,7 @@ fn list(client: &mut Client) -> Result<Report, Failed> {
 }
 
 fn describe(client: &mut Client, name: &str) -> Result<Report, Failed> {
-    let group = client.group(name).map_err(|failure| explain(name, &failure))?;
+    let (kind, group) = client.any_group(name).map_err(|failure| explain(name, &failure))?;
     let mut head = Section::new("groups", &["group", "state", "members", "assignor", "coordinator", "address"]);
     head.row(vec![
         name.into(),
@@ -299,8 +302,16 @@ fn describe(client: &mut Client, name: &str) -> Result<Report, Failed> {
         group.coordinator.0.into(),
         group.coordinator.1.as_str().into(),
     ]);
+    let mut report = Report::default();
+    report.add(head);
+    report.add(members(&group));
+    report.add(if kind == GroupType::Share { share_offsets(client, name)? } else { committed_offsets(client, &group)? });
+    Ok(report)
+}
+
+fn committed_offsets(client: &mut Client, group: &Group) -> Result<Section, Failed> {
     let mut offsets = Section::new("partitions", &["topic", "partition", "committed", "log end", "lag", "lag seconds"]);
-    for (at, lag) in lag::of(client, &group)? {
+    for (at, lag) in lag::of(client, group)? {
         if let Some(deleted) = lag.deleted() {
             eprintln!("warning: {deleted} records of {at} were deleted before the group read them; LAG counts them");
         }
@@ -314,11 +325,21 @@ fn describe(client: &mut Client, name: &str) -> Result<Report, Failed> {
             seconds.into(),
         ]);
     }
-    let mut report = Report::default();
-    report.add(head);
-    report.add(members(&group));
-    report.add(offsets);
-    Ok(report)
+    Ok(offsets)
+}
+
+fn share_offsets(client: &mut Client, name: &str) -> Result<Section, Failed> {
+    let mut offsets = Section::new("partitions", &["topic", "partition", "start", "lag", "waiting", "locked", "dead"]);
+    for (at, offset) in client.share_offsets(name)? {
+        let figures = [offset.start, offset.lag, offset.waiting(), offset.locked, offset.dead].map(Cell::from);
+        offsets.row([at.topic.as_str().into(), at.partition.into()].into_iter().chain(figures).collect());
+    }
+    Ok(offsets)
+}
+
+/// The refusal of a command that changes committed offsets.
+fn refuse_share_group(group: &str, option: &str) -> Failed {
+    Failed(format!("group {} is a share group: use `ottla kafka-share-groups {option}`", printable(group)))
 }
 
 fn members(group: &Group) -> Section {
@@ -349,11 +370,12 @@ pub fn partitions(assignment: &Assignment) -> String {
 impl Reset {
     fn run(&self) -> Result<(), Failed> {
         let (group, mut client) = (self.group.as_str(), self.reach.client());
-        match client.group(group) {
-            Ok(found) if !found.members.is_empty() && !self.execute => {
+        match client.any_group(group) {
+            Ok((GroupType::Share, _)) => return Err(refuse_share_group(group, "--reset-offsets")),
+            Ok((_, found)) if !found.members.is_empty() && !self.execute => {
                 eprintln!("warning: group {} has members: stop its consumers before you add --execute", printable(group));
             }
-            Ok(found) if !found.members.is_empty() => {
+            Ok((_, found)) if !found.members.is_empty() => {
                 let count = found.members.len();
                 return Err(Failed(format!(
                     "group {group} has members ({count}): stop its consumers first, then reset its offsets"

@@ -205,7 +205,7 @@ pub fn print(text: &str) -> Result<(), Failed> {
 }
 
 /// Writes to standard output; false if the reader has closed the pipe.
-fn print_bytes(bytes: &[u8]) -> Result<bool, Failed> {
+pub(crate) fn print_bytes(bytes: &[u8]) -> Result<bool, Failed> {
     let mut out = std::io::stdout().lock();
     match out.write_all(bytes).and_then(|()| out.flush()) {
         Ok(()) => Ok(true),

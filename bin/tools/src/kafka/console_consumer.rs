@@ -2,10 +2,11 @@
 
 mod columns;
 mod deserializer;
+pub(super) mod formatter;
 mod offsets_topic;
 
 use super::KafkaTool;
-use super::client_settings::{ClientSettings, pairs};
+use super::client_settings::ClientSettings;
 use super::topic_pattern::topics;
 use crate::cli::consume::{End, Limits, Session, Subscription};
 use crate::cli::{Failed, host_and_port, print};
@@ -13,8 +14,7 @@ use crate::client::{ClassicMember, Client, Committed, ConsumerMember, EARLIEST, 
 use crate::entropy::entropy;
 use crate::signals::Stop;
 use clap::Parser;
-use columns::Columns;
-use offsets_topic::OffsetsTopic;
+use formatter::FormatterOptions;
 use ottla_core::protocol::Text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -61,26 +61,8 @@ pub struct ConsoleConsumer {
     /// read_committed skips the records of transactions that did not commit. Default: read_uncommitted.
     #[arg(long, value_name = "LEVEL", value_parser = ["read_committed", "read_uncommitted"])]
     isolation_level: Option<String>,
-    /// A setting of the output, such as print.key=true, print.headers=true, print.partition=true, print.offset=true, print.timestamp=true,
-    /// key.separator=, or value.deserializer=org.apache.kafka.common.serialization.LongDeserializer. Repeat the option for more.
-    #[arg(long, value_name = "NAME=VALUE")]
-    formatter_property: Vec<String>,
-    /// The old name of --formatter-property.
-    #[arg(long, value_name = "NAME=VALUE")]
-    property: Vec<String>,
-    /// File with settings of the output.
-    #[arg(long, value_name = "FILE")]
-    formatter_config: Option<PathBuf>,
-    /// Class of the output: DefaultMessageFormatter, NoOpMessageFormatter, or for the topic __consumer_offsets OffsetsMessageFormatter and
-    /// GroupMetadataMessageFormatter.
-    #[arg(long, value_name = "CLASS")]
-    formatter: Option<String>,
-    /// Class that reads the keys, such as org.apache.kafka.common.serialization.LongDeserializer.
-    #[arg(long, value_name = "CLASS")]
-    key_deserializer: Option<String>,
-    /// Class that reads the values.
-    #[arg(long, value_name = "CLASS")]
-    value_deserializer: Option<String>,
+    #[command(flatten)]
+    output: FormatterOptions,
     /// Continue after a record that can't be printed.
     #[arg(long)]
     skip_message_on_error: bool,
@@ -102,18 +84,11 @@ pub struct ConsoleConsumer {
     consumer_property: Vec<String>,
 }
 
-/// The output of a record.
-enum Formatter {
-    Columns(Columns),
-    OffsetsTopic(OffsetsTopic),
-    None,
-}
-
 impl KafkaTool for ConsoleConsumer {
     fn run(self) -> Result<ExitCode, Failed> {
         self.check()?;
         self.warn()?;
-        let formatter = self.formatter()?;
+        let formatter = self.output.formatter()?;
         let settings = self.settings()?;
         let mut session = self.session(&settings)?;
         settings.warn_of_unread();
@@ -124,37 +99,19 @@ impl KafkaTool for ConsoleConsumer {
         let end = if limits.records == Some(0) {
             Ok(End::Enough)
         } else {
-            session.run(&limits, |found, output| {
-                let written = match &formatter {
-                    Formatter::Columns(columns) => columns.write(found, output),
-                    Formatter::OffsetsTopic(offsets) => offsets.write(found, output),
-                    Formatter::None => Ok(()),
-                };
-                match written {
-                    Err(Failed(why)) if self.skip_message_on_error => {
-                        eprintln!("ERROR Error processing message, skipping this message: {why}");
-                        Ok(())
-                    }
-                    written => written,
+            session.run(&limits, |found, output| match formatter.write(found, None, output) {
+                Err(Failed(why)) if self.skip_message_on_error => {
+                    eprintln!("ERROR Error processing message, skipping this message: {why}");
+                    Ok(())
                 }
+                written => written,
             })
         };
-        match end {
-            Ok(End::Idle) => {
-                eprintln!("ERROR Error processing message, terminating consumer process:");
-                eprintln!("org.apache.kafka.common.errors.TimeoutException");
-            }
-            Ok(End::Unread) => eprintln!("Unable to write to standard out, closing consumer."),
-            Ok(End::Enough | End::Stopped(_)) | Err(_) => {}
-        }
-        eprintln!("Processed a total of {} messages", session.count);
+        let code = report_end(end, session.count);
         if self.enable_systest_events {
             print("shutdown_complete\n")?;
         }
-        Ok(match end? {
-            End::Stopped(signal) => ExitCode::from(signal.exit_code()),
-            End::Enough | End::Idle | End::Unread => ExitCode::SUCCESS,
-        })
+        code
     }
 }
 
@@ -175,47 +132,17 @@ impl ConsoleConsumer {
         Err(Failed(sentence.to_owned()))
     }
 
-    /// Kafka's tool prints these sentences on standard output.
     fn warn(&self) -> Result<(), Failed> {
-        let old = [
-            (!self.property.is_empty(), "--property", "--formatter-property"),
+        warn_of_old_options([
+            self.output.old_option(),
             (!self.consumer_property.is_empty(), "--consumer-property", "--command-property"),
             (self.consumer_config.is_some(), "--consumer.config", "--command-config"),
-        ];
-        for (_, old, new) in old.into_iter().filter(|(is_used, ..)| *is_used) {
-            print(&format!("Option {old} is deprecated and will be removed in a future version. Use {new} instead.\n"))?;
-        }
-        Ok(())
+        ])
     }
 
     fn settings(&self) -> Result<ClientSettings, Failed> {
         let file = self.command_config.as_deref().or(self.consumer_config.as_deref());
         ClientSettings::of_client(file)?.with(&self.command_property)?.with(&self.consumer_property)
-    }
-
-    fn formatter(&self) -> Result<Formatter, Failed> {
-        let class = self.formatter.as_deref().unwrap_or("DefaultMessageFormatter");
-        let name = class.rsplit(['.', '$']).next().unwrap_or(class);
-        match name {
-            "DefaultMessageFormatter" | "LoggingMessageFormatter" => {
-                let mut properties = ClientSettings::read(self.formatter_config.as_deref())?.into_pairs();
-                properties.extend(pairs(&self.property)?);
-                properties.extend(pairs(&self.formatter_property)?);
-                let deserializers =
-                    [("key.deserializer", &self.key_deserializer), ("value.deserializer", &self.value_deserializer)];
-                properties.extend(
-                    deserializers.into_iter().filter_map(|(name, class)| Some((name.to_owned(), class.as_ref()?.clone()))),
-                );
-                Ok(Formatter::Columns(Columns::new(&properties)?))
-            }
-            "OffsetsMessageFormatter" => Ok(Formatter::OffsetsTopic(OffsetsTopic::Offsets)),
-            "GroupMetadataMessageFormatter" => Ok(Formatter::OffsetsTopic(OffsetsTopic::Groups)),
-            "NoOpMessageFormatter" => Ok(Formatter::None),
-            _ if class.starts_with("io.confluent.") => Err(Failed(format!(
-                "there is no formatter {class}; `ottla consume TOPIC --decode` prints Avro, Protobuf and JSON Schema as JSON"
-            ))),
-            _ => Err(Failed(format!("there is no formatter {class}; --help lists those that Ottla has"))),
-        }
     }
 
     /// Where partitions without a committed offset start.
@@ -303,4 +230,29 @@ impl ConsoleConsumer {
         let offsets = client.log_offsets(&BTreeSet::from([at]), time)?.into_iter();
         offsets.map(|(at, offset)| Ok((at, Committed { offset: offset?, leader_epoch: -1 }))).collect()
     }
+}
+
+/// Takes whether an old option is used, its name and its new name. Kafka's tools print these sentences on standard output.
+pub(super) fn warn_of_old_options(old: [(bool, &str, &str); 3]) -> Result<(), Failed> {
+    for (_, old, new) in old.into_iter().filter(|(is_used, ..)| *is_used) {
+        print(&format!("Option {old} is deprecated and will be removed in a future version. Use {new} instead.\n"))?;
+    }
+    Ok(())
+}
+
+/// Prints a console consumer's last lines, and chooses its exit code.
+pub(super) fn report_end(end: Result<End, Failed>, count: u64) -> Result<ExitCode, Failed> {
+    match end {
+        Ok(End::Idle) => {
+            eprintln!("ERROR Error processing message, terminating consumer process:");
+            eprintln!("org.apache.kafka.common.errors.TimeoutException");
+        }
+        Ok(End::Unread) => eprintln!("Unable to write to standard out, closing consumer."),
+        Ok(End::Enough | End::Stopped(_)) | Err(_) => {}
+    }
+    eprintln!("Processed a total of {count} messages");
+    Ok(match end? {
+        End::Stopped(signal) => ExitCode::from(signal.exit_code()),
+        End::Enough | End::Idle | End::Unread => ExitCode::SUCCESS,
+    })
 }

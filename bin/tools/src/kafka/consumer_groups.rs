@@ -4,7 +4,7 @@
 //! exits with code 1 if its options are invalid.
 
 mod describe;
-mod table;
+pub(super) mod table;
 
 use super::KafkaTool;
 use super::client_settings::ClientSettings;
@@ -359,7 +359,7 @@ fn usage(sentence: &str) -> Result<(), Trouble> {
 }
 
 /// The names of a filter such as `stable,empty`. Brokers ignore case.
-fn filter(what: &str, singular: &str, text: Option<&str>, valid: &[&str]) -> Result<Vec<Text>, Trouble> {
+pub(super) fn filter(what: &str, singular: &str, text: Option<&str>, valid: &[&str]) -> Result<Vec<Text>, Trouble> {
     let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(Vec::new()) };
     let names: Vec<Text> = text.split(',').map(|name| Text::from(name.trim())).collect();
     if names.iter().all(|name| valid.iter().any(|valid| valid.eq_ignore_ascii_case(name))) {
@@ -404,7 +404,7 @@ fn delete(client: &mut Client, groups: &[String]) -> Result<(), Trouble> {
 }
 
 /// Says why a new offset is not the one that was asked for.
-fn warn(at: &TopicPartition, change: &Move) -> Result<(), Trouble> {
+pub(super) fn warn(at: &TopicPartition, change: &Move) -> Result<(), Trouble> {
     let TopicPartition { topic, partition } = at;
     let outside = |offset: i64, relation: &str| {
         eprintln!(

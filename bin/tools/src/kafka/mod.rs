@@ -15,12 +15,14 @@ mod cluster;
 mod configs;
 mod console_consumer;
 mod console_producer;
+mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf_test;
 mod delegation_tokens;
 mod delete_records;
 mod exception;
 mod get_offsets;
+mod groups;
 mod install_links;
 mod leader_election;
 mod log_dirs;
@@ -28,6 +30,7 @@ mod partition_file;
 mod producer_perf_test;
 mod server_start;
 mod server_stop;
+mod share_groups;
 mod storage;
 mod topic_pattern;
 mod topics;
@@ -73,16 +76,19 @@ const TOOLS: &[Tool] = &[
     Tool::new::<configs::Configs>("kafka-configs"),
     Tool::new::<console_consumer::ConsoleConsumer>("kafka-console-consumer"),
     Tool::new::<console_producer::ConsoleProducer>("kafka-console-producer"),
+    Tool::new::<console_share_consumer::ConsoleShareConsumer>("kafka-console-share-consumer"),
     Tool::new::<consumer_groups::ConsumerGroups>("kafka-consumer-groups"),
     Tool::new::<consumer_perf_test::ConsumerPerfTest>("kafka-consumer-perf-test"),
     Tool::new::<delegation_tokens::DelegationTokens>("kafka-delegation-tokens"),
     Tool::new::<delete_records::DeleteRecords>("kafka-delete-records"),
     Tool::new::<get_offsets::GetOffsets>("kafka-get-offsets"),
+    Tool::new::<groups::Groups>("kafka-groups"),
     Tool::new::<leader_election::LeaderElection>("kafka-leader-election"),
     Tool::new::<log_dirs::LogDirs>("kafka-log-dirs"),
     Tool::new::<producer_perf_test::ProducerPerfTest>("kafka-producer-perf-test"),
     Tool { name: "kafka-server-start", command: server_start::ServerStart::command, run: server_start::run },
     Tool::new::<server_stop::ServerStop>("kafka-server-stop"),
+    Tool::new::<share_groups::ShareGroups>("kafka-share-groups"),
     Tool::new::<storage::Storage>("kafka-storage"),
     Tool::new::<topics::Topics>("kafka-topics"),
     Tool::new::<transactions::Transactions>("kafka-transactions"),

@@ -75,7 +75,7 @@ impl Columns {
     }
 
     /// Appends a line.
-    pub fn write(&self, found: &Found<'_>, output: &mut Vec<u8>) -> Result<(), Failed> {
+    pub fn write(&self, found: &Found<'_>, delivery_count: Option<i16>, output: &mut Vec<u8>) -> Result<(), Failed> {
         let start = output.len();
         let column = |output: &mut Vec<u8>, text: &str| {
             output.extend_from_slice(text.as_bytes());
@@ -91,10 +91,13 @@ impl Columns {
         if self.offset {
             column(output, &format!("Offset:{}", found.offset));
         }
-        // Only share groups count deliveries, and Kafka's consumer does not pass the epoch on.
         if self.delivery {
-            column(output, "Delivery:NOT_PRESENT");
+            column(
+                output,
+                &delivery_count.map_or_else(|| "Delivery:NOT_PRESENT".to_owned(), |count| format!("Delivery:{count}")),
+            );
         }
+        // Kafka's consumer does not pass the epoch on.
         if self.epoch {
             column(output, "Epoch:NOT_PRESENT");
         }
@@ -159,7 +162,7 @@ mod tests {
         let pair = |text: &&str| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
         let properties: Vec<_> = properties.iter().filter_map(pair).collect();
         let mut output = Vec::new();
-        Columns::new(&properties).expect("valid").write(&found, &mut output).expect("printable");
+        Columns::new(&properties).expect("valid").write(&found, None, &mut output).expect("printable");
         assert_eq!(String::from_utf8(output).expect("text"), expected, "{properties:?}");
     }
 
