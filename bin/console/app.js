@@ -18,7 +18,6 @@ const LISTED = NAVIGATION.map(([, part]) => part || 'overview');
 
 function screenName([first = 'overview', name, tab = 'records']) {
   if (first === 'topics' && name != null) return ['records', 'schemas'].includes(tab) ? tab : 'topic';
-  if (first === 'groups' && name != null) return 'group';
   return LISTED.includes(first) ? first : null;
 }
 
@@ -153,4 +152,4 @@ systemIsDark.addEventListener('change', applyTheme);
 applyTheme();
 preact.render(html`<${App} />`, document.body.appendChild(document.createElement('div')));
 // The first screen comes first. The others follow, so they open at once, and also while the broker is down.
-setTimeout(() => [...LISTED, 'records', 'topic', 'group'].forEach(load), 1000);
+setTimeout(() => [...LISTED, 'records', 'topic'].forEach(load), 1000);

@@ -68,12 +68,15 @@ export const GroupState = ({ state }) => html`<${Badge} kind=${state === 'Stable
 // A sum lacks the partitions whose leader does not answer.
 export const atLeast = (n, { is_partial }) => (is_partial && n != null ? '≥ ' : '') + count(n);
 export const lag = (group) => atLeast(group.lag, group);
+export const isShare = (group) => group.protocol === 'share';
+export const SHARE_COLUMNS = ['Waiting', 'Locked', 'Dead'].map((label) => ({ label, num: true, cell: (g) => count(g[label.toLowerCase()]) }));
 
 export const Groups = ({ topic, ...rest }) => html`<${List} label="Groups" rowKey=${(g) => g.name} ...${rest} columns=${[
   { label: 'Group', sort: 'name', class: 'name', cell: (g) => html`<${Links} kind="groups" names=${[g.name]} />` },
   { label: 'State', sort: 'state', cell: (g) => html`<${GroupState} state=${g.state} />` },
   !topic && { label: 'Topics', class: 'name', cell: (g) => html`<${Links} kind="topics" names=${g.topics ?? []} />` },
   { label: 'Members', sort: !topic && 'members', num: true, cell: (g) => count(g.members) },
+  ...(rest.list.data?.items?.some(isShare) ? SHARE_COLUMNS : []),
   { label: 'Lag in records', sort: !topic && 'lag', num: true, cell: lag },
   { label: 'Lag in time', sort: !topic && 'lag_seconds', num: true, cell: (g) => seconds(g.lag_seconds) },
 ].map((column) => column && (topic ? { ...column, sort: null } : column))} />`;

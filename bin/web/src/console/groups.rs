@@ -6,7 +6,7 @@ use super::round::Round;
 use super::standings::{self, Position, Standing, Standings};
 use super::survey::Survey;
 use crate::client::topics::operations;
-use crate::client::{Client, Failure, Group, GroupMember, TopicPartition};
+use crate::client::{Client, Failure, Group, GroupMember, GroupType, TopicPartition};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::security::ResourceType;
@@ -59,12 +59,14 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
     let name = call.part("group").to_owned();
     let client = call.client();
     client.set_patience(COORDINATOR_PATIENCE);
-    let group = find(client, &name)?.ok_or_else(|| unknown(&name))?;
+    let (kind, group) = find(client, &name)?.ok_or_else(|| unknown(&name))?;
     let survey = Survey::of_all(client)?;
     let group = standings::within(&survey, group);
     let owners: BTreeMap<TopicPartition, Text> = group
         .members
         .iter()
+        // The partitions of a share group have no single owner.
+        .filter(|_| kind != GroupType::Share)
         .flat_map(|member| TopicPartition::all_of(&member.partitions).map(|at| (at, member.id.clone())))
         .collect();
     let details = [
@@ -72,13 +74,17 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
         ("operations", operations(ResourceType::Group, group.operations).iter().map(|operation| operation.name()).collect()),
         ("members", members(&group)),
     ];
-    let mut standing = Standing::of(group, &client.committed(&name, None)?);
+    let mut standing = match kind {
+        GroupType::Share => Standing::of_share(group, client.share_offsets(&name)?),
+        GroupType::Consumer | GroupType::Streams => Standing::of(kind, group, &client.committed(&name, None)?),
+    };
     standings::measure(client, &mut Round::without(BTreeSet::new()), &survey, std::slice::from_mut(&mut standing));
     let mut shown = standing.summary();
     for (field, value) in details {
         shown[field] = value;
     }
-    shown["partitions"] = standing.partitions.iter().map(|(at, position)| partition(at, position, owners.get(at))).collect();
+    let row = |(at, position)| standing.with_counts(partition(at, position, owners.get(at)), std::iter::once(position));
+    shown["partitions"] = standing.partitions.iter().map(row).collect();
     Ok(Reply::Json(shown))
 }
 
@@ -92,8 +98,8 @@ pub fn delete(call: &mut Call) -> Result<Reply, Refusal> {
 }
 
 /// Describes a group; `None` if it does not exist.
-pub fn find(client: &mut Client, name: &str) -> Result<Option<Group>, Failure> {
-    match client.group(name) {
+pub fn find(client: &mut Client, name: &str) -> Result<Option<(GroupType, Group)>, Failure> {
+    match client.any_group(name) {
         Err(failure) if failure.is(ErrorCode::GroupIdNotFound) => Ok(None),
         outcome => outcome.map(Some),
     }
@@ -110,7 +116,7 @@ pub fn explain(client: &mut Client, name: &str, failure: Failure) -> Refusal {
         return unknown(name);
     }
     if failure.is(ErrorCode::NonEmptyGroup) || failure.is(ErrorCode::UnknownMemberId) {
-        return in_use(name, &client.group(name).map(|group| group.members).unwrap_or_default());
+        return in_use(name, &client.any_group(name).map(|(_, group)| group.members).unwrap_or_default());
     }
     failure.into()
 }

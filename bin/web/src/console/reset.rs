@@ -8,7 +8,7 @@ use super::input::{Input, is_dry_run, needed, patient};
 use super::standings::within;
 use super::survey::Survey;
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
-use crate::client::{Client, Committer, TopicPartition};
+use crate::client::{Client, Committer, GroupType, TopicPartition};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::ErrorCode;
 use ottla_core::security::Operation;
@@ -43,7 +43,10 @@ pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
     }
     let client = patient(call);
     // A reset that names its partitions may prepare a group for its first consumer.
-    let group = find(client, &name)?;
+    let (kind, group) = find(client, &name)?.unzip();
+    if kind == Some(GroupType::Share) {
+        return Err(Refusal::invalid(format!("Group {name} is a share group. Reset it with kafka-share-groups.")));
+    }
     match &group {
         Some(group) if !is_dry_run && !group.members.is_empty() => return Err(in_use(&name, &group.members)),
         None if matches!(wish, Wish::Each(_)) && selection.topic.is_none() => return Err(unknown(&name)),

@@ -8,7 +8,7 @@ use super::round::Round;
 use super::sizes::{Sizes, sum};
 use super::survey::{Partition, Survey};
 use crate::client::lag::{self, Lag};
-use crate::client::{Client, Committed, Group, TopicPartition};
+use crate::client::{Client, Committed, Failure, Group, GroupType, ShareOffset, ShareOffsets, TopicPartition};
 use ottla_core::coordinator::group::TOPIC as OFFSETS_TOPIC;
 use ottla_core::protocol::Text;
 use ottla_core::security::Operation;
@@ -55,6 +55,8 @@ pub struct Position {
     pub lag: Lag,
     /// The age of the first record that the group has not read, after [`measure`].
     pub seconds: Option<i64>,
+    /// The counts of a share group. Its start offset stands for the committed one.
+    pub share: Option<ShareOffset>,
 }
 
 impl Standings {
@@ -83,23 +85,38 @@ impl Standings {
 
 /// Asks the coordinators for the members and the committed offsets of groups.
 pub fn describe(client: &mut Client, round: &mut Round, survey: &Survey, groups: &mut [Standing]) {
-    for coordinator in groups.iter().map(|group| group.coordinator).collect::<BTreeSet<_>>() {
-        let mut there: Vec<&mut Standing> = groups.iter_mut().filter(|group| group.coordinator == coordinator).collect();
+    let source = |group: &Standing| (group.coordinator, GroupType::of(&group.protocol));
+    for (coordinator, kind) in groups.iter().map(source).collect::<BTreeSet<_>>() {
+        let mut there: Vec<&mut Standing> = groups.iter_mut().filter(|group| source(group) == (coordinator, kind)).collect();
         for some in there.chunks_mut(GROUPS_PER_REQUEST) {
             let names: Vec<Text> = some.iter().map(|group| group.name.clone()).collect();
-            let ask = |client: &mut Client| {
-                Ok((client.describe_groups_at(coordinator, &names)?, client.committed_at(coordinator, &names)?))
-            };
-            let Some((described, committed)) = round.ask(client, coordinator, ask) else { break };
-            for group in described.into_iter().flatten() {
-                if let Some(standing) = some.iter_mut().find(|standing| standing.name == group.id)
-                    && let Some(committed) = committed.get(&group.id)
-                {
-                    **standing = Standing::of(within(survey, group), committed);
+            let ask = |client: &mut Client| describe_at(client, survey, coordinator, kind, &names);
+            let Some(described) = round.ask(client, coordinator, ask) else { break };
+            for group in described {
+                if let Some(standing) = some.iter_mut().find(|standing| standing.name == group.name) {
+                    **standing = group;
                 }
             }
         }
     }
+}
+
+fn describe_at(
+    client: &mut Client,
+    survey: &Survey,
+    coordinator: i32,
+    kind: GroupType,
+    names: &[Text],
+) -> Result<Vec<Standing>, Failure> {
+    let groups = client.groups_of_type_at(coordinator, kind, names)?.into_iter().flatten().map(|group| within(survey, group));
+    if kind == GroupType::Share {
+        let mut all = client.share_offsets_at(coordinator, names)?;
+        return Ok(groups
+            .filter_map(|group| all.remove(&group.id)?.ok().map(|offsets| Standing::of_share(group, offsets)))
+            .collect());
+    }
+    let all = client.committed_at(coordinator, names)?;
+    Ok(groups.filter_map(|group| all.get(&group.id).map(|committed| Standing::of(kind, group, committed))).collect())
 }
 
 /// A group whose members have only partitions of the survey. A member of a classic group can assign any names and numbers, and
@@ -128,7 +145,7 @@ pub fn measure(client: &mut Client, round: &mut Round, survey: &Survey, groups: 
             continue;
         };
         let may_read = survey.topic(&at.topic).is_some_and(|topic| topic.operations.contains(&Operation::Read));
-        let place = (at.clone(), records);
+        let place = (at.clone(), position.lag.records());
         if records == 0 {
             position.seconds = Some(0);
         } else if let Some(seconds) = fetched.get(&place) {
@@ -143,19 +160,46 @@ pub fn measure(client: &mut Client, round: &mut Round, survey: &Survey, groups: 
 
 impl Standing {
     /// A described group with its committed offsets.
-    pub fn of(group: Group, committed: &BTreeMap<TopicPartition, Committed>) -> Standing {
+    pub fn of(kind: GroupType, group: Group, committed: &BTreeMap<TopicPartition, Committed>) -> Standing {
         let position = |at: TopicPartition| {
             let lag = Lag { committed: committed.get(&at).copied(), log: None };
-            (at, Position { lag, seconds: None })
+            (at, Position { lag, seconds: None, share: None })
+        };
+        let protocol = match kind {
+            GroupType::Consumer if group.epochs.is_none() => "classic",
+            GroupType::Consumer => "consumer",
+            GroupType::Share => "share",
+            GroupType::Streams => "streams",
         };
         Standing {
             name: group.id.clone(),
             state: group.state.clone(),
-            protocol: if group.epochs.is_some() { "consumer" } else { "classic" }.to_owned(),
+            protocol: protocol.to_owned(),
             coordinator: group.coordinator.0,
             partitions: lag::partitions(&group, committed).into_iter().map(position).collect(),
             described: Some(group),
         }
+    }
+
+    /// A described share group with its offsets.
+    pub fn of_share(group: Group, offsets: ShareOffsets) -> Standing {
+        let mut standing = Standing::of(GroupType::Share, group, &BTreeMap::new());
+        for (at, offset) in offsets {
+            let lag = Lag { committed: offset.start.map(Committed::at), log: None };
+            standing.partitions.insert(at, Position { lag, seconds: None, share: Some(offset) });
+        }
+        standing
+    }
+
+    /// For a share group: adds the sums of the waiting, locked and dead records in these positions to an object.
+    pub fn with_counts<'a>(&self, mut shown: Value, positions: impl Iterator<Item = &'a Position> + Clone) -> Value {
+        if GroupType::of(&self.protocol) == GroupType::Share {
+            let offsets = positions.filter_map(|position| position.share);
+            shown["waiting"] = json!(sum(offsets.clone().map(ShareOffset::waiting)));
+            shown["locked"] = json!(sum(offsets.clone().map(|offset| offset.locked)));
+            shown["dead"] = json!(sum(offsets.map(|offset| offset.dead)));
+        }
+        shown
     }
 
     /// Whether it has a committed offset or a member in this topic.
@@ -182,7 +226,7 @@ impl Standing {
     /// The group as an item of a list.
     pub fn summary(&self) -> Value {
         let topics: BTreeSet<&str> = self.partitions.keys().map(|at| at.topic.as_str()).collect();
-        json!({
+        let shown = json!({
             "name": self.name.as_str(),
             "state": self.state.as_str(),
             "protocol": self.protocol,
@@ -192,13 +236,14 @@ impl Standing {
             "lag": self.lag(),
             "lag_seconds": self.lag_seconds(),
             "is_partial": self.described.is_none() || self.partitions.values().any(|position| position.lag.log.is_none()),
-        })
+        });
+        self.with_counts(shown, self.partitions.values())
     }
 }
 
 impl Position {
     /// The records that the group has not read. A client may commit an offset beyond the end.
     pub fn records(&self) -> Option<i64> {
-        self.lag.records().map(|records| records.max(0))
+        self.share.map_or(self.lag.records(), |offset| offset.lag).map(|records| records.max(0))
     }
 }
