@@ -100,8 +100,8 @@ pub(super) enum Step {
     Asking(Box<Attempt>),
     /// It writes into this file, up to this position.
     Writing(FileName, u64),
-    /// A held replica writes into a row that its scan has passed.
-    WritingPassed,
+    /// A held replica writes into the row with this entry, which its scan has passed.
+    WritingPassed(Index),
 }
 
 /// The repair of one replica.
@@ -169,7 +169,7 @@ impl Replicas {
             Step::Idle if repair.held.is_some() => self.go_on_holding(now, log_id, out),
             Step::Idle => self.read_next_hole(now, log_id, out),
             Step::Asking(attempt) => self.weigh_answers(now, log_id, attempt, out),
-            step @ (Step::Creating | Step::Scanning | Step::Reading(..) | Step::Writing(..) | Step::WritingPassed) => {
+            step @ (Step::Creating | Step::Scanning | Step::Reading(..) | Step::Writing(..) | Step::WritingPassed(_)) => {
                 repair.step = step
             }
         }
@@ -214,6 +214,8 @@ impl Replicas {
         let repair = self.repair_of(log_id);
         match (core::mem::take(&mut repair.step), &mut repair.held, data) {
             (Step::Scanning, Some(held), Some(data)) => held.scan.read_done(data),
+            // The row may have further gaps.
+            (Step::WritingPassed(index), Some(held), _) => held.hidden = Some(index),
             (Step::Writing(file, end), Some(held), _) => held.patched(file, end),
             (Step::Reading(span, _), Some(_), Some(data)) if is_passed(&span) => self.passed_row_read(now, log_id, span, data),
             (Step::Reading(span, _), Some(_), Some(data)) => self.held_span_read(now, log_id, span, data),
@@ -226,7 +228,7 @@ impl Replicas {
                 }
             }
             (Step::Idle | Step::Creating | Step::Scanning | Step::Reading(..) | Step::Asking(_), ..)
-            | (Step::Writing(..) | Step::WritingPassed, ..) => {}
+            | (Step::Writing(..) | Step::WritingPassed(_), ..) => {}
         }
     }
 
@@ -312,7 +314,7 @@ impl Replicas {
             self.repair_of(log_id).bytes += patch.data.len() as u64;
             self.write_patch(log_id, file, patch, out);
             if is_passed {
-                self.repair_of(log_id).step = Step::WritingPassed;
+                self.repair_of(log_id).step = Step::WritingPassed(attempt.hole.first.index);
             }
             return;
         }
