@@ -64,6 +64,7 @@ mod retention;
 #[cfg(test)]
 pub(crate) mod rig;
 mod security;
+mod sharing;
 mod status;
 mod stopping;
 mod store_checks;
@@ -91,6 +92,7 @@ pub use metrics::{BrokerMetrics, ReplicaMetrics, TopicMetrics};
 pub use notices::Notices;
 pub use recovery::Recovery;
 pub use replica_news::{ReplicaChange, ReplicaNews};
+pub use sharing::{ShareGroupMetrics, ShareMetrics};
 pub use status::{RefusedTopic, Status};
 pub use store_checks::{StoreChange, StoreCheck};
 pub use totals::ReplicaTotals;
@@ -188,6 +190,7 @@ pub struct Broker {
     coordinators: Tracked<coordinators::Coordinators>,
     group_lag: group_lag::GroupLag,
     markers: markers::Markers,
+    sharing: sharing::Sharing,
     /// Requests that wait until a transaction is confirmed.
     pub(crate) verification: Tracked<Verification>,
     verification_questions: VerificationQuestions,
@@ -258,6 +261,7 @@ impl Broker {
         due(self.coordinators.next_deadline(), "a timer of a coordinator");
         due(self.group_lag_due(), "the lag of consumer groups");
         due(self.markers.next_deadline(), "markers that end transactions");
+        due(self.sharing.next_deadline(), "a lock or a request of a share group");
         due(self.verification.next_deadline(), "a question about a transaction");
         due(self.local.leaders.has_news().then_some(self.spread_at), "leadership news for the other brokers");
         due(self.leader_rebalance_due(), "the balance of leaderships");
@@ -362,6 +366,9 @@ impl Broker {
         self.run_controller(now, out);
         self.answer_with_first_leaders(now, out);
         self.wake_fetches(now, out);
+        if self.sharing.has_work() {
+            self.run_sharing(now, out);
+        }
         self.send_markers(now, out);
         is_quiet && !self.has_round_work()
     }
@@ -370,6 +377,7 @@ impl Broker {
         self.local.partitions.is_collecting()
             || !self.woken.is_empty()
             || self.verification.has_news()
+            || self.sharing.has_work()
             || self.local.replicas.has_work()
     }
 
@@ -386,6 +394,9 @@ impl Broker {
         }
         self.run_coordinator_timers(now, out);
         self.run_verification_timers(now);
+        if is_due(self.sharing.next_deadline()) {
+            self.run_share_timers(now, out);
+        }
         self.ask_for_group_lag(now, out);
         self.run_retention(now);
         self.run_compaction(now);

@@ -16,6 +16,7 @@
 //! | [`coordinator`] | keeps state in a partition's log, as consumer groups and transactions need it |
 //! | [`controller`] | the cluster's metadata: brokers, topics, settings; replicated as commands |
 //! | [`partition`] | a partition of this broker: its producers and the requests that wait for it |
+//! | [`share`] | the records of share groups: locks, delivery counts and sessions |
 //! | [`raft`] | replicates logs between brokers and elects leaders |
 //! | [`log`] | segments and indexes on disk, and how startup reads them |
 //! | [`security`] | identities, credentials, ACLs and quotas |
@@ -48,6 +49,7 @@ pub mod raft;
 pub mod random;
 pub mod record;
 pub mod security;
+pub mod share;
 pub mod sorted;
 pub mod time;
 mod tracked;

@@ -98,6 +98,24 @@ pub const TRANSACTION_PARTITIONS_MAX: usize = 20_000;
 /// Markers that a broker sends to others in one round, 31 bytes each, when transactions end. The rest follows in the next round. Also
 /// the partitions that one WriteTxnMarkers request may name. The remaining ones get INVALID_REQUEST.
 pub const MARKERS_PER_ROUND_MAX: usize = 10_000;
+/// Unfinished records of a share group in one partition. A fetch gets whole batches, so it may exceed
+/// `share.partition.max.record.locks`. At this limit, it gets a part of a batch.
+pub const SHARE_RECORDS_MAX: i64 = 32_768;
+/// Partitions in one share session or one of its requests. With more, the request gets SHARE_SESSION_LIMIT_REACHED.
+pub const SHARE_FETCH_PARTITIONS_MAX: usize = 10_000;
+/// Partitions in all share sessions of a broker. A request that adds more gets SHARE_SESSION_LIMIT_REACHED.
+pub const SHARE_SESSIONS_PARTITIONS_MAX: usize = 1_000_000;
+/// Pairs of a share group and a partition that a broker serves at once. A further one gets KAFKA_STORAGE_ERROR. The broker drops
+/// an unused pair within a minute.
+pub const SHARE_PARTITIONS_MAX: usize = 100_000;
+/// Reads of about 1 MiB that a broker keeps in memory for the next share fetches. It drops the oldest first.
+pub const SHARE_READS_KEPT_MAX: usize = 128;
+/// Milliseconds for which the response to a share consumer waits for the group's coordinator. Then its acknowledgements get
+/// REQUEST_TIMED_OUT, and it has no records.
+pub const SHARE_WRITE_MS_MAX: u64 = 5_000;
+/// Decompressed bytes of a batch from which the broker copies records into dead letters. The letters for a larger compressed batch
+/// only name their records.
+pub const DEAD_LETTER_SOURCE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Groups that a coordinator examines at a time for offsets that have expired.
 pub const EXPIRY_GROUPS_PER_TURN: usize = 200;
 /// Bytes of tombstones after which it stops for other clients. The log takes them as one batch.

@@ -334,6 +334,28 @@ catalogue! {
     JournalDamageTakenForTorn = 216,
     /// A read does not wait for the appends that are in the journal but not in their segment.
     ReadOvertakesTail = 217,
+    /// A leader confirms the acknowledgements of a share consumer before they are stored.
+    AcceptanceConfirmedEarly = 220,
+    /// A leader sends records to a share consumer before their delivery is stored.
+    DeliveredBeforeStored = 221,
+    /// A coordinator stores the progress of a share group from a deposed leader or a late message.
+    StaleProgressStored = 222,
+    /// A new leader takes the locked records of a share group for finished.
+    LockedRecordsNotLoaded = 223,
+    /// A new leader counts the deliveries of a record from zero.
+    DeliveryCountNotLoaded = 224,
+    /// A member of a share group can acknowledge records that another one holds.
+    AnyMemberAcknowledges = 225,
+    /// A leader confirms the renewal of a lock and keeps its old deadline.
+    RenewalIgnored = 226,
+    /// The locks of a share group never expire.
+    LocksNeverExpire = 227,
+    /// A leader archives a record before its dead letter is committed.
+    ArchivedBeforeDeadLetter = 228,
+    /// A share group with `read_committed` gets the records of aborted transactions.
+    AbortedRecordsShared = 229,
+    /// The end of a share session also releases the records of other members.
+    CloseReleasesOthers = 230,
     /// A member of a streams group gets an active task that another process has not given up.
     TaskRevocationNotAwaited = 240,
     /// A member of a streams group gets a task that its process still has in the other role.

@@ -105,6 +105,9 @@ impl AlterJob {
         }
         let verdicts = asked.iter().map(|(kind, name, configs)| {
             allow(view, Operation::AlterConfigs, *kind, name)?;
+            if *kind == GROUP {
+                super::dead_letter_settings::check(view, name, configs)?;
+            }
             if *kind == BROKER { check_node(view, name, configs) } else { Ok(()) }
         });
         let denials = || Notes::sort_out(verdicts).1;

@@ -98,6 +98,8 @@ impl Ask {
             | Ask::Coordinators(_)
             | Ask::Produce { .. }
             | Ask::Fetch(_)
+            | Ask::ShareFetch(_)
+            | Ask::ShareAcknowledge(_)
             | Ask::ListOffsets(_)
             | Ask::Metadata(_)
             | Ask::ApiVersions(_)

@@ -139,7 +139,9 @@ fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resour
         GROUP if name.is_empty() => Err((ErrorCode::InvalidRequest, "Group name must not be empty".into())),
         GROUP => {
             let own = view.cluster.configs(&ConfigResource::Group(name.to_string()));
-            Ok(all_of(&GROUP_SETTINGS, &|setting| resource_value(setting, own, Source::Group, layers)))
+            let further = crate::config::DEAD_LETTER_GROUP_SETTINGS.iter().filter(|setting| own.contains_key(setting.name));
+            let asked = GROUP_SETTINGS.iter().chain(further).filter(|setting| is_asked(setting.name));
+            Ok(asked.map(|setting| entry(request, setting, resource_value(setting, own, Source::Group, layers))).collect())
         }
         _ => Err((ErrorCode::InvalidRequest, MALFORMED.into())),
     }

@@ -38,6 +38,7 @@ pub(crate) mod alter_client_quotas;
 pub(crate) mod alter_configs;
 pub(crate) mod alter_partition_reassignments;
 pub(crate) mod alter_replica_log_dirs;
+pub(crate) mod alter_share_group_offsets;
 pub(crate) mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
 mod batches;
@@ -49,9 +50,11 @@ pub(crate) mod create_delegation_token;
 pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
 pub mod damage;
+mod dead_letter_settings;
 pub(crate) mod delete_acls;
 pub(crate) mod delete_groups;
 pub(crate) mod delete_records;
+pub(crate) mod delete_share_group_offsets;
 pub(crate) mod delete_topics;
 mod denied;
 pub(crate) mod describe_acls;
@@ -63,6 +66,7 @@ pub(crate) mod describe_groups;
 pub(crate) mod describe_log_dirs;
 pub(crate) mod describe_producers;
 pub(crate) mod describe_quorum;
+pub(crate) mod describe_share_group_offsets;
 pub(crate) mod describe_topic_partitions;
 pub(crate) mod describe_transactions;
 pub(crate) mod describe_user_scram_credentials;
@@ -106,8 +110,12 @@ pub(crate) mod renew_delegation_token;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod served;
+pub(crate) mod share_acknowledge;
+pub(crate) mod share_fetch;
 mod share_group_describe;
 mod share_group_heartbeat;
+pub(crate) mod share_job;
+mod share_offsets;
 mod streams_group_describe;
 mod streams_group_heartbeat;
 pub(crate) mod sync_group;
@@ -123,6 +131,7 @@ pub(crate) mod write_txn_markers;
 
 pub use acl_filter::{ANY, MATCH};
 pub use describe_acls::{WHY, WHY_ALLOWED};
+pub use describe_share_group_offsets::SHARE_COUNTS;
 pub use gate::{Gate, Need};
 pub use intake::{RecodePlan, ToValidate};
 pub use plan::{Notes, Plan};
@@ -193,6 +202,9 @@ impl ClientRequest {
     #[must_use]
     pub fn answer_bytes_expected(&self) -> usize {
         if let Ask::Fetch(request) = &self.ask {
+            return usize::try_from(request.max_bytes.min(FETCH_BYTES_MAX)).unwrap_or(0);
+        }
+        if let Ask::ShareFetch(request) = &self.ask {
             return usize::try_from(request.max_bytes.min(FETCH_BYTES_MAX)).unwrap_or(0);
         }
         served(self.header.api_key).map_or(0, |served| served.answer_bytes)

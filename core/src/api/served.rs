@@ -31,6 +31,8 @@ serve! {
         find_coordinator::FindCoordinator: versions(0, 6).needs(&[(Describe, Group), (Describe, TransactionalId)]);
         write_txn_markers::WriteTxnMarkers: versions(1, 2).needs(&[(Alter, Cluster), (ClusterAction, Cluster)]);
         alter_replica_log_dirs::AlterReplicaLogDirs: versions(1, 2).needs(&[(Alter, Cluster)]);
+        share_fetch::ShareFetch: versions(1, 2).needs(&[(Read, Group), (Read, Topic)]);
+        share_acknowledge::ShareAcknowledge: versions(1, 2).needs(&[(Read, Group), (Read, Topic)]);
     }
     // `respond(view, request)` answers from what this broker knows.
     answered_at_once {
@@ -89,6 +91,9 @@ serve! {
         txn_offset_commit::TxnOffsetCommit: versions(0, 5).needs(&[(Write, TransactionalId), (Read, Group), (Read, Topic)]);
         consumer_group_heartbeat::ConsumerGroupHeartbeat: versions(0, 1).needs(&[(Read, Group), (Describe, Topic)]);
         consumer_group_describe::ConsumerGroupDescribe: versions(0, 1).large_answer().needs(&[(Describe, Group)]);
+        describe_share_group_offsets::DescribeShareGroupOffsets: versions(0, 1).large_answer().needs(&[(Describe, Group), (Describe, Topic)]);
+        alter_share_group_offsets::AlterShareGroupOffsets: versions(0, 0).needs(&[(Read, Group), (Read, Topic)]);
+        delete_share_group_offsets::DeleteShareGroupOffsets: versions(0, 0).needs(&[(Delete, Group), (Read, Topic)]);
         init_producer_id::InitProducerId: versions(0, 5).needs(&[(Write, TransactionalId)]);
         add_partitions_to_txn::AddPartitionsToTxn: versions(0, 5).needs(&[(Write, TransactionalId), (Write, Topic)]);
         add_offsets_to_txn::AddOffsetsToTxn: versions(0, 4).needs(&[(Write, TransactionalId), (Read, Group)]);

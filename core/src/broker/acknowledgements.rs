@@ -104,6 +104,7 @@ impl Broker {
 
     /// The partition is removed with its log.
     pub(super) fn lose_partition(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
+        self.drop_shares(now, log_id);
         let Some(partition) = self.local.partitions.remove(log_id) else { return };
         let error = self.local.view(now).why_no_replica(log_id);
         self.lose(now, log_id, partition.askers(), error, out);

@@ -153,7 +153,13 @@ impl Changes {
     /// Whether a request to the coordinators is a change that the operator should see.
     pub(super) fn is_change(&mut self, connection: ConnectionId, job: &CoordinatorJob) -> bool {
         let CoordinatorJob::OffsetCommit(request) = job else {
-            return matches!(job, CoordinatorJob::DeleteGroups(_) | CoordinatorJob::OffsetDelete(_));
+            return matches!(
+                job,
+                CoordinatorJob::DeleteGroups(_)
+                    | CoordinatorJob::OffsetDelete(_)
+                    | CoordinatorJob::AlterShareGroupOffsets(_)
+                    | CoordinatorJob::DeleteShareGroupOffsets(_)
+            );
         };
         let group = &request.group_id[..request.group_id.floor_char_boundary(256)];
         let is_first = request.member_id.is_empty() && self.committers.get(&connection).is_none_or(|last| last != group);
@@ -172,6 +178,24 @@ impl Changes {
             Open::new(view, address, offsets(view.cluster, request, groups).into_iter().map(|changed| (0, changed)))
         } else if let CoordinatorJob::OffsetDelete(request) = job {
             let topics = request.topics.iter().take(CLIENT_CHANGES_MAX).map(|topic| topic.name.to_string());
+            Open::new(
+                view,
+                address,
+                topics.map(|topic| (0, Changed::OffsetsDeleted { group: request.group_id.to_string(), topic })),
+            )
+        } else if let CoordinatorJob::AlterShareGroupOffsets(request) = job {
+            let set = request.topics.iter().take(CLIENT_CHANGES_MAX).map(|topic| {
+                let starts = topic
+                    .partitions
+                    .iter()
+                    .take(OFFSETS_LISTED)
+                    .map(|one| format!("{}: {}", one.partition_index, one.start_offset));
+                let offsets = starts.collect::<Vec<_>>().join(", ");
+                (0, Changed::OffsetsSet { group: request.group_id.to_string(), topic: topic.topic_name.to_string(), offsets })
+            });
+            Open::new(view, address, set)
+        } else if let CoordinatorJob::DeleteShareGroupOffsets(request) = job {
+            let topics = request.topics.iter().take(CLIENT_CHANGES_MAX).map(|topic| topic.topic_name.to_string());
             Open::new(
                 view,
                 address,
@@ -240,6 +264,12 @@ impl Changes {
             } else if let (group::Answer::OffsetDelete(response), Changed::OffsetsDeleted { topic, .. }) = (answer, changed) {
                 let mut named = response.topics.iter().filter(|one| *one.name == **topic);
                 response.error_code == 0 && named.any(|one| one.partitions.iter().any(|partition| partition.error_code == 0))
+            } else if let (
+                group::Answer::Progress(states),
+                Changed::OffsetsSet { topic, .. } | Changed::OffsetsDeleted { topic, .. },
+            ) = (answer, changed)
+            {
+                cluster.topic(topic).is_some_and(|topic| topic.partitions.iter().any(|one| states.contains_key(&one.log_id)))
             } else {
                 true
             }

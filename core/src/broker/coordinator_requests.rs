@@ -9,8 +9,9 @@ use super::coordinator_work::{CoordinatorWork, Part};
 use super::coordinators::{Coordinators, Kind, OfKind};
 use super::parking::Parked;
 use super::refused_joins::Joiner;
-use super::verification_messages::is_verification;
+use super::verification_messages::{OF_LEADERS, is_verification};
 use super::work::Work;
+use crate::api::describe_share_group_offsets::OffsetsReport;
 use crate::api::questions::{Answer, Question};
 use crate::api::{CoordinatorJob, ReplyTo};
 use crate::controller::{ControllerRequest, ControllerResponse};
@@ -38,6 +39,9 @@ impl Kind for Groups {
         answer: Result<group::Answer, ErrorCode>,
         out: &mut Outputs,
     ) {
+        if caller.request & OF_LEADERS != 0 {
+            return broker.progress_answered(caller, answer);
+        }
         broker.question_answered(now, caller, answer.map(Answer::Group), out);
     }
 }
@@ -166,6 +170,10 @@ impl Broker {
                 self.note_join(*joiner, answer);
             }
             self.changes.groups_answered(caller.request, self.local.controller.state(), &answers);
+            if let (CoordinatorJob::DescribeShareGroupOffsets(request), 1..) = (&*job, reply.version) {
+                let report = OffsetsReport::new(&self.local.view_for(now, reply), request, answers);
+                return self.answer_with_share_lag(now, reply, report, out);
+            }
             job.respond(&self.local.view_for(now, reply), answers, reply, out);
         }
     }

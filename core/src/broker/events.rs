@@ -55,6 +55,9 @@ impl Broker {
                 self.wake(log_id);
             }
             LogEvent::Serving => {
+                if self.local.partitions.get(log_id).is_some_and(|partition| !partition.shares.is_empty()) {
+                    self.wake(log_id);
+                }
                 self.observe_leadership(now, log_id);
                 self.look_at_coordinator(now, log_id, out);
                 self.tell_controller(now, log_id);
@@ -125,6 +128,9 @@ impl Broker {
     pub(super) fn wake(&mut self, log_id: LogId) {
         if let Some(partition) = self.local.partitions.get(log_id) {
             self.woken.extend(partition.fetchers.iter().copied());
+            if !partition.shares.is_empty() {
+                partition.shares.keys().for_each(|group| self.sharing.wake(log_id, group));
+            }
         }
     }
 

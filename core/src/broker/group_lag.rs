@@ -96,6 +96,13 @@ struct Measure {
     at_ms: i64,
 }
 
+impl GroupLag {
+    /// The high watermark and the timestamp of a group's first unread record, as last measured.
+    pub(super) fn measured(&self, group: &Text, log_id: LogId) -> Option<(Offset, Option<i64>)> {
+        self.measures.get(&(group.clone(), log_id)).map(|measure| (measure.end, measure.time))
+    }
+}
+
 impl Measure {
     /// The timestamp of the record at `offset`, if this measure has it.
     fn time_at(&self, offset: Offset) -> Option<i64> {
@@ -154,7 +161,9 @@ impl Broker {
         self.group_lag.ask_at = now.monotonic.plus_ms(ASK_MS);
         self.group_lag.answers_until = now.monotonic.plus_ms(ANSWER_MS);
         let (mut open, mut measures) = (SortedMap::<_, Vec<Text>>::new(), SortedMap::new());
-        for Commit { group, log_id, offset, .. } in self.commits().take(METRICS_PARTITIONS_MAX) {
+        let commits = self.commits().take(METRICS_PARTITIONS_MAX).map(|commit| (commit.group, commit.log_id, commit.offset));
+        let starts = self.listed_progress().map(|(group, log_id, progress)| (group, log_id, Offset(progress.start())));
+        for (group, log_id, offset) in commits.chain(starts) {
             open.entry((log_id, offset)).or_default().push(group.clone());
             let key = (group.clone(), log_id);
             measures.extend(self.group_lag.measures.get(&key).map(|measure| (key, *measure)));
@@ -338,7 +347,7 @@ impl Broker {
         })
     }
 
-    fn group_states(&self) -> impl Iterator<Item = &Groups> {
+    pub(super) fn group_states(&self) -> impl Iterator<Item = &Groups> {
         let runtime = &self.coordinators.groups.runtime;
         runtime.logs().filter_map(|log_id| runtime.state(log_id))
     }

@@ -35,9 +35,9 @@ use crate::time::{Instant, Now};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// Milliseconds after which a marker without an answer is sent again.
-const REPEAT_MS: u64 = 1_000;
+pub(super) const REPEAT_MS: u64 = 1_000;
 /// The same after an error, or when the partition has no leader.
-const RETRY_MS: u64 = 50;
+pub(super) const RETRY_MS: u64 = 50;
 const MARKERS: u8 = 0;
 const ANSWERS: u8 = 1;
 const COMMIT: u8 = 1;

@@ -37,6 +37,7 @@ impl Broker {
                 Some(MessageKind::GroupLag) => self.group_lag_message(now, from, message.body, out),
                 Some(MessageKind::Verification) => self.verification_message(now, from, message.body, out),
                 Some(MessageKind::Markers) => self.markers_message(now, from, message.body, out),
+                Some(MessageKind::Share) => self.share_message(from, message.body),
                 Some(MessageKind::Compaction) => self.compaction_message(from, &message.body),
                 Some(MessageKind::Joining) => _ = self.joining_message(now, from, message.body, out),
                 Some(MessageKind::Sizes) => self.sizes_message(message.body),

@@ -82,7 +82,7 @@ impl Broker {
         let throttling = &mut self.throttling;
         let bytes_ms = if request.header.api_key == ApiKey::Produce {
             throttling.charge(now, connection, QuotaKind::Produce, request.bytes as u64)
-        } else if request.header.api_key == ApiKey::Fetch {
+        } else if matches!(request.header.api_key, ApiKey::Fetch | ApiKey::ShareFetch) {
             throttling.charge(now, connection, QuotaKind::Fetch, 0)
         } else {
             0

@@ -162,6 +162,7 @@ impl Recovery {
             coordinators: Tracked::new(super::coordinators::Coordinators::new(self.config.mutant)),
             group_lag: Default::default(),
             markers: Default::default(),
+            sharing: Default::default(),
             verification: Default::default(),
             verification_questions: Default::default(),
             config: self.config,

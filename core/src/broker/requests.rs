@@ -14,7 +14,7 @@ use crate::api::produce::{self, ProduceJob};
 use crate::api::txn_offset_commit;
 use crate::api::verification::{Claim, refused_batch};
 use crate::api::write_txn_markers::MarkersJob;
-use crate::api::{Ask, AtOnce, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions};
+use crate::api::{Ask, AtOnce, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions, share_acknowledge, share_fetch};
 use crate::coordinator::Caller;
 use crate::coordinator::group::Client;
 use crate::ids::{ConnectionId, LogId, Offset, RequestNumber};
@@ -60,6 +60,12 @@ impl Broker {
                 self.produce(now, reply, header.client_id.as_deref(), request, batches, &SortedMap::new(), out);
             }
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
+            Ask::ShareFetch(request) => {
+                self.share_request(now, reply, share_fetch::read(&self.local.view_of(now, reply), request), out)
+            }
+            Ask::ShareAcknowledge(request) => {
+                self.share_request(now, reply, share_acknowledge::read(&self.local.view_of(now, reply), request), out)
+            }
             Ask::ListOffsets(request) => self.after_commits(now, reply, AboutEnds::ListOffsets(request), out),
             Ask::Metadata(request) => self.metadata(now, reply, request, out),
             Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), is_controller, reply, out),
@@ -248,7 +254,12 @@ impl Broker {
                 self.answer_deletion(number, out);
             }
             Work::Metadata(_) => self.metadata_over(now, number, out),
-            Work::ListOffsets(_) | Work::Admin(_) | Work::Coordinators(_) | Work::WriteMarkers(_) => {
+            Work::ListOffsets(_)
+            | Work::Admin(_)
+            | Work::Coordinators(_)
+            | Work::WriteMarkers(_)
+            | Work::Share(_)
+            | Work::ShareLag(_) => {
                 unreachable!("request {number} has no deadline")
             }
             #[cfg(any(test, feature = "mutants"))]
@@ -263,6 +274,7 @@ impl Broker {
         self.throttling.forget(connection);
         self.changes.forget_connection(connection);
         self.verification.drop_connection(connection);
+        self.close_share_sessions(connection);
         for (number, parked) in self.parking.drop_connection(connection) {
             self.deleting.remove(&number);
             self.first_leaders.drop_request(number);
@@ -271,6 +283,7 @@ impl Broker {
                     self.unwatch(number, &job);
                     self.woken.remove(&number);
                 }
+                Work::Share(mut job) => self.end_share_job(number, &mut job, None),
                 Work::Commits(wait) => wait.unwatch(number, &mut self.local.partitions),
                 Work::Coordinators(work) => self.forget_questions(number, &work),
                 #[cfg(any(test, feature = "mutants"))]
@@ -280,6 +293,7 @@ impl Broker {
                 | Work::DeleteRecords(_)
                 | Work::Admin(_)
                 | Work::Elect(_)
+                | Work::ShareLag(_)
                 | Work::WriteMarkers(_)
                 | Work::Metadata(_) => {}
             }

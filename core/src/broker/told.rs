@@ -49,6 +49,7 @@ impl Broker {
                 }
                 Told::Read(_) | Told::Searched(_) | Told::Controller(_) => unreachable!("markers are appended only: {what:?}"),
             },
+            Asker::Share { number } => self.share_told(now, number, what, out),
             Asker::TopicsNeeded => match what {
                 Told::Controller(response) => {
                     self.changes.topics(None, &response);

@@ -26,7 +26,7 @@ const QUESTION: u8 = 0;
 const ANSWER: u8 = 1;
 
 /// Callers with this bit in their request number are leaders. No client's request has such a high number.
-const OF_LEADERS: u64 = 1 << 63;
+pub(super) const OF_LEADERS: u64 = 1 << 63;
 
 /// Questions that a coordinator of this broker has not answered.
 #[derive(Debug, Default)]

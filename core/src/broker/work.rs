@@ -34,6 +34,10 @@ pub(crate) enum Work {
     Metadata(MetadataRequest),
     /// For coordinators of groups or transactions.
     Coordinators(Box<CoordinatorWork>),
+    /// For records of a share group, or for its coordinator.
+    Share(Box<crate::api::share_job::ShareJob>),
+    /// For the ends of the logs that a share group reads.
+    ShareLag(Box<crate::api::describe_share_group_offsets::OffsetsReport>),
     /// For markers of transactions to be written.
     WriteMarkers(MarkersJob),
     /// For the tally, whose records are in this log.

@@ -240,11 +240,9 @@ fn check_group(values: Values, file: &Values) -> Result<Values, ChangeFault> {
     let mut kept = Values::new();
     for (name, value) in values {
         let unknown = || Config(format!("Unknown group config name: {name}"));
-        let value = named(&GROUP_SETTINGS, &name).ok_or_else(unknown)?.check(&value).map_err(Config)?;
-        if name == "share.auto.offset.reset"
-            && !["earliest", "latest"].contains(&value.as_str())
-            && !value.starts_with("by_duration:")
-        {
+        let setting = named(&GROUP_SETTINGS, &name).or(named(&super::DEAD_LETTER_GROUP_SETTINGS, &name));
+        let value = setting.ok_or_else(unknown)?.check(&value).map_err(Config)?;
+        if name == "share.auto.offset.reset" && super::share::Start::parse(&value).is_none() {
             let sentence = "The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.";
             return Err(Config(format!("Invalid value {value} for configuration {name}: {sentence}")));
         }

@@ -15,6 +15,7 @@ pub(crate) mod cordon;
 mod effective;
 mod other_tables;
 mod setting;
+pub(crate) mod share;
 mod stores;
 mod topic_settings;
 mod topic_table;
@@ -28,6 +29,7 @@ pub use effective::{
 };
 pub use other_tables::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, THROTTLE_SETTINGS};
 pub use setting::{Kind, Setting};
+pub use share::{DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS};
 pub use stores::{is_of_trust_store, store_setting, store_values};
 pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
 pub use topic_table::{SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
@@ -35,7 +37,7 @@ pub use topic_table::{SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 /// A topic setting by name.
 #[must_use]
 pub fn topic_setting(name: &str) -> Option<&'static Setting> {
-    TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).find(|setting| setting.name == name)
+    TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).chain(&DEAD_LETTER_TOPIC_SETTINGS).find(|setting| setting.name == name)
 }
 
 /// The broker setting whose name is most similar to a mistyped one, see [`nearest_setting`].

@@ -67,5 +67,7 @@ pub static SCHEMA_SETTINGS: [Setting; 4] = [
 
 /// The settings that the broker describes for a topic with these overrides.
 pub fn described_settings(overrides: &Values) -> impl Iterator<Item = &'static Setting> {
-    TOPIC_SETTINGS.iter().chain(SCHEMA_SETTINGS.iter().filter(|setting| overrides.contains_key(setting.name)))
+    TOPIC_SETTINGS.iter().chain(
+        SCHEMA_SETTINGS.iter().chain(&super::DEAD_LETTER_TOPIC_SETTINGS).filter(|setting| overrides.contains_key(setting.name)),
+    )
 }

@@ -45,6 +45,11 @@ pub enum Asker {
         /// When the end of the transaction was decided.
         time_ms: i64,
     },
+    /// A read for a share group, or the append of its dead letters.
+    Share {
+        /// The number that the broker gave to it.
+        number: u64,
+    },
     /// The broker itself: it asked for topics that clients need.
     TopicsNeeded,
 }

@@ -14,9 +14,11 @@ use crate::ids::{LogId, Offset, Term, TopicId, TopicPartition};
 use crate::limits::ROUND_PROPOSE_BYTES_MAX;
 use crate::log::{Members, ProducerRules, ProducerTable, majority};
 use crate::mutant::Mutant;
+use crate::protocol::Text;
 use crate::raft::{Proposed, RaftGroup};
 use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
-use crate::sorted::SortedSet;
+use crate::share::share_partition::SharePartition;
+use crate::sorted::{SortedMap, SortedSet};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -61,6 +63,8 @@ pub struct Partition {
     pub acks: AckQueue,
     /// Parked requests that wait for the next commit, mostly fetches.
     pub fetchers: SortedSet<u64>,
+    /// On the leader: the share groups that fetch from it, by group id.
+    pub(crate) shares: SortedMap<Text, Box<SharePartition>>,
     /// What went through it.
     pub traffic: Traffic,
     producers: Producers,
@@ -90,12 +94,18 @@ impl Partition {
             growing_from: None,
             acks: AckQueue::default(),
             fetchers: SortedSet::new(),
+            shares: SortedMap::new(),
             traffic: Traffic::default(),
             producers: Producers::recovered(ProducerTable::new(producers)),
             pending: VecDeque::new(),
             rules: rules_of(&settings),
             settings,
         }
+    }
+
+    /// Its topic and number.
+    pub(crate) fn place(&self) -> TopicPartition {
+        TopicPartition { topic: self.topic, partition: self.partition }
     }
 
     /// Effective settings of the topic.

@@ -80,7 +80,7 @@ impl Source {
     #[must_use]
     pub fn of(asker: &Asker) -> Source {
         match asker {
-            Asker::Request { .. } => Source::Client,
+            Asker::Request { .. } | Asker::Share { .. } => Source::Client,
             Asker::Marker { .. } | Asker::Coordinator { .. } | Asker::GroupLag { .. } | Asker::TopicsNeeded => {
                 Source::Coordinator
             }

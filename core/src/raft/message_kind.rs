@@ -37,6 +37,8 @@ pub enum MessageKind {
     Repair = 40,
     /// The log start of a leader, for a follower whose disk is full.
     LogStart = 41,
+    /// The state, lag and dead letters of share groups.
+    Share = 50,
 }
 
 impl MessageKind {
@@ -68,6 +70,7 @@ impl MessageKind {
             Sizes,
             UncleanElections,
             Offline,
+            MessageKind::Share,
             MessageKind::LogStart,
             Sleep,
             MessageKind::Repair,

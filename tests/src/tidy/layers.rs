@@ -18,6 +18,7 @@ pub const LAYERS: &[&[&str]] = &[
     &["security", "log"],
     &["output"],
     &["raft"],
+    &["share"],
     &["partition"],
     &["controller"],
     &["coordinator"],

@@ -73,6 +73,7 @@ pub enum Question {
     ShareGroupDescribe(Text),
     StreamsGroupHeartbeat(Box<streams_group_heartbeat::StreamsGroupHeartbeatRequest>),
     StreamsGroupDescribe(Text),
+    Progress(super::ProgressQuestion),
 }
 
 answers! {
@@ -96,6 +97,7 @@ answers! {
         ShareGroupDescribe(share_group_describe::response::Groups),
         StreamsGroupHeartbeat(Box<super::StreamsAnswer>),
         StreamsGroupDescribe(streams_group_describe::response::Groups),
+        Progress(super::ProgressByLog),
     }
     DeleteGroup,
 }

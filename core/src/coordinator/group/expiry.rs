@@ -68,7 +68,7 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics
         (Members::Consumer(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
         (Members::Streams(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
         // As in Kafka, a share group stays until a client deletes it.
-        (Members::Share(_), _) => return true,
+        (Members::Share(_), _) => return super::progress::expire(turn, id, group),
         (_, Some(live)) => (&|topic| live.keeps_offsets(topic), i64::MIN),
         (Members::Classic(value), None) => (&|_| false, value.current_state_timestamp),
         (Members::None, None) => (&|_| false, i64::MIN),

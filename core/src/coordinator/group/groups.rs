@@ -16,11 +16,12 @@ use super::record::{GroupMetadataKey, GroupMetadataValue, OffsetCommitValue, Rec
 use super::share::{self, ShareGroup, ShareRecord};
 use super::streams::{self, StreamsGroup, StreamsRecord};
 use super::unknown_topics::UnknownTopics;
-use super::{Answer, Ask, Client, Question, Turn, classic, commit, expiry, listing, offsets};
+use super::{Answer, Ask, Client, Question, Turn, classic, commit, expiry, listing, offsets, progress};
 use crate::coordinator::{Caller, Context, Coordinator, CoordinatorRecord, Decision, Timers};
 use crate::protocol::messages::join_group::JoinGroupRequest;
 use crate::protocol::{ErrorCode, Text};
 use crate::record::EndMarker;
+use crate::share::ProgressRecord;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
 
@@ -39,6 +40,8 @@ pub struct Groups {
 pub(super) struct Group {
     pub(super) members: Members,
     pub(super) offsets: Offsets,
+    /// Only a share group has any.
+    pub(super) progress: progress::ProgressByLog,
 }
 
 /// The state beside the records. The broker drops it when it loses the leadership.
@@ -146,6 +149,7 @@ impl Coordinator for Groups {
             Question::StableOffsetFetch(request) => {
                 offsets::fetch(self, turn_now, &live.unknown_topics, caller, &client, request, true)
             }
+            Question::Progress(question) => progress::decide(self, turn_now, caller, question),
             Question::OffsetDelete(request) => offsets::delete(self, turn_now, classic, caller, request),
             Question::DescribeGroup(id) => listing::describe(self, turn_now, classic, caller, &client, id),
             Question::ListGroups(request) => listing::list(self, turn_now, classic, caller, &request),
@@ -196,7 +200,12 @@ impl Coordinator for Groups {
     }
 
     fn replay(&mut self, record: &CoordinatorRecord) {
-        if let Some(record) = Record::decode(record) {
+        if let Some(ProgressRecord { group, log_id, progress }) = ProgressRecord::decode(&record.key, record.value.as_deref()) {
+            self.change(group, |group| match progress {
+                Some(progress) => _ = group.progress.insert(log_id, progress),
+                None => _ = group.progress.remove(&log_id),
+            });
+        } else if let Some(record) = Record::decode(record) {
             self.change(record.group().clone(), |group| group.replay(record));
         } else if let Some(record) = ShareRecord::decode(record) {
             self.change(record.group().clone(), |group| group.members.replay_share(record));
@@ -256,7 +265,11 @@ impl Groups {
     }
 
     fn drop_if_unused(&mut self, id: &str) {
-        if self.groups.get(id).is_some_and(|group| group.members == Members::None && group.offsets.is_empty()) {
+        if self
+            .groups
+            .get(id)
+            .is_some_and(|group| group.members == Members::None && group.offsets.is_empty() && group.progress.is_empty())
+        {
             self.groups.remove(id);
         }
     }
@@ -310,6 +323,7 @@ impl Groups {
 impl Group {
     /// Writes the tombstones of a group without members. Its offsets have tombstones of their own.
     pub(super) fn delete(&self, turn: &mut Turn<'_>, id: &Text) {
+        self.progress.keys().for_each(|log_id| progress::write(turn, id, *log_id, None));
         match &self.members {
             Members::Consumer(group) => group.delete(turn, id),
             Members::Share(group) => group.delete(turn, id),

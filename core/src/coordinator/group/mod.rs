@@ -14,6 +14,7 @@
 //! | `members` | the type of a group |
 //! | `commit` | commits of offsets, also in transactions |
 //! | `offsets` | committed offsets, their look-ups and deletions |
+//! | `progress` | how far share groups have come in their partitions |
 //! | `by_topic` | a small map for the topics of a group |
 //! | `pending` | offsets in open transactions |
 //! | `listing` | lists, describes and deletes groups |
@@ -36,6 +37,7 @@ mod listing;
 mod members;
 mod offsets;
 mod pending;
+mod progress;
 mod record;
 #[cfg(test)]
 mod rig;
@@ -51,6 +53,8 @@ pub use classic::join_error;
 pub(crate) use consumer::refuse_heartbeat;
 pub use groups::{Groups, Timer};
 pub use offsets::belongs_to;
+pub(crate) use progress::ProgressAction;
+pub use progress::{ProgressByLog, ProgressQuestion};
 pub use record::Record;
 pub use share::ShareRecord;
 pub(crate) use share::refuse_heartbeat as refuse_share_heartbeat;

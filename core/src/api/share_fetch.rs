@@ -1,0 +1,87 @@
+//! ShareFetch: a member of a share group acknowledges records, and acquires further ones (KIP-932). This file reads the request
+//! and writes the response. `broker::sharing` does the work.
+
+use super::View;
+use super::share_job::{INVALID, Named, ShareJob, ShareRequest, member, name, told};
+use crate::ids::TopicPartition;
+use crate::protocol::messages::share_fetch::{Request, Response, response};
+use crate::share::Fault;
+use crate::share::delivery::Demand;
+use crate::share::sessions::OPEN;
+
+/// `share.acquire.mode`.
+const BATCH_OPTIMIZED: i8 = 0;
+const RECORD_LIMIT: i8 = 1;
+
+/// Checks a request as a whole.
+pub(crate) fn read(view: &View<'_>, request: Request) -> Result<ShareRequest, Fault> {
+    let (member, mut named) = (member(view, request.group_id, request.member_id)?, Named::new());
+    for topic in request.topics {
+        for one in topic.partitions {
+            let batches =
+                one.acknowledgement_batches.into_iter().map(|it| (it.first_offset, it.last_offset, it.acknowledge_types));
+            name(&mut named, topic.topic_id, one.partition_index, batches)?;
+        }
+    }
+    let (epoch, has_renewals) = (request.share_session_epoch, request.is_renew_ack);
+    if (epoch == OPEN && named.values().any(|batches| !batches.is_empty()))
+        || (has_renewals && [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records] != [0; 4])
+        || ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&request.share_acquire_mode)
+    {
+        return Err(INVALID);
+    }
+    let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| TopicPartition { topic: topic.topic_id.into(), partition: *partition })
+    });
+    let demand = Demand {
+        records: request.max_records.into(),
+        is_exact: request.share_acquire_mode == RECORD_LIMIT,
+        batch_size: request.batch_size.into(),
+        bytes_min: request.min_bytes.try_into().unwrap_or(0),
+        bytes_max: request.max_bytes.min(view.fetch_bytes_max).try_into().unwrap_or(0),
+        bytes: 0,
+    };
+    let wait_ms = request.max_wait_ms.try_into().unwrap_or(0);
+    Ok(ShareRequest { member, epoch, has_renewals, named, forgotten: forgotten.collect(), demand: Some(demand), wait_ms })
+}
+
+/// Answers the client.
+pub(crate) fn respond(view: &View<'_>, outcome: Result<ShareJob, Fault>) -> Response {
+    let (error_code, error_message) = told(outcome.as_ref().err().copied());
+    let job = outcome.unwrap_or_default();
+    let acquisition_lock_timeout_ms = job.lock_ms.try_into().unwrap_or(i32::MAX);
+    let (topics, leaders) = job.entries(view, |partition_index, (leader_id, leader_epoch), part| {
+        let (error_code, error_message) = told(part.error);
+        let (acknowledge_error_code, acknowledge_error_message) = told(part.acknowledged.and_then(Result::err));
+        let acquired = part.delivery.ranges.into_iter().map(|(first_offset, (end, count))| response::AcquiredRecords {
+            first_offset,
+            last_offset: end - 1,
+            delivery_count: count.into(),
+        });
+        response::Partitions {
+            partition_index,
+            error_code,
+            error_message,
+            acknowledge_error_code,
+            acknowledge_error_message,
+            current_leader: response::CurrentLeader { leader_id, leader_epoch },
+            records: part.delivery.batches.into_values().collect::<Vec<_>>().into(),
+            acquired_records: acquired.collect(),
+        }
+    });
+    let responses = topics.into_iter().map(|(topic_id, partitions)| response::Responses { topic_id, partitions }).collect();
+    let leaders = leaders.into_iter().map(|at| response::NodeEndpoints {
+        node_id: at.broker.0,
+        host: at.host.into(),
+        port: at.port.into(),
+        rack: at.rack.map(Into::into),
+    });
+    Response {
+        throttle_time_ms: 0,
+        error_code,
+        error_message,
+        acquisition_lock_timeout_ms,
+        responses,
+        node_endpoints: leaders.collect(),
+    }
+}

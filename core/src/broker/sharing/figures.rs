@@ -1,0 +1,131 @@
+//! The figures of share groups: the lag for DescribeShareGroupOffsets, and metrics.
+//!
+//! A group's coordinator reports the figures of its partitions, because it has them also while no member fetches.
+
+use super::calls::Purpose;
+use super::message::Question;
+use crate::api::ReplyTo;
+use crate::api::describe_share_group_offsets::OffsetsReport;
+use crate::broker::Broker;
+use crate::broker::parking::Parked;
+use crate::broker::work::Work;
+use crate::coordinator::group::Groups;
+use crate::ids::LogId;
+use crate::limits::METRICS_PARTITIONS_MAX;
+use crate::output::Outputs;
+use crate::protocol::Text;
+use crate::share::{Progress, Standing};
+use crate::time::Now;
+
+/// The share groups of a broker, as an operator sees them. The counters begin at the broker's start.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct ShareMetrics {
+    /// Open share sessions.
+    pub sessions: usize,
+    /// Deliveries of records.
+    pub delivered: u64,
+    /// Accepted records.
+    pub accepted: u64,
+    /// Released records.
+    pub released: u64,
+    /// Rejected records.
+    pub rejected: u64,
+    /// Renewals of locks.
+    pub renewed: u64,
+    /// Records whose lock has expired.
+    pub expired_locks: u64,
+    /// The partitions of the groups that this broker coordinates, up to [`METRICS_PARTITIONS_MAX`].
+    pub partitions: Vec<ShareGroupMetrics>,
+}
+
+/// A share group in one partition.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct ShareGroupMetrics {
+    /// The group.
+    pub group: String,
+    /// The topic.
+    pub topic: String,
+    /// The partition.
+    pub partition: i32,
+    /// The first unfinished offset.
+    pub start_offset: i64,
+    /// Unfinished offsets. `None` until the leader has answered.
+    pub lag: Option<i64>,
+    /// The age of the first unfinished record in milliseconds. `None` as above.
+    pub lag_ms: Option<i64>,
+    /// Records that members hold.
+    pub locked: i64,
+    /// Rejected and exhausted records since the last reset of the offset.
+    pub dead: u64,
+    /// Records that wait for their dead letters.
+    pub pending_dead_letters: i64,
+}
+
+impl ShareMetrics {
+    pub(super) fn count(&mut self, [_gaps, accepted, released, rejected, renewed]: [u64; 5]) {
+        self.accepted += accepted;
+        self.released += released;
+        self.rejected += rejected;
+        self.renewed += renewed;
+    }
+}
+
+impl Broker {
+    /// The metrics of share groups. [`Broker::measure_group_lag`] refreshes their lag too.
+    #[must_use]
+    pub fn share_metrics(&self, now: Now) -> ShareMetrics {
+        let partitions = self.listed_progress().filter_map(|(group, log_id, progress)| {
+            let (topic, partition) = self.named_partition(log_id)?;
+            let measured = self.group_lag.measured(group, log_id);
+            let lag = measured.map(|(end, _)| end.0.max(progress.end) - progress.end + progress.count(|_| true));
+            let age_ms = measured.and_then(|(_, time)| time).map(|time| now.wall.0.saturating_sub(time).max(0));
+            Some(ShareGroupMetrics {
+                group: group.to_string(),
+                topic: topic.to_owned(),
+                partition,
+                start_offset: progress.start(),
+                lag,
+                lag_ms: if lag == Some(0) { lag } else { age_ms },
+                locked: progress.count(|standing| standing == Standing::Locked),
+                dead: progress.dead,
+                pending_dead_letters: progress.count(|standing| matches!(standing, Standing::Dead(_))),
+            })
+        });
+        ShareMetrics { sessions: self.sharing.sessions.len(), partitions: partitions.collect(), ..self.sharing.totals }
+    }
+
+    /// The share partitions that have metrics.
+    pub(in crate::broker) fn listed_progress(&self) -> impl Iterator<Item = (&Text, LogId, &Progress)> {
+        let started = self.group_states().flat_map(Groups::all_progress).filter(|(.., progress)| progress.end >= 0);
+        started.take(METRICS_PARTITIONS_MAX)
+    }
+
+    /// Answers DescribeShareGroupOffsets when the leaders have said where their logs end.
+    pub(in crate::broker) fn answer_with_share_lag(
+        &mut self,
+        now: Now,
+        reply: ReplyTo,
+        report: OffsetsReport,
+        out: &mut Outputs,
+    ) {
+        let logs: Vec<LogId> = report.open.keys().copied().collect();
+        if logs.is_empty() {
+            return reply.answer(&report.response, out);
+        }
+        let request = self.parking.park(Parked { reply, deadline: None, work: Work::ShareLag(Box::new(report)) });
+        for log_id in logs {
+            self.call(now, log_id, Question::End, Purpose::Lag { request });
+        }
+    }
+
+    pub(super) fn share_lag_known(&mut self, request: u64, log_id: LogId, end: Option<i64>, out: &mut Outputs) {
+        let Some(Parked { reply, work: Work::ShareLag(report), .. }) = self.parking.get_mut(request) else { return };
+        report.settle(log_id, end);
+        if report.open.is_empty() {
+            reply.answer(&report.response, out);
+            self.parking.take(request);
+        }
+    }
+}

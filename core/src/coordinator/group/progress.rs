@@ -1,0 +1,140 @@
+//! Stores the [`Progress`] of share groups, for the leaders of their partitions and for administrators.
+//!
+//! A leader replaces a state only if it names that state's stamp. This one rule refuses a deposed leader, a late message, and a
+//! leader that has missed a reset of the offsets.
+
+use super::groups::{Group, Groups};
+use super::{Answer, Turn, share};
+use crate::coordinator::{Caller, CoordinatorRecord};
+use crate::ids::LogId;
+use crate::limits::EXPIRY_BYTES_PER_TURN;
+use crate::mutant::Mutant;
+use crate::protocol::{ErrorCode, Text};
+use crate::share::{Progress, ProgressRecord};
+use crate::sorted::SortedMap;
+
+/// A question about the progress of a share group.
+#[derive(Clone, Debug)]
+pub struct ProgressQuestion {
+    pub(crate) group: Text,
+    pub(crate) action: ProgressAction,
+}
+
+/// States by the log of their partition.
+pub type ProgressByLog = SortedMap<LogId, Progress>;
+
+#[derive(Clone, Debug)]
+pub(crate) enum ProgressAction {
+    /// The answer has the state, if there is one.
+    Load(LogId),
+    /// Replaces the state that has the stamp `expected`.
+    Store { log_id: LogId, expected: u64, progress: Progress },
+    /// The answer has all states, and a negative start for the other partitions of subscribed topics.
+    List,
+    /// Sets start offsets. The answer has the new states.
+    Alter(SortedMap<LogId, i64>),
+    /// The answer has the deleted states.
+    Delete(Vec<LogId>),
+}
+
+static NONE: ProgressByLog = ProgressByLog::new();
+
+pub(super) fn decide(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, question: ProgressQuestion) {
+    match act(groups, turn, &question.group, question.action) {
+        Ok(states) => turn.answer(caller, Answer::Progress(states)),
+        Err(error) => turn.refuse(caller, error),
+    }
+}
+
+fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) -> Result<ProgressByLog, ErrorCode> {
+    let stored = groups.progress(id);
+    let copy = |log_id: LogId| Some((log_id, stored.get(&log_id)?.clone()));
+    match action {
+        ProgressAction::Load(log_id) => check_use(groups, turn, id, log_id).map(|()| copy(log_id).into_iter().collect()),
+        ProgressAction::Store { log_id, expected, progress } => {
+            let stamp = stored.get(&log_id).map_or(0, |present| present.stamp);
+            if stamp == expected || turn.context.mutant.is(Mutant::StaleProgressStored) {
+                check_use(groups, turn, id, log_id)?;
+                write(turn, id, log_id, Some(&progress));
+            } else if stamp != progress.stamp {
+                return Err(ErrorCode::FencedStateEpoch);
+            }
+            Ok(ProgressByLog::new())
+        }
+        ProgressAction::List => {
+            let cluster = turn.context.cluster;
+            let topics =
+                groups.share(id).into_iter().flat_map(|group| cluster.topics().filter(|topic| group.subscribes(&topic.name)));
+            let mut all = stored.clone();
+            for partition in topics.flat_map(|topic| &topic.partitions) {
+                all.entry(partition.log_id).or_insert(Progress::at(-1));
+            }
+            Ok(all)
+        }
+        ProgressAction::Alter(starts) => {
+            if groups.groups.contains_key(id) {
+                check_empty(groups, id)?
+            } else {
+                share::ShareGroup::create(groups, turn, id).map_err(|refusal| refusal.error)?
+            }
+            let stamp = turn.context.random | 1;
+            let new: ProgressByLog =
+                starts.into_iter().map(|(log_id, start)| (log_id, Progress { stamp, ..Progress::at(start) })).collect();
+            new.iter().for_each(|(log_id, progress)| write(turn, id, *log_id, Some(progress)));
+            Ok(new)
+        }
+        ProgressAction::Delete(logs) => {
+            check_empty(groups, id)?;
+            let deleted: ProgressByLog = logs.into_iter().filter_map(copy).collect();
+            deleted.keys().for_each(|log_id| write(turn, id, *log_id, None));
+            Ok(deleted)
+        }
+    }
+}
+
+/// A partition gets its first state only while a member subscribes to its topic. So a late fetch revives no deleted offsets.
+fn check_use(groups: &Groups, turn: &Turn<'_>, id: &str, log_id: LogId) -> Result<(), ErrorCode> {
+    if groups.progress(id).contains_key(&log_id) {
+        return Ok(());
+    }
+    let cluster = turn.context.cluster;
+    let topic = cluster.partition_of(log_id).and_then(|(topic, _)| cluster.topic_by_id(topic));
+    let is_subscribed = topic.zip(groups.share(id)).is_some_and(|(topic, group)| group.subscribes(&topic.name));
+    if is_subscribed { Ok(()) } else { Err(ErrorCode::GroupIdNotFound) }
+}
+
+fn check_empty(groups: &Groups, id: &str) -> Result<(), ErrorCode> {
+    if groups.share(id).ok_or(ErrorCode::GroupIdNotFound)?.is_empty() { Ok(()) } else { Err(ErrorCode::NonEmptyGroup) }
+}
+
+/// Writes a state, or its tombstone.
+pub(super) fn write(turn: &mut Turn<'_>, id: &str, log_id: LogId, progress: Option<&Progress>) {
+    turn.write_encoded(CoordinatorRecord { key: ProgressRecord::key(id, log_id), value: progress.map(Progress::encode) });
+}
+
+/// Removes the states of deleted topics. Returns whether the turn had room for all tombstones.
+pub(super) fn expire(turn: &mut Turn<'_>, id: &str, group: &Group) -> bool {
+    let cluster = turn.context.cluster;
+    // A higher log id belongs to a topic that this broker has not heard of yet.
+    for log_id in group.progress.keys().filter(|log_id| **log_id < cluster.next_log() && cluster.partition_of(**log_id).is_none())
+    {
+        if turn.bytes() >= EXPIRY_BYTES_PER_TURN {
+            return false;
+        }
+        write(turn, id, *log_id, None);
+    }
+    true
+}
+
+impl Groups {
+    /// The progress of a share group.
+    #[must_use]
+    pub fn progress(&self, group: &str) -> &ProgressByLog {
+        self.groups.get(group).map_or(&NONE, |group| &group.progress)
+    }
+
+    /// The progress of all share groups.
+    pub(crate) fn all_progress(&self) -> impl Iterator<Item = (&Text, LogId, &Progress)> {
+        self.groups.iter().flat_map(|(id, group)| group.progress.iter().map(move |(log_id, progress)| (id, *log_id, progress)))
+    }
+}
