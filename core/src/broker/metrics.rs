@@ -85,6 +85,8 @@ pub struct BrokerMetrics {
     pub compactions: CompactionTotals,
     /// Damaged files, their repair and the scrubber.
     pub damage: super::DamageMetrics,
+    /// Share groups.
+    pub shares: super::ShareMetrics,
     /// Requests that wait until the broker is registered.
     pub requests_held: usize,
     /// Requests that wait for something.
@@ -160,6 +162,7 @@ impl Broker {
             leader_changes: self.leader_changes,
             compactions: self.compactions.totals,
             damage: self.damage_metrics(),
+            shares: self.share_metrics(now),
             requests_held: self.before_registration.len(),
             requests_parked: self.parking.len(),
             sessions: self.sessions.len(),

@@ -62,8 +62,8 @@ enum Range {
 const WITHOUT_EFFECT: &str = "Known to Kafka, without effect here.";
 /// Reasons why whole families of settings have no effect.
 const FAMILIES: [(&str, &str); 8] = [
-    ("group.share.", NO_SHARE_GROUPS),
-    ("share.", NO_SHARE_GROUPS),
+    ("group.share.", NO_SHARE_COORDINATOR),
+    ("share.", NO_SHARE_COORDINATOR),
     ("group.streams.", NO_STREAMS_GROUPS),
     ("streams.", NO_STREAMS_GROUPS),
     ("log.cleaner.", "The broker compacts one partition at a time."),
@@ -71,7 +71,7 @@ const FAMILIES: [(&str, &str); 8] = [
     ("sasl.", "Ottla has no Kerberos, and its brokers fetch no OAuth tokens."),
     ("ssl.", "It tunes Java's TLS, which Ottla does not use."),
 ];
-const NO_SHARE_GROUPS: &str = "There are no share groups yet.";
+const NO_SHARE_COORDINATOR: &str = "The group coordinator stores the state of share groups, in __consumer_offsets.";
 const NO_STREAMS_GROUPS: &str = "There are no groups of the streams protocol yet.";
 /// Stands for null in a line of a table.
 pub(super) const NULL: &str = "\0";

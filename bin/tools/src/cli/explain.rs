@@ -5,7 +5,8 @@ use super::{Failed, Print};
 use crate::configuration::OWN_SETTINGS;
 use clap::Args;
 use ottla_core::config::{
-    BROKER_SETTINGS, CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, SCHEMA_SETTINGS, Setting, TOPIC_SETTINGS, nearest_setting,
+    BROKER_SETTINGS, CLIENT_METRICS_SETTINGS, DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS, GROUP_SETTINGS,
+    SCHEMA_SETTINGS, Setting, TOPIC_SETTINGS, nearest_setting,
 };
 use std::process::ExitCode;
 
@@ -41,11 +42,13 @@ impl Explain {
 
 /// The settings with these names, or all settings. Fails if a name is unknown.
 fn explained(names: &[String]) -> Result<Report, String> {
-    let tables: [(&str, &[Setting]); 5] = [
+    let tables: [(&str, &[Setting]); _] = [
         ("broker", &BROKER_SETTINGS),
         ("topic", &TOPIC_SETTINGS),
         ("topic", &SCHEMA_SETTINGS),
         ("group", &GROUP_SETTINGS),
+        ("group", &DEAD_LETTER_GROUP_SETTINGS),
+        ("topic", &DEAD_LETTER_TOPIC_SETTINGS),
         ("client metrics", &CLIENT_METRICS_SETTINGS),
     ];
     let all = tables.iter().flat_map(|(of, settings)| settings.iter().map(move |setting| (setting.name, row_of(of, setting))));
@@ -147,6 +150,8 @@ mod tests {
             + TOPIC_SETTINGS.len()
             + SCHEMA_SETTINGS.len()
             + GROUP_SETTINGS.len()
+            + DEAD_LETTER_GROUP_SETTINGS.len()
+            + DEAD_LETTER_TOPIC_SETTINGS.len()
             + CLIENT_METRICS_SETTINGS.len();
         assert_eq!(lines, 1 + known + OWN_SETTINGS.len());
     }

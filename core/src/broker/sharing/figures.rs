@@ -74,8 +74,7 @@ impl ShareMetrics {
 
 impl Broker {
     /// The metrics of share groups. [`Broker::measure_group_lag`] refreshes their lag too.
-    #[must_use]
-    pub fn share_metrics(&self, now: Now) -> ShareMetrics {
+    pub(in crate::broker) fn share_metrics(&self, now: Now) -> ShareMetrics {
         let partitions = self.listed_progress().filter_map(|(group, log_id, progress)| {
             let (topic, partition) = self.named_partition(log_id)?;
             let measured = self.group_lag.measured(group, log_id);
