@@ -49,6 +49,8 @@ pub(crate) struct Storage {
     pub(crate) call: Option<u64>,
     /// Whether the leader must read the stored state: at first, and when an administrator may have changed it.
     pub(crate) is_in_doubt: bool,
+    /// Whether the leader has found the state of a later leader, and has left it alone.
+    pub(crate) has_yielded: bool,
 }
 
 /// The work on dead letters.

@@ -109,6 +109,11 @@ impl Broker {
         self.sharing.woken.insert(key.clone());
         match share.settings.start {
             _ if share.window.is_some() => {}
+            // This broker is probably deposed, and a write would void its successor's locks. But an unclean election can lower the
+            // epoch, so it yields only until the next review.
+            _ if stored.leader_epoch > share.term.leader_epoch().0 && !share.storage.has_yielded => {
+                share.storage.has_yielded = true
+            }
             _ if stored.end >= 0 => share.window = Some(Window::load(&stored, self.config.mutant)),
             // The window skips to the start of the log by itself.
             Start::Earliest => self.begin_share(key, Some(0)),
@@ -119,7 +124,7 @@ impl Broker {
 
     /// A group without a stored state begins at this offset, or else at the end.
     pub(super) fn begin_share(&mut self, key: &Key, offset: Option<i64>) {
-        let Some(share) = self.local.share_mut(key) else { return };
+        let Some(share) = self.local.share_mut(key).filter(|share| share.window.is_none()) else { return };
         let offset = offset.or(share.first_end).expect("a leader knows its high watermark before it loads");
         share.window = Some(Window::begin(offset, self.config.mutant));
         self.sharing.woken.insert(key.clone());
@@ -159,7 +164,7 @@ impl Broker {
                 return self.drop_share(&key, NOT_LEADER);
             }
             (share.is_used, share.review_at, share.read) = (false, now.monotonic.plus_ms(REVIEW_MS), ReadAhead::default());
-            share.storage.is_in_doubt |= share.window.is_some();
+            share.storage.is_in_doubt |= share.window.is_some() || share.storage.has_yielded;
         }
         self.sharing.woken.insert(key);
     }

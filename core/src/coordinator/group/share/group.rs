@@ -46,7 +46,6 @@ pub(super) struct Member {
 
 impl ShareGroup {
     /// Writes a share group without members.
-    #[allow(dead_code)]
     pub(in crate::coordinator::group) fn create(groups: &Groups, turn: &mut Turn<'_>, id: &Text) -> Result<(), Refusal> {
         ShareGroup::check_new(groups, turn.context, id)?;
         Ok(turn.write_all(vec![Records(id).epoch(Some(ShareGroupMetadataValue { epoch: FIRST_EPOCH, metadata_hash: 0 }))])?)
