@@ -12,6 +12,7 @@ use crate::idempotent::Idempotent;
 use crate::member::{self, Member};
 use crate::plan::Prepared;
 use crate::registry::Registrar;
+use crate::share_consumer::{self, Worker};
 use crate::transactional::{self, Transactional};
 use ottla_plan::ClientKind;
 
@@ -23,6 +24,7 @@ pub(crate) enum Actor {
     Member(Box<Member>),
     Transactional(Box<Transactional>),
     Committed(Box<Committed>),
+    Share(Box<Worker>),
     Registry(Box<Registrar>),
     /// The plain client of the final checks, and the consumer of committed records that follows it.
     Inspector(Box<Client>, Box<Committed>),
@@ -81,6 +83,10 @@ impl Actor {
                 };
                 Actor::Transactional(Box::new(Transactional::new(id, brokers, options, agenda)))
             }
+            ClientKind::Share { group, topic, lock_us, limit, locks, reads_committed } => {
+                let options = share_consumer::Options { group, topic, lock_us, limit, locks, reads_committed, is_last };
+                Actor::Share(Box::new(Worker::new(id, brokers, options, agenda)))
+            }
             ClientKind::ReadCommitted {} => Actor::Committed(Box::new(Committed::new(id, brokers, agenda))),
             ClientKind::Registry { timeout_us } => {
                 let topic = plan.cast.schemas_topic.clone();
@@ -97,6 +103,7 @@ impl Actor {
             Actor::Idempotent(producer) => producer.next(shared, outcome),
             Actor::Member(member) => member.next(shared, outcome),
             Actor::Transactional(producer) => producer.next(shared, outcome),
+            Actor::Share(worker) => worker.next(shared, outcome),
             Actor::Committed(consumer) => consumer.next(shared, outcome),
             Actor::Registry(registry) => registry.next(shared, outcome),
             Actor::Inspector(_, consumer) if shared.is_read => consumer.next(shared, outcome),
@@ -115,6 +122,7 @@ impl Actor {
             Actor::Idempotent(producer) => producer.trouble(),
             Actor::Member(member) => member.trouble(),
             Actor::Transactional(producer) => producer.trouble(),
+            Actor::Share(worker) => worker.trouble(),
             Actor::Committed(consumer) => consumer.trouble(),
             Actor::Registry(registry) => registry.trouble(),
         }

@@ -61,7 +61,10 @@ impl Role {
 
     /// Its group or its transactional id. A transactional producer commits offsets for a group of that name.
     fn group(&self) -> Option<&str> {
-        let (ClientKind::Member { group: name, .. } | ClientKind::Transactional { id: name, .. }) = &self.kind else {
+        let (ClientKind::Member { group: name, .. }
+        | ClientKind::Share { group: name, .. }
+        | ClientKind::Transactional { id: name, .. }) = &self.kind
+        else {
             return None;
         };
         Some(name)
@@ -109,13 +112,13 @@ impl Cast {
             ClientKind::Plain { timeout_us: us, .. }
             | ClientKind::Idempotent { timeout_us: us, .. }
             | ClientKind::Transactional { timeout_us: us, .. }
+            | ClientKind::Share { lock_us: us, .. }
             | ClientKind::Registry { timeout_us: us }
             | ClientKind::Member { rebalance_us: us, .. } => *us,
             ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Tally {} => 0,
         };
-        let is_member = |role: &Role| matches!(role.kind, ClientKind::Member { .. });
-        let clashes =
-            |other: &Role| role.group().is_some() && other.group() == role.group() && is_member(other) != is_member(role);
+        let kind = |role: &Role| core::mem::discriminant(&role.kind);
+        let clashes = |other: &Role| role.group().is_some() && other.group() == role.group() && kind(other) != kind(role);
         if role.id >= INSPECTOR {
             Err(format!("The simulator has clients with the numbers 0 to {}.", INSPECTOR - 1))
         } else if longest_us > TIMEOUT_US_MAX {
@@ -123,6 +126,8 @@ impl Cast {
         } else if matches!(role.kind, ClientKind::Transactional { has_old_protocol: true, .. }) && has_late_requests(plan) {
             Err("With the old protocol, a late request may hit the next transaction. Remove late frames, or all other faults."
                 .into())
+        } else if matches!(role.kind, ClientKind::Share { .. }) && plan.is(Setting::Outdated) {
+            Err("The previous release has no share groups.".into())
         } else if self.roles.iter().any(clashes) {
             Err("A group and a transactional id need different names.".into())
         } else if let ClientKind::Registry { .. } = role.kind {
@@ -146,6 +151,9 @@ impl Cast {
     }
 
     fn add_settings(&mut self, settings: &mut Vec<(String, String)>) {
+        if self.roles.iter().any(|role| matches!(role.kind, ClientKind::Share { .. })) {
+            settings.push(("group.share.min.record.lock.duration.ms".into(), "1000".into()));
+        }
         let stated = settings.iter().find(|(name, _)| name == CONSUMER_SESSION).and_then(|(_, ms)| ms.parse::<u64>().ok());
         let first = self.roles.iter().find_map(|role| {
             let ClientKind::Member { sharing: Sharing::Assigned, session_us, .. } = role.kind else { return None };
@@ -187,9 +195,12 @@ impl Cast {
         self.roles.iter().filter(|role| matches!(role.kind, ClientKind::Registry { .. })).count()
     }
 
-    /// Number of consumer groups.
+    /// Number of consumer groups and share groups.
     pub(crate) fn groups(&self) -> usize {
-        self.roles.iter().filter(|role| matches!(role.kind, ClientKind::Member { .. }) && self.is_last(role)).count()
+        self.roles
+            .iter()
+            .filter(|role| matches!(role.kind, ClientKind::Member { .. } | ClientKind::Share { .. }) && self.is_last(role))
+            .count()
     }
 
     /// The topics that transactions write to.
@@ -233,6 +244,11 @@ pub(crate) fn has_late_requests(plan: &ottla_plan::Plan) -> bool {
 fn check_topic(client: &ClientKind, operation: &OperationKind, topics: &[TopicPlan]) -> Result<(), String> {
     if *client != (ClientKind::Admin {}) && operation.place().is_some_and(|(name, _)| name == SCHEMAS_TOPIC) {
         return Err(ONLY_REGISTRIES.into());
+    }
+    if let ClientKind::Share { topic, .. } = client
+        && !topics.iter().any(|it| it.name == *topic && !it.is_mortal && !it.is_frail)
+    {
+        return Err(format!("A share group must account for all records, so it needs a topic that lasts. `{topic}` does not."));
     }
     let is_idempotent = matches!(client, ClientKind::Idempotent { .. });
     let is_numbered = is_idempotent || matches!(client, ClientKind::Transactional { .. });

@@ -57,6 +57,8 @@ pub(crate) struct Shared {
     pub(crate) groups: GroupHistory,
     /// The writes and answers of schema registries.
     pub(crate) schemas: Schemas,
+    /// The share groups, by id.
+    pub(crate) teams: SortedMap<String, crate::share_consumer::Team>,
     /// Whether the inspector has read everything. No client writes after that.
     pub(crate) is_read: bool,
     /// Number of groups whose last member has not read everything.
@@ -86,6 +88,7 @@ impl Shared {
             transactions: Transactions::default(),
             groups: GroupHistory::new(&plan.shape.settings),
             schemas: Schemas::new(plan.cast.registries()),
+            teams: SortedMap::new(),
             is_read: false,
             readers: plan.cast.groups(),
             now: 0,

@@ -46,6 +46,7 @@ mod registry;
 pub mod report;
 mod run;
 pub mod shape;
+mod share_consumer;
 pub mod shrink;
 pub mod story;
 mod tally;

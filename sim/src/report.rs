@@ -154,6 +154,22 @@ counters! {
     conditions_met,
     /// Conditional appends that it refused because the log ended elsewhere.
     conditions_failed,
+    /// Records whose acceptance a share consumer got confirmed during the faults.
+    share_acceptances,
+    /// Confirmed renewals of locks.
+    share_renewals,
+    /// Acquired offsets without a record.
+    share_gaps,
+    /// Deliveries with a count above 1.
+    share_redeliveries,
+    /// Acknowledgements that came after the end of a lock.
+    share_locks_lost,
+    /// Dead letters of rejected records.
+    letters_of_rejected,
+    /// Dead letters of records that reached the delivery limit.
+    letters_of_exhausted,
+    /// Share groups that accounted for all their records in the end.
+    share_groups_audited,
     /// Conditional appends without a known outcome.
     conditions_unknown,
     /// Writes of schema registries that got no acknowledgement, and that the registry then found in the log.

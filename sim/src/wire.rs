@@ -5,6 +5,7 @@
 
 pub(crate) mod groups;
 pub(crate) mod schemas;
+pub(crate) mod shares;
 pub(crate) mod transactions;
 
 use crate::batch::{self, RecordRead};

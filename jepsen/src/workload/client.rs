@@ -219,6 +219,7 @@ impl<'a> Client<'a> {
             | OperationKind::DeleteVersion { .. }
             | OperationKind::DeleteSubject { .. }
             | OperationKind::Reread {} => skip("only the simulator plays a schema registry"),
+            OperationKind::Work { .. } => skip("only the simulator plays the share consumers of a plan"),
         }
     }
 

@@ -28,6 +28,17 @@ pub(crate) fn check_client(kind: &ClientKind, earlier: &[Client]) -> Result<(), 
             within("sequence", *sequence, 0, i32::MAX.unsigned_abs().into())?;
             at_least("timeout", *timeout_us, TIMEOUT_US_MIN)
         }
+        ClientKind::Share { group, lock_us, limit, locks, .. } => {
+            let is_peer = |other: &&Client| matches!(&other.kind, ClientKind::Share { group: theirs, .. } if theirs == group);
+            if let Some(other) = earlier.iter().filter(is_peer).find(|other| other.kind != *kind) {
+                return Err(format!("The members of a share group have the same options, but client {} differs.", other.id));
+            }
+            if !group.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+                return Err(format!("The group `{group}` gives its name to a topic, so use only letters, digits and `-`."));
+            }
+            name("group", group).and(at_least("lock", *lock_us, SECOND))?;
+            within("limit", *limit, 2, 10).and(within("locks", *locks, 100, 4_000))
+        }
         ClientKind::Transactional { id, timeout_us, .. } => name("id", id).and(at_least("timeout", *timeout_us, TIMEOUT_US_MIN)),
         ClientKind::Member { group, topics, sharing, session_us, rebalance_us, .. } => {
             if topics.is_empty() || (1..topics.len()).any(|n| topics[..n].contains(&topics[n])) {

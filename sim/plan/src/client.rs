@@ -75,6 +75,19 @@ statements! {
             /// It waits so long for an acknowledgement.
             timeout_us: u64 as Time "timeout" = "1s",
         }
+        /// Its group sends dead letters to a topic of its own. Only the simulator has this client.
+        Share "share" "a consumer of {topic} in the share group {group}" {
+            group: String as Word "group",
+            topic: String as Topic "topic",
+            /// `share.record.lock.duration.ms`.
+            lock_us: u64 as Time "lock" = "1s",
+            /// `share.delivery.count.limit`.
+            limit: u64 as Count "limit" = "5",
+            /// `share.partition.max.record.locks`.
+            locks: u64 as Count "locks" = "2000",
+            /// `share.isolation.level`.
+            reads_committed: bool as Flag "read-committed" = "no",
+        }
     }
 }
 

@@ -253,6 +253,9 @@ statements! {
             is_permanent: bool as Flag "permanent" = "no",
         }
         Reread "reread" "loses its state, and reads `_schemas` from its start" {}
+        Work "work" "fetches and acknowledges records for {for}" {
+            us: u64 as Time "for" = "1s",
+        }
     }
 }
 
@@ -289,6 +292,7 @@ impl OperationKind {
             | Self::Upgrade { .. }
             | Self::Finalize {} => &["admin"],
             Self::Count { .. } => &["tally"],
+            Self::Work { .. } => &["share"],
             Self::Register { .. } | Self::DeleteVersion { .. } | Self::DeleteSubject { .. } | Self::Reread {} => &["registry"],
         }
     }

@@ -86,6 +86,7 @@ fn drill_or_ordinary(seed: u64) -> Plan {
         warm_up(&mut plan);
     }
     operations::add_registries(&mut plan);
+    operations::add_workers(&mut plan);
     shorten_lag_time(&mut plan);
     plan
 }

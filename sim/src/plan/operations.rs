@@ -8,6 +8,7 @@ mod groups;
 mod operator;
 mod producers;
 mod registries;
+mod workers;
 
 use super::SECOND;
 use super::topics::Changes;
@@ -37,6 +38,12 @@ pub(super) fn add(plan: &mut Plan, changes: &Changes) {
     author.transactions();
     author.tally();
     author.operator();
+}
+
+/// Adds a share group to a complete plan, in some seeds.
+pub(super) fn add_workers(plan: &mut Plan) {
+    Author::of(plan).workers();
+    plan.sort();
 }
 
 /// Adds schema registries to a complete plan, in some seeds.
