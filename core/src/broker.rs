@@ -72,6 +72,7 @@ mod streams_topics;
 #[cfg(any(test, feature = "mutants"))]
 mod tally;
 mod throttles;
+mod tiering;
 mod told;
 mod totals;
 mod uncommitted;
@@ -95,6 +96,7 @@ pub use replica_news::{ReplicaChange, ReplicaNews};
 pub use sharing::{ShareGroupMetrics, ShareMetrics};
 pub use status::{RefusedTopic, Status};
 pub use store_checks::{StoreChange, StoreCheck};
+pub use tiering::RemoteMetrics;
 pub use totals::ReplicaTotals;
 
 pub use crate::coordinator::{CoordinatorChange, MemberName, Why};
@@ -149,6 +151,7 @@ pub struct Broker {
     /// Topics that set `compression.type`, as the connections know them.
     intakes: IntakeNews,
     compactions: compaction::Compactions,
+    tiering: tiering::Tiering,
     producer_expiry: crate::partition::ExpirySchedule,
     /// When to check retention next.
     retention_at: Instant,
@@ -230,6 +233,7 @@ impl Broker {
             Input::DiskFull { is_full } => self.set_disk_full(is_full),
             Input::Folders(news) => self.folder_news(now, news, out),
             Input::Stop => self.stop(now, out),
+            Input::Store(done) => self.store_done(now, *done, out),
         }
     }
 
@@ -237,6 +241,7 @@ impl Broker {
     pub fn end_round(&mut self, now: Now, out: &mut Outputs) {
         self.run_timers(now, out);
         go_through(|| self.pass(now, out));
+        self.tell_store(now, out);
         self.tell_security(now, out);
         self.intakes.tell(out);
         self.tell_peers(out);

@@ -9,6 +9,7 @@ use crate::api::ClientRequest;
 use crate::disk::{DiskDone, FolderNews};
 use crate::ids::{BrokerId, ConnectionId, RequestNumber};
 use crate::log::{Compaction, TimeSearched};
+use crate::remote::StoreDone;
 use bytes::Bytes;
 
 /// One event.
@@ -74,4 +75,6 @@ pub enum Input {
     /// The operator stops the broker gracefully. It transfers its leaderships and then answers with
     /// [`crate::output::Output::Stopped`].
     Stop,
+    /// The remote store has answered an [`crate::output::Output::Store`].
+    Store(Box<StoreDone>),
 }

@@ -18,6 +18,7 @@
 //! | [`partition`] | a partition of this broker: its producers and the requests that wait for it |
 //! | [`share`] | the records of share groups: locks, delivery counts and sessions |
 //! | [`raft`] | replicates logs between brokers and elects leaders |
+//! | [`remote`] | the objects of tiered storage: their names, uploads and cache |
 //! | [`log`] | segments and indexes on disk, and how startup reads them |
 //! | [`security`] | identities, credentials, ACLs and quotas |
 //! | [`record`], [`config`] | Kafka's record batches; Kafka's settings |
@@ -48,6 +49,7 @@ pub mod partition;
 pub mod raft;
 pub mod random;
 pub mod record;
+pub mod remote;
 pub mod security;
 pub mod share;
 pub mod sorted;

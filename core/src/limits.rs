@@ -180,6 +180,22 @@ pub const PRODUCERS_KEPT: usize = 64;
 /// still read. At the bound the partition takes no records of new transactions: their producers get POLICY_VIOLATION and abort. It
 /// does again when retention has deleted old ones. The same holds while [`PRODUCERS_PER_PARTITION_MAX`] / 2 transactions are open.
 pub const ABORTED_TRANSACTIONS_MAX: usize = 500_000;
+/// Remote segments of a partition: 100 TB at Kafka's default of 1 GiB each, in a list of 7 MB. Further segments stay local.
+pub const REMOTE_SEGMENTS_MAX: usize = 100_000;
+/// A remote object ends before the batch that would take it beyond this size. A larger batch is an object of its own.
+pub const REMOTE_OBJECT_BYTES_TARGET: u32 = 4 * 1024 * 1024;
+/// Partitions that a broker uploads at the same time. The others wait for their turn.
+pub const REMOTE_UPLOADS_MAX: usize = 4;
+/// Open writes of all those uploads, one object each.
+pub const REMOTE_WRITES_MAX: usize = 8;
+/// Open reads of the remote store. Further objects wait in a queue, and no other work waits behind them.
+pub const REMOTE_LOADS_MAX: usize = 12;
+/// Open listings and deletions of the remote store.
+pub const REMOTE_SWEEPS_MAX: usize = 4;
+/// Bytes of the remote objects that a broker keeps in memory for its consumers. At the bound, consumers take turns.
+pub const REMOTE_CACHE_BYTES_MAX: u64 = 128 * 1024 * 1024;
+/// Number of those objects, with the ones in the queue. At the bound, a consumer gets no records and asks again.
+pub const REMOTE_OBJECTS_CACHED_MAX: usize = 2_048;
 /// Bytes of one part of a snapshot. The follower asks for one part after the other.
 pub const SNAPSHOT_PART_BYTES_MAX: u32 = 1024 * 1024;
 /// Partitions that a broker copies by snapshot at the same time. Each has one part in progress, so these take at most 4 MiB.

@@ -362,6 +362,34 @@ catalogue! {
     TaskTwiceInProcess = 241,
     /// A member of a streams group gets its tasks only once, even if that answer is lost.
     LostTasksNotRepeated = 242,
+    /// Local retention deletes segments that the remote store does not have yet.
+    LocalDeletedBeforeUpload = 260,
+    /// A leader commits a remote segment before the store has confirmed its objects.
+    CommitBeforeUpload = 261,
+    /// An upload takes a failed write for a successful one.
+    FailedWriteCounts = 262,
+    /// A broker serves a remote object without comparing its checksum.
+    ObjectNotChecked = 263,
+    /// A leader uploads records of open transactions.
+    UploadPassesStable = 264,
+    /// A remote segment lacks the aborted transactions whose markers lie after it.
+    LaterAbortsNotUploaded = 265,
+    /// A sweep deletes the objects of an upload that is not committed yet.
+    OwnUploadSwept = 266,
+    /// A deposed leader's sweep deletes the uploads of its successor.
+    SuccessorSwept = 267,
+    /// The objects of abandoned uploads stay in the store.
+    OrphansKept = 268,
+    /// The objects of a deleted topic stay in the store.
+    DeletedTopicNotSwept = 269,
+    /// A broker with old metadata takes a new topic for a deleted one, and sweeps its objects.
+    UnknownLogSwept = 270,
+    /// A restart or a snapshot drops the remote segments of a partition without producer ids.
+    RemoteListNeedsProducers = 271,
+    /// Local retention also deletes remote segments.
+    LocalLimitDeletesRemote = 272,
+    /// A broker never asks again for an object whose read has failed.
+    FailedLoadNeverRetried = 273,
 }
 
 impl Mutant {

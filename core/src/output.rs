@@ -11,6 +11,7 @@ use crate::error::Fatal;
 use crate::ids::{BrokerId, ClusterBirth, ConnectionId, RequestNumber};
 use crate::log::{Compaction, TimeSearch};
 use crate::record::TopicIntake;
+use crate::remote::StoreOp;
 use crate::security::SecurityNews;
 use bytes::Bytes;
 
@@ -92,6 +93,8 @@ pub enum Output {
     Halt(Fatal),
     /// A graceful stop is complete.
     Stopped,
+    /// An operation for the remote store. The host answers with [`crate::input::Input::Store`].
+    Store(Box<StoreOp>),
 }
 
 /// The outputs of a round, in the order in which the core decided them.

@@ -177,6 +177,7 @@ impl Chronicle {
             | Input::Closed { .. }
             | Input::Request { .. }
             | Input::Searched { .. }
+            | Input::Store(_)
             | Input::Computed(_) => {}
             Input::Disk(done) => self.disk.done(done, rows),
             Input::Peer { from, .. } => self.partitions.contacts.entry(*from).or_default().heard = now,

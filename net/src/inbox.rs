@@ -6,7 +6,7 @@
 //!   counts until the main loop has taken its last input. [`crate::limits::CLOSED_BYTES_MAX`] limits the requests of closed
 //!   connections.
 //! - Messages from other brokers: [`crate::limits::PEER_UNREAD_BYTES_MAX`].
-//! - Disk completions: only those of operations that the broker has issued.
+//! - Completions of the disk and the remote store: only those of operations that the broker has issued.
 //! - Requests for metrics or ACLs: each reader waits for its answer.
 
 use crate::metrics::{Glance, Look, NodeMetrics};

@@ -197,6 +197,7 @@ impl Watch {
             | Input::PeerUp { .. }
             | Input::PeerDown { .. }
             | Input::Searched { .. }
+            | Input::Store(_)
             | Input::Computed(_)
             | Input::Folders(FolderNews::Offline(_) | FolderNews::Room(_) | FolderNews::Places(_))
             | Input::Stop => {}

@@ -9,11 +9,13 @@ mod gateway;
 mod inputs;
 mod look;
 mod machine;
+mod remote;
 mod start;
 mod stop;
 mod stores;
 
 pub use machine::Machine;
+pub use remote::RemoteStore;
 pub use start::NodeSettings;
 pub use stores::Stores;
 
@@ -47,6 +49,7 @@ pub struct Node<H: Host, M = Box<Broker>> {
     host: H,
     broker: M,
     disk: H::Disk,
+    remote: Box<dyn RemoteStore>,
     inbox: InboxReceiver,
     alarm: alarm::Alarm,
     clients: Shards,
@@ -136,6 +139,7 @@ impl<H: Host, M: Machine> Node<H, M> {
                 }
                 Output::Peer { to, class, frame } => self.peers.send(to, class, frame),
                 Output::Disk(operation) => self.disk_ops.push(operation),
+                Output::Store(operation) => self.remote.submit(*operation),
                 Output::Folders(order) => self.disk.order(order),
                 Output::Search { token, search } => self.clients.home.search(&self.host, token, search),
                 Output::Compact(compaction) => self.clients.home.compute(&self.host, compaction),

@@ -191,6 +191,7 @@ impl Bare {
                 Output::Intakes(_) | Output::Security(_) | Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
                 Output::Close { reason, .. } => panic!("{from} closes a connection: {reason}"),
                 Output::Halt(fatal) => panic!("{from} halts: {fatal}"),
+                Output::Store(_) => panic!("{from} has no remote store"),
                 Output::Stopped => panic!("{from} stopped"),
             }
         }

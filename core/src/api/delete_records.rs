@@ -81,7 +81,7 @@ impl DeleteRecordsJob {
             let State::Waiting { log_id, term, offset } = *state else { continue };
             match view.leader_replica(log_id, -1) {
                 Err(error) => *state = State::Failed(error),
-                Ok((_, raft)) if raft.log().log_start() >= offset => *state = State::Done(raft.log().log_start()),
+                Ok((partition, raft)) if partition.log_start(raft) >= offset => *state = State::Done(partition.log_start(raft)),
                 Ok((_, raft)) if raft.term() != term => *state = State::Failed(ErrorCode::NotLeaderOrFollower),
                 Ok(_) => {}
             }
@@ -142,6 +142,6 @@ fn decide(view: &View<'_>, topic: &str, asked: &request::Partitions, late: &Sort
     if offset.0 < 0 || offset > end {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    let start = raft.log().log_start();
+    let start = partition.log_start(raft);
     if offset <= start { Ok(State::Done(start)) } else { Ok(State::Waiting { log_id, term: raft.term(), offset }) }
 }

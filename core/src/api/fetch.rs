@@ -9,6 +9,8 @@
 //! A consumer with `read_committed` gets the records before the last stable offset, and a list of the aborted transactions among
 //! them. The consumer skips the aborted records itself. The list has only transactions that overlap the records of this response.
 //!
+//! Only the leader serves records from tiered storage. A partition whose object is not in memory yet has no records meanwhile.
+//!
 //! Source: Kafka `ReplicaManager.readFromLog`, `DelayedFetch`, `FetchRequest`; KIP-74 (size limits), KIP-392 (fetching from
 //! followers), KIP-320 and KIP-595 (leader epochs), KIP-98 (transactions). One difference: a follower that is behind the
 //! requested offset answers NOT_LEADER_OR_FOLLOWER. Kafka answers OFFSET_OUT_OF_RANGE, which makes a client with old metadata
@@ -26,6 +28,7 @@ use crate::protocol::messages::fetch::{FetchRequest, FetchResponse, request, res
 use crate::protocol::{self, ErrorCode, Text, Uuid};
 use crate::raft::RaftGroup;
 use crate::record::BatchHeader;
+use crate::remote::{RemoteRecords, Unread};
 use crate::security::{CLUSTER_NAME, Operation, ResourceType};
 use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
@@ -59,6 +62,9 @@ pub struct FetchJob {
     /// The answers of the partitions once they are due. They may still wait for their reads.
     due: Option<Vec<Answer>>,
     reads_open: usize,
+    /// Whether the request has had to wait for the remote store.
+    awaits_object: bool,
+    is_new: bool,
 }
 
 /// What one partition answers.
@@ -72,6 +78,8 @@ struct Answer {
     /// A replica in the consumer's rack. The consumer should fetch from it instead.
     preferred: Option<BrokerId>,
     records: Records,
+    /// Whether the partition's next records are in tiered storage.
+    is_remote: bool,
     /// The aborted transactions. Kafka's list is null in some answers and empty in others, and clients see the difference.
     aborted: Option<Vec<AbortedTransactions>>,
 }
@@ -154,6 +162,8 @@ impl FetchJob {
             replica,
             due: None,
             reads_open: 0,
+            awaits_object: false,
+            is_new: true,
         }
     }
 
@@ -168,16 +178,22 @@ impl FetchJob {
         assert!(self.due.is_none(), "a due fetch is not evaluated again");
         let mut answers = Vec::with_capacity(self.wanted.len());
         let mut found = 0;
+        let is_new = core::mem::take(&mut self.is_new);
         let mut left = i64::from(self.bytes_max);
         let mut is_urgent = self.wanted.iter().all(|w| w.log_id.is_err());
         for wanted in &self.wanted {
             let answer = self.look(view, wanted, left, found == 0);
             let is_elsewhere = answer.error.is_some() || answer.diverging.is_some() || answer.preferred.is_some();
-            is_urgent |= wanted.log_id.is_ok() && is_elsewhere;
             let bytes = answer.records.bytes();
+            // Remote records do not get more by waiting. An error of the store waits, or the consumer would ask in a tight loop.
+            is_urgent |= if answer.is_remote { bytes > 0 } else { wanted.log_id.is_ok() && is_elsewhere };
             found += bytes;
             left -= i64::try_from(bytes).unwrap_or(i64::MAX);
             answers.push(answer);
+        }
+        if found == 0 && !is_urgent && answers.iter().any(|answer| answer.is_remote) && (is_new || patience == Patience::Left) {
+            self.awaits_object = true;
+            return None;
         }
         if patience == Patience::Left && found < self.bytes_min && !is_urgent {
             return None;
@@ -207,8 +223,11 @@ impl FetchJob {
         self.reads_open -= 1;
         match view.replica(read.log_id) {
             // The broker has forgotten the aborted transactions before the new start.
-            Some((_, raft)) if self.isolation == READ_COMMITTED && read.from < raft.log().log_start() => {
-                answers[part] = Answer::failed(ErrorCode::OffsetOutOfRange, None);
+            Some((partition, raft)) if self.isolation == READ_COMMITTED && read.from < raft.log().log_start() => {
+                // The consumer's next request may find the records in tiered storage.
+                if !view.is_tiered(partition) {
+                    answers[part] = Answer::failed(ErrorCode::OffsetOutOfRange, None);
+                }
             }
             Some((partition, raft)) => {
                 let run = raft.log().finish_read(read.from, read.end, read.bytes_max, read.stretch, data, view.mutant);
@@ -237,6 +256,10 @@ impl FetchJob {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.due.is_some() && self.reads_open == 0
+    }
+
+    pub(crate) fn awaits_object(&self) -> bool {
+        self.awaits_object
     }
 
     /// Whether the request only waits for its reads.
@@ -271,7 +294,7 @@ impl FetchJob {
             return Err(ErrorCode::UnknownServerError);
         }
         let log = raft.log();
-        let (log_start, log_end, high_watermark) = (log.log_start(), log.log_end(), raft.high_watermark());
+        let (log_start, log_end, high_watermark) = (partition.log_start(raft), log.log_end(), raft.high_watermark());
         let last_stable = partition.last_stable_offset(raft);
         let is_committed = self.isolation == READ_COMMITTED;
         let end = match is_committed {
@@ -295,13 +318,16 @@ impl FetchJob {
                 return Ok(Answer { diverging: Some((epoch, end)), ..answer });
             }
         }
-        if wanted.offset > log_end.0 && !raft.is_leader() {
+        let is_remote = wanted.offset < log.log_start().0 && view.is_tiered(partition);
+        // Only a leader that knows all commits has the whole list of remote segments.
+        if wanted.offset > log_end.0 && !raft.is_leader() || is_remote && !raft.is_serving() {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if wanted.offset < log_start.0 || wanted.offset > log_end.0 {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         if raft.is_leader()
+            && !is_remote
             && wanted.offset <= high_watermark.0
             && let Some(nearer) = self.nearer(view, raft)
         {
@@ -312,10 +338,22 @@ impl FetchJob {
         if from >= end || (limit == 0 && !is_first) {
             return Ok(answer);
         }
+        let bytes_max = u32::try_from(limit).expect("a limit of 0 to i32::MAX fits");
+        if is_remote {
+            match view.partitions.remote().read(view.now.monotonic, partition.remote(), from, bytes_max) {
+                Ok(found) => return Ok(answer.with_remote(found, bytes_max, is_first)),
+                Err(Unread::Loading) => return Ok(Answer { is_remote, ..answer }),
+                Err(Unread::Failed(error)) => {
+                    let error = if error == ErrorCode::KafkaStorageError { being_repaired(self.version) } else { error };
+                    return Ok(Answer { is_remote, ..Answer::failed(error, None) });
+                }
+                Err(Unread::Passed) => {}
+            }
+        }
+        let from = from.max(log.log_start());
         if let Some(hole) = log.hole_at(from) {
             return Err(if hole.is_lost { ErrorCode::CorruptMessage } else { being_repaired(self.version) });
         }
-        let bytes_max = u32::try_from(limit).expect("a limit of 0 to i32::MAX fits");
         let records = match log.plan_read(from, end, bytes_max) {
             ReadPlan::Empty => Records::None,
             ReadPlan::Ready(run) => cut(run, bytes_max, is_first),
@@ -419,6 +457,12 @@ fn being_repaired(version: i16) -> ErrorCode {
 impl Answer {
     fn failed(error: ErrorCode, aborted: Option<Vec<AbortedTransactions>>) -> Answer {
         Answer { error: Some(error), high_watermark: -1, last_stable: -1, log_start: -1, aborted, ..Answer::default() }
+    }
+
+    fn with_remote(self, found: RemoteRecords, bytes_max: u32, whole_first: bool) -> Answer {
+        let told = found.aborted.iter().map(|it| AbortedTransactions { producer_id: it.producer_id, first_offset: it.first.0 });
+        let aborted = self.aborted.is_some().then(|| told.collect());
+        Answer { records: cut(found.run, bytes_max, whole_first), aborted, is_remote: true, ..self }
     }
 
     fn into_response(self, partition: i32) -> response::Partitions {

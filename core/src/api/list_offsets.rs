@@ -7,10 +7,12 @@
 //! the broker checks the partition's leader and log start offset again, because both may have changed.
 //!
 //! Source: Kafka `UnifiedLog.fetchOffsetByTimestamp`, KIP-79; KIP-734, KIP-1005, KIP-1023 for the special timestamps. A new
-//! leader returns a retriable error until it has committed an entry of its own epoch (KIP-207). Ottla has no tiered storage:
-//! the earliest local offset is the earliest offset, and a query for a tiered offset finds none.
+//! leader returns a retriable error until it has committed an entry of its own epoch (KIP-207). `tiered` has the part
+//! for tiered storage.
 //!
 //! For a client with `read_committed`, ListOffsets finds no record at or after the last stable offset.
+
+mod tiered;
 
 use super::{READ_COMMITTED, TopicKey, View};
 use crate::disk::{FileName, ReadBytes};
@@ -48,6 +50,10 @@ pub struct ListOffsetsJob {
     is_committed: bool,
     /// The error for partitions beyond that limit, and for a leader that does not know its newest commit yet.
     not_now: ErrorCode,
+    /// Whether the look-up waits for the remote store.
+    awaits_object: bool,
+    /// Whether the request has waited long enough for it.
+    is_late: bool,
 }
 
 #[derive(Debug)]
@@ -66,14 +72,22 @@ enum State {
 /// A log that this broker leads.
 #[derive(Clone, Copy, Debug)]
 struct Readable<'a> {
+    partition: &'a Partition,
     raft: &'a RaftGroup,
     /// The offset up to which the client may read.
     end: Offset,
 }
 
 impl<'a> Readable<'a> {
-    fn new(partition: &Partition, raft: &'a RaftGroup, is_committed: bool) -> Readable<'a> {
-        Readable { raft, end: if is_committed { partition.last_stable_offset(raft) } else { raft.high_watermark() } }
+    /// An offset of the local log, with its epoch.
+    fn local(self, offset: Offset) -> Found {
+        let log = self.raft.log();
+        let epoch = if offset < log.log_end() { log.epoch_at(offset) } else { self.raft.term().leader_epoch() };
+        Found { offset, epoch, ..Found::NOTHING }
+    }
+
+    fn new(partition: &'a Partition, raft: &'a RaftGroup, is_committed: bool) -> Readable<'a> {
+        Readable { partition, raft, end: if is_committed { partition.last_stable_offset(raft) } else { raft.high_watermark() } }
     }
 }
 
@@ -129,6 +143,8 @@ struct Newest {
     stretch: Option<TimedStretch>,
     /// The newest record so far.
     found: Option<TimedRecord>,
+    /// Whether the local log is done, and the look-up reads tiered storage.
+    is_remote: bool,
 }
 
 /// What a look-up needs next.
@@ -167,6 +183,8 @@ impl ListOffsetsJob {
             bytes_left,
             is_committed,
             not_now: not_now(version),
+            awaits_object: false,
+            is_late: false,
         };
         for topic in asked.topics {
             for partition in &topic.partitions {
@@ -188,20 +206,25 @@ impl ListOffsetsJob {
         job
     }
 
-    /// The next read or search that the look-ups need; `None`: the answer is complete.
+    /// The next read or search that the look-ups need; `None`: the answer is complete, or waits for the remote store.
     pub fn advance(&mut self, view: &View<'_>) -> Option<LookupStep> {
-        while self.present < self.parts.len() {
+        self.awaits_object = false;
+        while self.present < self.parts.len() && !self.awaits_object {
             let Some(lookup) = self.lookup() else {
                 self.present += 1;
                 continue;
             };
             let Some(log) = self.leader(view, lookup) else { continue };
-            if lookup.from < log.raft.log().log_start() {
+            if lookup.from < lookup.start_in(log) {
                 // The log may start after the record now.
                 let is_known = log.raft.is_serving();
                 let state = if is_known { lookup.wanted.seek(log) } else { State::Found(Found::failed(self.not_now)) };
                 self.parts[self.present].state = state;
                 continue;
+            }
+            if lookup.from < log.raft.log().log_start() {
+                let Some(run) = self.read_remote(view, log, lookup) else { continue };
+                return Some(self.search(lookup, run));
             }
             match log.raft.log().plan_read(lookup.from, lookup.end, TIME_LOOKUP_BYTES_MAX) {
                 ReadPlan::Empty => self.passed(log, lookup, lookup.end),
@@ -245,7 +268,7 @@ impl ListOffsetsJob {
         if let Some(lookup) = self.lookup()
             && let Some(log) = self.leader(view, lookup)
         {
-            let start = log.raft.log().log_start();
+            let start = log.start();
             match done.end {
                 SearchEnd::TooFewBytes => self.found(Found::failed(self.not_now)),
                 SearchEnd::Found(record) if record.offset >= start => self.found(Found::record(Some(record))),
@@ -319,7 +342,7 @@ impl ListOffsetsJob {
     fn passed(&mut self, log: Readable<'_>, lookup: Lookup, from: Offset) {
         // The bytes hold no whole batch, so this stretch of the log ends here.
         let is_over = from >= lookup.end || from == lookup.from;
-        self.parts[self.present].state = if lookup.from < log.raft.log().log_start() {
+        self.parts[self.present].state = if lookup.from < lookup.start_in(log) {
             lookup.wanted.seek(log)
         } else if !is_over {
             State::Looking(Lookup { from, ..lookup })
@@ -350,8 +373,8 @@ impl Wanted {
     /// The first range to read in a log that this broker leads.
     fn seek(self, log: Readable<'_>) -> State {
         let Wanted::AtOrAfter(time) = self else { return Newest::default().next(log) };
-        let Readable { raft, end } = log;
-        match raft.log().first_batch_at_time(time, end) {
+        let Readable { raft, end, .. } = log;
+        match log.remote_start().or_else(|| raft.log().first_batch_at_time(time, end)) {
             Some(from) => State::Looking(Lookup { log_id: raft.id(), wanted: self, from, end, stretch: Stretch::default() }),
             None => State::Found(Found::NOTHING),
         }
@@ -361,9 +384,9 @@ impl Wanted {
 impl Newest {
     /// The next stretch to read, or the newest record if no other stretch can have a newer one.
     fn next(self, readable: Readable<'_>) -> State {
-        let Readable { raft, end } = readable;
+        let Readable { raft, end, .. } = readable;
         let (log, found) = (raft.log(), self.found);
-        if found.is_some_and(|found| found.offset < log.log_start()) {
+        if found.is_some_and(|found| found.offset < readable.start()) {
             // The broker has deleted it since.
             return Newest::default().next(readable);
         }
@@ -372,14 +395,14 @@ impl Newest {
             timestamp: stretch.timestamp_max,
             epoch: LeaderEpoch::NONE,
         };
-        let stretch = log.newest_stretch(end, self.stretch);
+        let stretch = log.newest_stretch(end, self.stretch).filter(|_| !self.is_remote);
         match stretch.filter(|stretch| found.is_none_or(|found| promise(stretch).is_newer_than(&found))) {
             Some(next) => {
-                let wanted = Wanted::Newest(Newest { stretch, found });
+                let wanted = Wanted::Newest(Newest { stretch, found, is_remote: false });
                 let (log_id, stretch) = (raft.id(), Stretch::default());
                 State::Looking(Lookup { log_id, wanted, from: next.from, end: next.end, stretch })
             }
-            None => State::Found(Found::record(found)),
+            None => self.after_local(readable),
         }
     }
 }
@@ -418,13 +441,11 @@ fn begin(
     let present = raft.term().leader_epoch();
     Ok(match asked.timestamp {
         LATEST => State::Found(Found { offset: readable.end, epoch: present, ..Found::NOTHING }),
-        EARLIEST | EARLIEST_LOCAL => {
-            let start = log.log_start();
-            let epoch = if start < log.log_end() { log.epoch_at(start) } else { present };
-            State::Found(Found { offset: start, epoch, ..Found::NOTHING })
-        }
+        EARLIEST if let Some(found) = readable.earliest_remote() => State::Found(found),
+        EARLIEST | EARLIEST_LOCAL => State::Found(readable.local(log.log_start())),
         MAX_TIMESTAMP => Newest::default().next(readable),
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => State::Found(Found::NOTHING),
+        LATEST_TIERED => State::Found(readable.latest_tiered()),
+        EARLIEST_PENDING_UPLOAD => State::Found(readable.earliest_pending_upload(view)),
         time => Wanted::AtOrAfter(time).seek(readable),
     })
 }

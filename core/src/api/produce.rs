@@ -244,18 +244,17 @@ fn judge(
     if view.is_full(log_id) {
         return Err(Outcome::failed(ErrorCode::KafkaStorageError));
     }
-    let log_start = raft.log().log_start();
-    let mut batch = batch.map_err(|fault| Outcome::faulty(&fault, log_start))?;
+    let mut batch = batch.map_err(|fault| Outcome::faulty(&fault, partition.log_start(raft)))?;
     if batch.header.is_transactional() && batch.header.producer_id < 0 {
         // No marker could ever end its transaction.
         return Err(Outcome::failed(ErrorCode::InvalidTxnState));
     }
     if partition.rules().schemas.is_on() {
-        check_schema_verdict(&batch, partition.rules().schemas, log_start)?;
+        check_schema_verdict(&batch, partition.rules().schemas, partition.log_start(raft))?;
     }
     let stamped = batch
         .apply_topic_rules(partition.rules(), view.now.wall, &partition.label)
-        .map_err(|fault| Outcome::faulty(&fault, log_start))?;
+        .map_err(|fault| Outcome::faulty(&fault, partition.log_start(raft)))?;
     Ok((batch, stamped.map_or(-1, |time| time.0)))
 }
 

@@ -4,7 +4,7 @@
 //! broker itself makes any change.
 
 use super::{Gate, Notes};
-use crate::config::{BrokerLayers, BrokerSettings};
+use crate::config::{BrokerLayers, BrokerSettings, TierSettings};
 use crate::controller::TOPIC_NAME_BYTES_MAX;
 use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::partition_for;
@@ -182,6 +182,12 @@ impl<'a> View<'a> {
     #[must_use]
     pub fn last_stable_offset(&self, log_id: LogId) -> Option<Offset> {
         self.replica(log_id).map(|(partition, raft)| partition.last_stable_offset(raft))
+    }
+
+    /// Whether the remote store may have records of the partition.
+    pub(crate) fn is_tiered(&self, partition: &Partition) -> bool {
+        let is_enabled = |topic: &TopicState| TierSettings::is_enabled_in(&topic.configs);
+        partition.remote().log.has_history() || self.cluster.topic_by_id(partition.topic).is_some_and(is_enabled)
     }
 
     /// The error if this broker has no replica: another broker has one, or a client deleted the topic while the request waited.

@@ -114,8 +114,9 @@ impl Broker {
                 self.local.replicas.producers_known(log_id, known);
             }
             LogEvent::Replicated(entry) => self.local.partitions.produced(log_id, entry),
-            // A faulty broker could write commands into the log of a partition that it leads.
-            LogEvent::Command { .. } if log_id != LogId::CONTROLLER => {}
+            LogEvent::Command { index, payload } if log_id != LogId::CONTROLLER => {
+                self.apply_remote(now, log_id, index, &payload, out)
+            }
             LogEvent::Command { index, payload } => {
                 for change in self.local.controller.apply(now, index, &payload) {
                     self.cluster_change(now, change, out);

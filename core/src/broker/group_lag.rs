@@ -236,7 +236,13 @@ impl Broker {
         if self.group_lag.reads.contains_key(&(from, log_id, offset)) {
             return;
         }
-        if is_time_wanted {
+        let remote = self.local.partitions.get(log_id).and_then(|partition| partition.remote().log.after(offset).first());
+        if let Some(segment) =
+            remote.filter(|segment| is_time_wanted && offset < raft.log().log_start() && segment.max_timestamp >= 0)
+        {
+            // A scrape reads nothing from the remote store, so the lag is too low by up to one segment.
+            put_answer(answer, log_id, offset, raft.high_watermark(), Some(segment.max_timestamp));
+        } else if is_time_wanted {
             let start = offset.max(raft.log().log_start());
             self.find_unread((from, log_id, offset), start, MARKERS_MAX, answer, out);
         } else {

@@ -221,7 +221,7 @@ impl ReplicaMetrics {
         ReplicaMetrics {
             topic: topic.to_string(),
             partition,
-            log_start: log.log_start(),
+            log_start: here.log_start(raft),
             log_end: log.log_end(),
             bytes: log.bytes(),
             segments: log.segments(),

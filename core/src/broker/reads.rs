@@ -34,6 +34,7 @@ impl Broker {
         if job.is_ready() {
             return self.answer_fetch(now, reply, job, out);
         }
+        let wait_ms = if job.awaits_object() { wait_ms.max(self.remote_wait_ms()) } else { wait_ms };
         let deadline = reads.is_none().then(|| now.monotonic.plus_ms(wait_ms));
         let number = self.parking.park(Parked { reply, deadline, work: Work::Fetch(Box::new(job)) });
         match reads {
@@ -125,9 +126,12 @@ impl Broker {
     ) {
         let view = self.local.view_of(now, reply);
         let mut job = ListOffsetsJob::new(&view, reply.version, request, late);
-        let Some(step) = job.advance(&view) else { return reply.answer(&job.respond(), out) };
+        let step = job.advance(&view);
+        if step.is_none() && !job.awaits_object() {
+            return reply.answer(&job.respond(), out);
+        }
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::ListOffsets(job) });
-        self.look_up(number, step, out);
+        self.go_on_looking(now, number, step, out);
     }
 
     /// Begins the next read or search of a look-up by time.
@@ -139,9 +143,11 @@ impl Broker {
         }
     }
 
-    pub(super) fn go_on_looking(&mut self, number: u64, step: Option<LookupStep>, out: &mut Outputs) {
+    pub(super) fn go_on_looking(&mut self, now: Now, number: u64, step: Option<LookupStep>, out: &mut Outputs) {
         if let Some(step) = step {
             self.look_up(number, step, out);
+        } else if matches!(self.parking.get(number), Some(Parked { work: Work::ListOffsets(job), .. }) if job.awaits_object()) {
+            self.await_object(now, number);
         } else if let Some(Parked { reply, work: Work::ListOffsets(job), .. }) = self.parking.take(number) {
             reply.answer(&job.respond(), out);
         }
@@ -161,7 +167,10 @@ impl Broker {
 
     /// A read or search is done.
     pub(super) fn read_done(&mut self, now: Now, token: u64, what: Told, out: &mut Outputs) {
-        let asker = self.reads.remove(&token).expect("a read completes once");
-        self.told(now, asker, what, out);
+        match (self.reads.remove(&token), what) {
+            (Some(asker), what) => self.told(now, asker, what, out),
+            (None, Told::Read(data)) => _ = self.upload_read(token, &data, out),
+            (None, what) => unreachable!("a search completes once: {what:?}"),
+        }
     }
 }

@@ -165,6 +165,7 @@ impl Recovery {
             sharing: Default::default(),
             verification: Default::default(),
             verification_questions: Default::default(),
+            tiering: super::tiering::Tiering::new(&self.settings),
             config: self.config,
             settings: self.settings,
             before_registration: Tracked::default(),

@@ -192,7 +192,13 @@ impl Broker {
         match (&mut parked.work, what) {
             (Work::Produce(job), Told::Append(log_id, end)) => {
                 let log_start = self.local.replicas.group(log_id).map_or(Offset(0), |raft| raft.log().log_start());
-                job.settle(part, end, log_start);
+                // Only a log that has lost its beginning can have earlier records in tiered storage.
+                let remote = || self.local.partitions.get(log_id)?.remote().log.first_offset();
+                job.settle(
+                    part,
+                    end,
+                    if log_start.0 > 0 { remote().map_or(log_start, |it| it.min(log_start)) } else { log_start },
+                );
                 if job.is_settled()
                     && let Some(Parked { reply, work: Work::Produce(job), .. }) = self.parking.take(number)
                 {
@@ -206,18 +212,18 @@ impl Broker {
                 self.answer_fetch_if_ready(now, number, out);
             }
             (Work::ListOffsets(job), Told::Read(data)) => match job.read_done(&self.local.view(now), &data) {
-                Ok(step) => self.go_on_looking(number, step, out),
+                Ok(step) => self.go_on_looking(now, number, step, out),
                 Err(damage) => {
                     let (place, step) = (job.fail_read(), job.advance(&self.local.view(now)));
                     if let Some(place) = place {
                         self.read_is_damaged(place, data.data().len(), damage, out);
                     }
-                    self.go_on_looking(number, step, out);
+                    self.go_on_looking(now, number, step, out);
                 }
             },
             (Work::ListOffsets(job), Told::Searched(found)) => {
                 let step = job.searched(&self.local.view(now), found);
-                self.go_on_looking(number, step, out);
+                self.go_on_looking(now, number, step, out);
             }
             (Work::Admin(_), Told::Controller(response)) => {
                 if let Some(Parked { reply, work: Work::Admin(work), .. }) = self.parking.take(number) {

@@ -16,7 +16,6 @@ use crate::ids::{LogId, Offset};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::protocol::messages::delete_records::DeleteRecordsRequest;
-use crate::raft::Proposal;
 use crate::sorted::SortedSet;
 use crate::time::{Instant, Now};
 
@@ -39,9 +38,13 @@ impl Broker {
             return;
         }
         self.retention_at = now.monotonic.plus_ms(interval_ms(&self.settings));
-        let mut starts = Vec::new();
+        let (mut starts, mut tiered) = (Vec::new(), Vec::new());
         for partition in self.local.partitions.iter() {
             let Some(raft) = self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving()) else { continue };
+            if self.uses_store(now, partition) {
+                tiered.push(partition.log_id);
+                continue;
+            }
             let (settings, log) = (partition.settings(), raft.log());
             let is_limited = settings.cleanup_policy.delete;
             let (ms, bytes) = if is_limited { (settings.retention_ms, settings.retention_bytes) } else { (-1, -1) };
@@ -54,14 +57,15 @@ impl Broker {
                 starts.push((partition.log_id, start));
             }
         }
+        tiered.into_iter().for_each(|log_id| self.expire_tiered(now, log_id));
         for (log_id, start) in starts {
-            self.propose_start(log_id, start);
+            self.propose_start(now, log_id, start);
         }
     }
 
-    fn propose_start(&mut self, log_id: LogId, start: Offset) {
+    fn propose_start(&mut self, now: Now, log_id: LogId, start: Offset) {
         // If this broker has lost the leadership, the next leader checks for itself.
-        let _ = self.local.replicas.propose(log_id, vec![Proposal::LogStart(start)]);
+        let _ = self.local.replicas.propose(log_id, self.deletion(now, log_id, start));
     }
 
     /// Handles DeleteRecords.
@@ -80,7 +84,7 @@ impl Broker {
             return;
         }
         for (log_id, start) in starts {
-            self.propose_start(log_id, start);
+            self.propose_start(now, log_id, start);
         }
         let deadline = Some(now.monotonic.plus_ms(timeout_ms));
         let number = self.parking.park(Parked { reply, deadline, work: Work::DeleteRecords(job) });

@@ -18,6 +18,7 @@ use crate::partition::Asker;
 use crate::protocol::{Request, decode_response, encode_request};
 use crate::raft::RaftSettings;
 use crate::record::{EndMarker, Intakes};
+use crate::remote::StoreOp;
 use crate::security::{SecurityNews, SecuritySettings};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now, WallTime};
@@ -66,6 +67,8 @@ pub(crate) struct Rig {
     pub(crate) intakes: Intakes,
     /// The news about credentials and quotas so far.
     pub(crate) security: Vec<SecurityNews>,
+    /// The operations of the remote store that the test has not answered.
+    pub(crate) store: Vec<StoreOp>,
 }
 
 impl Rig {
@@ -114,6 +117,7 @@ impl Rig {
             closed: SortedSet::new(),
             intakes: Intakes::default(),
             security: Vec::new(),
+            store: Vec::new(),
             is_stopped: false,
         };
         rig.perform(out);
@@ -393,6 +397,7 @@ impl Rig {
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("halted: {why}"),
                     Output::Stopped => self.is_stopped = true,
+                    Output::Store(operation) => self.store.push(*operation),
                 }
             }
             let search = if self.searches_stall { None } else { self.searches.pop_front() };

@@ -24,6 +24,7 @@ impl Broker {
         self.rest_partitions();
         self.reload_repaired(now, out);
         self.expire_producers(now);
+        self.run_tiering(now, out);
         self.ask_about_unknown_topics(now);
         let requests = self.renew_lost(now, out);
         if self.cluster().level() == 0 {

@@ -17,6 +17,7 @@ mod other_tables;
 mod setting;
 pub(crate) mod share;
 mod stores;
+mod tiered;
 mod topic_settings;
 mod topic_table;
 
@@ -31,6 +32,8 @@ pub use other_tables::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, THROTTLE_SETTING
 pub use setting::{Kind, Setting};
 pub use share::{DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS};
 pub use stores::{is_of_trust_store, store_setting, store_values};
+pub(crate) use tiered::{check_tiering, has_tiered_storage};
+pub(crate) use topic_settings::TierSettings;
 pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
 pub use topic_table::{SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 

@@ -98,12 +98,7 @@ impl TopicSettings {
     /// The settings of a topic with these overrides on this broker.
     #[must_use]
     pub fn resolve(broker: BrokerLayers<'_>, overrides: &Values) -> TopicSettings {
-        let text = |name: &str| -> Cow<'static, str> {
-            let setting = topic_setting(name).expect("a name of the table");
-            let given = topic_text(setting, overrides, broker).filter(|value| Some(&**value) != setting.default);
-            let legal = given.and_then(|value| setting.check(&value).ok());
-            legal.map_or(Cow::Borrowed(setting.default.unwrap_or_default()), Cow::Owned)
-        };
+        let text = |name: &str| effective_text(name, broker, overrides);
         let long = |name: &str| -> i64 { text(name).parse().expect("checked or a default") };
         let int = |name: &str| -> i32 { text(name).parse().expect("checked or a default") };
         let naming = |validation: &str, strategy: &str| {
@@ -155,6 +150,51 @@ impl TopicSettings {
                 value: naming("confluent.value.schema.validation", "confluent.value.subject.name.strategy"),
             },
         }
+    }
+}
+
+fn effective_text(name: &str, broker: BrokerLayers<'_>, overrides: &Values) -> Cow<'static, str> {
+    let setting = topic_setting(name).expect("a name of the table");
+    let given = topic_text(setting, overrides, broker).filter(|value| Some(&**value) != setting.default);
+    let legal = given.and_then(|value| setting.check(&value).ok());
+    legal.map_or(Cow::Borrowed(setting.default.unwrap_or_default()), Cow::Owned)
+}
+
+/// The settings of a topic for tiered storage.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TierSettings {
+    pub is_enabled: bool,
+    pub is_copy_disabled: bool,
+    pub deletes_on_disable: bool,
+    is_compacted: bool,
+    /// -1: no limit.
+    pub local_ms: i64,
+    /// -1: no limit.
+    pub local_bytes: i64,
+}
+
+impl TierSettings {
+    pub(crate) fn is_enabled_in(overrides: &Values) -> bool {
+        overrides.get("remote.storage.enable").is_some_and(|value| value == "true")
+    }
+
+    pub(crate) fn resolve(broker: BrokerLayers<'_>, overrides: &Values) -> TierSettings {
+        let text = |name: &str| effective_text(name, broker, overrides);
+        let long = |name: &str| -> i64 { text(name).parse().expect("checked or a default") };
+        let local = |name: &str, total: &str| Some(long(name)).filter(|value| *value != -2).unwrap_or_else(|| long(total));
+        TierSettings {
+            is_enabled: TierSettings::is_enabled_in(overrides),
+            is_copy_disabled: text("remote.log.copy.disable") == "true",
+            deletes_on_disable: text("remote.log.delete.on.disable") == "true",
+            is_compacted: text("cleanup.policy").contains("compact"),
+            local_ms: local("local.retention.ms", "retention.ms"),
+            local_bytes: local("local.retention.bytes", "retention.bytes"),
+        }
+    }
+
+    /// Whether leaders upload the topic's segments. A default of the brokers may have made the topic a compacted one.
+    pub(crate) fn is_copied(&self) -> bool {
+        self.is_enabled && !self.is_copy_disabled && !self.is_compacted
     }
 }
 

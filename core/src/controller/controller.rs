@@ -338,6 +338,11 @@ impl Controller {
         self.hand_out(now, vec![LeadOutput::Respond { to, id, response }]);
     }
 
+    /// The last command that this broker has applied.
+    pub(crate) fn applied(&self) -> Index {
+        self.applied
+    }
+
     /// The whole state after all applied commands, for a snapshot.
     #[must_use]
     pub fn snapshot(&self) -> Bytes {

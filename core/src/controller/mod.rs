@@ -40,6 +40,7 @@ mod plan_create;
 mod plan_delete;
 mod plan_grow;
 mod plan_reassign;
+mod plan_tiering;
 mod plan_voters;
 mod profile;
 mod questions;

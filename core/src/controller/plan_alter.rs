@@ -10,6 +10,7 @@
 
 use super::command::Command;
 use super::config_resource::ConfigResource;
+use super::plan_tiering::check_tiered_topic;
 use super::request::{ConfigChange, ConfigTarget, Refusal, check_room};
 use super::state::{Change, ClusterState};
 use super::topic_name::check_topic_name;
@@ -82,6 +83,7 @@ fn plan_one(state: &ClusterState, change: &ConfigChange, me: BrokerId, file: &Va
             Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist.")))
         }
         (ConfigTarget::Topic(_), Some(topic)) => {
+            check_tiered_topic(state, &topic.name, &values, layers)?;
             Ok((!edits.is_empty()).then_some(Command::EditTopicConfigs { id: topic.id, edits }))
         }
         (ConfigTarget::Other(resource), _) => {

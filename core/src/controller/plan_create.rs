@@ -9,6 +9,7 @@
 use super::command::{Command, NewPartition, RequestId};
 use super::mentions::Mentions;
 use super::placement::{check_reachable, check_replicas, place_partitions};
+use super::plan_tiering::check_tiered_topic;
 use super::request::{CreatedTopic, NewTopic, Refusal, TopicCreation, check_room};
 use super::state::{ClusterState, TopicState};
 use super::topic_name::{CLUSTER_METADATA, check_topic_name};
@@ -154,6 +155,7 @@ fn check(state: &ClusterState, topic: &NewTopic, settings: &BrokerSettings, orig
     let configs = check_overrides(&topic.configs)
         .and_then(|configs| check_sizes(&configs, &Values::new()).map(|()| configs))
         .map_err(|message| Refusal::new(ErrorCode::InvalidConfig, message))?;
+    check_tiered_topic(state, &topic.name, &configs, state.broker_layers(BrokerId(-1), &settings.given))?;
     let replicas = if topic.assignments.is_empty() {
         check_counts(state, topic, settings)?
     } else {

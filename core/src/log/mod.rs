@@ -15,6 +15,7 @@
 //! | `compaction`, `compact_command` | computes a new archive; the entry with which a leader asks for that |
 //! | `manifest` | a snapshot of a log, for a follower that is far behind |
 //! | `producer_entry`, `producer_window`, `producer_table`, `producer_bytes` | producer state, for idempotence and transactions |
+//! | `remote_log` | the list of the segments in tiered storage |
 //! | `time_search` | finds a record by its timestamp |
 //! | `meta_log`, `meta_state`, `promises` | terms, votes, members and open truncations of all logs of a broker |
 mod archive;
@@ -36,6 +37,7 @@ mod producer_entry;
 mod producer_table;
 mod producer_window;
 mod promises;
+mod remote_log;
 mod replica_log;
 mod scan;
 mod segment;
@@ -64,6 +66,8 @@ pub use producer_entry::{EntryKind, ProducerEntry};
 pub use producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 pub use producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, sequence_plus};
 pub(crate) use promises::{Position, Promises};
+pub use remote_log::RemoteLog;
+pub(crate) use remote_log::{RemoteCommand, RemoteSegment, SegmentId, take_offset};
 pub(crate) use replica_log::Hole;
 pub(crate) use replica_log::{CatchUpPlan, Truncation, Write, walk_run};
 pub use replica_log::{ReadPlan, RecordRun, ReplicaLog, Stretch, TimedStretch};

@@ -14,6 +14,8 @@
 //! aborted:   producer i64, first offset i64, offset of the marker i64, last stable offset i64
 //! ```
 //!
+//! From level 5 on, sections may follow: a tag (u8), a length (u32), and so many bytes. `remote_log` has the section `R`.
+//!
 //! Earlier releases drop a state without producers, and with it the aborted transactions. So if only those are left, the list of
 //! producers has a placeholder without batches or a marker. The decoder leaves it out.
 //!
@@ -22,6 +24,7 @@
 
 use super::producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 use super::producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, TransactionEnd};
+use super::remote_log::{self, RemoteLog};
 use crate::ids::{Index, Offset};
 use crate::limits::{BATCHES_PER_PRODUCER, PRODUCERS_PER_PARTITION_MAX};
 use crate::sorted::SortedMap;
@@ -54,6 +57,11 @@ pub(crate) fn encode_producers(table: &ProducerTable) -> Bytes {
             out.put_i64_le(offset.0);
         }
     });
+    if let Some(section) = table.remote.as_deref().map(RemoteLog::encode) {
+        out.put_u8(remote_log::TAG);
+        out.put_u32_le(u32::try_from(section.len()).expect("the number of segments is bounded"));
+        out.put_slice(&section);
+    }
     let crc = crc32c(&out[HEADER_BYTES..]);
     out[4..8].copy_from_slice(&crc.to_le_bytes());
     out.freeze()
@@ -134,7 +142,14 @@ pub(crate) fn decode_producers(mut bytes: Bytes, rules: ProducerRules) -> Option
         }
         _ => return None,
     }
-    (producers.len() <= PRODUCERS_PER_PARTITION_MAX).then(|| ProducerTable::found(producers, aborted, time_ms, rules))
+    let mut table =
+        (producers.len() <= PRODUCERS_PER_PARTITION_MAX).then(|| ProducerTable::found(producers, aborted, time_ms, rules))?;
+    while let Some((tag, section)) = input.try_get_u8().ok().zip(take_part(input, |input| input.try_get_u32_le().ok())) {
+        if tag == remote_log::TAG {
+            table.remote = Some(Box::new(RemoteLog::decode(&section)?));
+        }
+    }
+    Some(table)
 }
 
 /// Takes a length and so many bytes.

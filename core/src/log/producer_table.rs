@@ -24,6 +24,7 @@
 
 use super::producer_entry::{EntryKind, ProducerEntry};
 use super::producer_window::{ProducerStatus, ProducerWindow};
+use super::remote_log::{RemoteCommand, RemoteLog};
 use crate::ids::{Index, Offset};
 use crate::limits::ABORTED_TRANSACTIONS_MAX;
 use crate::mutant::Mutant;
@@ -63,6 +64,8 @@ pub struct ProducerTable {
     aborted: VecDeque<AbortedTransaction>,
     time_ms: i64,
     rules: ProducerRules,
+    /// It must outlive the entries that it comes from, as the producers do.
+    pub(super) remote: Option<Box<RemoteLog>>,
 }
 
 /// Producers expire in steps of this part of `producers_max`.
@@ -83,7 +86,7 @@ impl ProducerTable {
         rules: ProducerRules,
     ) -> ProducerTable {
         let open = producers.iter().filter_map(|(id, window)| Some((window.status().open_from?, *id))).collect();
-        ProducerTable { producers, open, aborted, time_ms, rules }
+        ProducerTable { producers, open, aborted, time_ms, rules, remote: None }
     }
 
     /// The log's time, in milliseconds.
@@ -102,10 +105,22 @@ impl ProducerTable {
         self.producers.iter().map(|(id, window)| (*id, window))
     }
 
-    /// Whether there are neither producers nor aborted transactions, which outlive their producers.
+    /// The partition's segments in tiered storage.
+    #[must_use]
+    pub fn remote(&self) -> &RemoteLog {
+        self.remote.as_deref().unwrap_or(RemoteLog::EMPTY)
+    }
+
+    pub(crate) fn apply_remote(&mut self, index: Index, command: RemoteCommand) {
+        self.remote.get_or_insert_with(|| Box::new(RemoteLog::EMPTY.clone())).apply(index, command);
+    }
+
+    /// Whether there are no producers, no aborted transactions, which outlive their producers, and no list of remote segments.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.producers.is_empty() && self.aborted.is_empty()
+        self.producers.is_empty()
+            && self.aborted.is_empty()
+            && (self.remote.is_none() || self.rules.mutant.is(Mutant::RemoteListNeedsProducers))
     }
 
     /// The first offset of the oldest open transaction.

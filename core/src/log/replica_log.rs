@@ -18,6 +18,7 @@
 //!   part.
 
 mod archived;
+mod borders;
 mod by_time;
 mod checked;
 mod compacting;

@@ -17,6 +17,7 @@ use crate::mutant::Mutant;
 use crate::protocol::Text;
 use crate::raft::{Proposed, RaftGroup};
 use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
+use crate::remote::Tier;
 use crate::share::share_partition::SharePartition;
 use crate::sorted::{SortedMap, SortedSet};
 use std::collections::VecDeque;
@@ -153,6 +154,18 @@ impl Partition {
     #[must_use]
     pub fn has_open_transaction(&self, producer: i64, epoch: i16) -> bool {
         self.producers.has_open_transaction(producer, epoch)
+    }
+
+    /// Its segments in tiered storage.
+    pub(crate) fn remote(&self) -> Tier<'_> {
+        Tier { log_id: self.log_id, log: self.producers.committed().remote() }
+    }
+
+    /// The log start offset that clients see. With tiered storage, the log of `raft` begins later.
+    #[must_use]
+    pub fn log_start(&self, raft: &RaftGroup) -> Offset {
+        let local = raft.log().log_start();
+        self.remote().log.first_offset().map_or(local, |remote| remote.min(local))
     }
 
     /// The last stable offset: consumers with `read_committed` read up to here. `raft` is the partition's group.

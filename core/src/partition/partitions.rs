@@ -10,8 +10,9 @@
 //! Invariant: each log has either a [`Partition`], or only its producer state while its topic is unknown, but never both.
 
 use super::{Partition, PendingBatch, Producers, Traffic};
-use crate::ids::LogId;
-use crate::log::{ProducerEntry, ProducerRules, ProducerTable};
+use crate::ids::{Index, LogId};
+use crate::log::{ProducerEntry, ProducerRules, ProducerTable, RemoteCommand};
+use crate::remote::RemoteReader;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Now;
 
@@ -26,6 +27,7 @@ pub struct Partitions {
     producer_rules: ProducerRules,
     /// What went through all partitions, those that were removed included.
     traffic: Traffic,
+    remote: RemoteReader,
 }
 
 impl Partitions {
@@ -39,6 +41,7 @@ impl Partitions {
             gated: SortedSet::new(),
             producer_rules,
             traffic: Traffic::default(),
+            remote: RemoteReader::default(),
         }
     }
 
@@ -109,6 +112,21 @@ impl Partitions {
             None => self.early.entry(log_id).or_insert_with(|| Producers::recovered(ProducerTable::new(self.producer_rules))),
         };
         producers.append(entry);
+    }
+
+    /// A change of a log's remote segments is committed.
+    pub(crate) fn apply_remote(&mut self, log_id: LogId, index: Index, command: RemoteCommand) {
+        if self.producers(log_id).is_none() {
+            self.restore_producers(log_id, None);
+        }
+        if let Some(producers) = self.producers_mut(log_id) {
+            producers.apply_remote(index, command);
+        }
+    }
+
+    /// Reads the remote records of all partitions.
+    pub(crate) fn remote(&self) -> &RemoteReader {
+        &self.remote
     }
 
     /// The committed producers of a log come as a whole: from its files at a start, or from a snapshot.

@@ -48,7 +48,9 @@ use super::Asker;
 use super::producer_expiry::IdleTimes;
 use crate::ids::{Index, Offset};
 use crate::limits::BATCHES_PER_PRODUCER;
-use crate::log::{EntryKind, ProducedBatch, ProducerEntry, ProducerRules, ProducerStatus, ProducerTable, sequence_plus};
+use crate::log::{
+    EntryKind, ProducedBatch, ProducerEntry, ProducerRules, ProducerStatus, ProducerTable, RemoteCommand, sequence_plus,
+};
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
 use crate::sorted::{SortedMap, SortedSet};
@@ -281,6 +283,10 @@ impl Producers {
             self.opening -= usize::from(delta.opens_transaction());
             self.committed.apply(&delta.entry);
         }
+    }
+
+    pub(super) fn apply_remote(&mut self, index: Index, command: RemoteCommand) {
+        self.committed.apply_remote(index, command);
     }
 
     /// Forgets the producers that have been idle for so many milliseconds.

@@ -16,6 +16,7 @@ impl<H: Host, M: Machine> Node<H, M> {
     /// Lets a reader wait until the broker has measured the lag of its groups.
     pub(super) fn scrape(&mut self, now: Now, look: Look) {
         self.broker.measure_group_lag(now);
+        self.remote.show(self.broker.remote_metrics(now));
         self.watch.scrapes.push(look);
     }
 

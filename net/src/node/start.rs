@@ -1,5 +1,6 @@
 //! [`NodeSettings`] and [`Node::start`]: set up a broker's main loop (the *node*), and start its connections.
 
+use super::remote::NoStore;
 use super::{Machine, Node};
 use crate::chronicle::Chronicle;
 use crate::client::{Setup, ShardStarter, Shards};
@@ -76,6 +77,7 @@ impl<H: Host, M: Machine> Node<H, M> {
         let reception = Arc::new(Reception::new(settings.reception, book.seed, log.clone(), settings.audit.clone()));
         let setup = Setup { inbox: sender.clone(), limits: settings.limits, log, reception: reception.clone() };
         let clients = Shards::start(&host, setup, settings.threads);
+        let remote = Box::new(NoStore(sender.clone()));
         let peers = Peers::in_topology(topology, settings.book, sender, component("peers"));
         let chronicle = Chronicle::new(&settings.log);
         peers.serve_admins(clients.home.clone(), settings.clients.len());
@@ -89,6 +91,7 @@ impl<H: Host, M: Machine> Node<H, M> {
             broker,
             disk,
             inbox,
+            remote,
             alarm: Default::default(),
             clients,
             reception,

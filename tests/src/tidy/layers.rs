@@ -16,6 +16,7 @@ pub const LAYERS: &[&[&str]] = &[
     &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden", "tracked", "sorted"],
     &["record", "config"],
     &["security", "log"],
+    &["remote"],
     &["output"],
     &["raft"],
     &["share"],

@@ -34,7 +34,6 @@ pub const NAMED_ONLY: &[(&str, &str)] = &[
     ("sasl.oauthbearer.jwt.retriever.class", JAVA_CLASS),
     ("security.providers", JAVA_CLASS),
     ("ssl.engine.factory.class", JAVA_CLASS),
-    ("remote.log.storage.system.enable", "says whether the class for tiered storage would run"),
 ];
 const JAVA_CLASS: &str = "the broker only refuses the Java class, or warns of it";
 

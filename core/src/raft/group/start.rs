@@ -76,6 +76,17 @@ impl RaftGroup {
         planned.offset > now.offset || planned.base_offset > now.base_offset
     }
 
+    /// The log start offset once all entries of the log have taken effect.
+    pub(crate) fn proposed_start(&self) -> Offset {
+        let recorded = self.start_due.iter().map(|due| due.start).chain(self.starting.back().map(|starting| starting.start));
+        let appended = self.starts.iter().map(|(_, command)| command.offset);
+        recorded.map(|start| start.offset).chain(appended).fold(self.log().log_start(), Offset::max)
+    }
+
+    pub(crate) fn has_uncommitted_commands(&self) -> bool {
+        !self.commands.is_empty()
+    }
+
     /// Whether no log start is being recorded.
     pub(super) fn is_start_settled(&self) -> bool {
         self.start_due.is_none() && self.starting.is_empty()

@@ -64,6 +64,7 @@ fn take(alone: &mut Alone, mut out: Outputs) {
             | Output::Peers(_)
             | Output::Folders(_)
             | Output::Halt(_)
+            | Output::Store(_)
             | Output::Stopped => unreachable!("{output:?}"),
         }
     }

@@ -290,6 +290,7 @@ impl Cluster {
                 | Output::ClusterBegun(_)
                 | Output::Peers(_)
                 | Output::Folders(_)
+                | Output::Store(_)
                 | Output::Stopped => {
                     unreachable!("the engine does not answer clients")
                 }

@@ -114,6 +114,7 @@ impl Alone {
                 | Output::Peers(_)
                 | Output::Folders(_)
                 | Output::Halt(_)
+                | Output::Store(_)
                 | Output::Stopped => {
                     unreachable!("the engine neither stops nor answers clients")
                 }

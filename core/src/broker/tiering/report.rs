@@ -1,0 +1,121 @@
+//! Tells the operator about tiered storage: its metrics, and the lines of the broker's log.
+
+use super::{Broker, Purpose};
+use crate::broker::Notices;
+use crate::remote::{StoreAction, StoreResult};
+use crate::sorted::SortedMap;
+use crate::time::{Instant, Now};
+
+/// Milliseconds after which the log repeats a warning, and after which an open operation counts as a failure.
+const PATIENCE_MS: u64 = 60_000;
+/// The log names at most so many objects within that time.
+const NAMED_MAX: usize = 100;
+
+/// The tiered storage of one broker in figures. Sizes count the partitions that it leads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct RemoteMetrics {
+    /// Whether the store fails or does not answer.
+    pub is_failing: bool,
+    /// Bytes written to the store.
+    pub copy_bytes: u64,
+    /// Failed writes.
+    pub copy_errors: u64,
+    /// Bytes read from the store.
+    pub fetch_bytes: u64,
+    /// Failed reads.
+    pub fetch_errors: u64,
+    /// Failed listings and deletions.
+    pub delete_errors: u64,
+    /// Reads that found an object missing or damaged.
+    pub damaged_reads: u64,
+    /// Complete segments that wait for their upload.
+    pub copy_lag_segments: u64,
+    /// Size of the remote segments.
+    pub remote_bytes: u64,
+    /// Their number.
+    pub remote_segments: u64,
+    /// Partitions that upload nothing, because they have the greatest number of remote segments.
+    pub partitions_full: u64,
+    /// Size of the objects in memory.
+    pub cache_bytes: u64,
+    /// Objects that wait for their turn to load.
+    pub loads_queued: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Health {
+    totals: RemoteMetrics,
+    /// Whether the last answer of the store was a failure.
+    pub has_failed: bool,
+    warn_at: Instant,
+    is_warned: bool,
+    /// Damaged objects, with the time at which the log may name each again.
+    named: SortedMap<String, Instant>,
+}
+
+impl Health {
+    pub(super) fn note(&mut self, now: Now, purpose: &Purpose, result: &StoreResult, notices: &mut Notices) {
+        self.has_failed = matches!(result, StoreResult::Failed(_));
+        let errors = match purpose {
+            Purpose::Copy(..) => &mut self.totals.copy_errors,
+            Purpose::Load(_) => &mut self.totals.fetch_errors,
+            Purpose::List(_) | Purpose::Delete => &mut self.totals.delete_errors,
+        };
+        *errors += u64::from(self.has_failed);
+        if let StoreResult::Failed(reason) = result {
+            if now.monotonic >= self.warn_at {
+                (self.warn_at, self.is_warned) = (now.monotonic.plus_ms(PATIENCE_MS), true);
+                notices.warn(format!("the remote store fails, so the broker keeps its new segments and tries again: {reason}"));
+            }
+            return;
+        }
+        if let StoreResult::Object(bytes) = result {
+            self.totals.fetch_bytes += bytes.len() as u64;
+        } else if let Purpose::Copy(.., StoreAction::Put(parts)) = purpose {
+            self.totals.copy_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();
+        }
+        if core::mem::take(&mut self.is_warned) {
+            notices.tell("the remote store answers again".to_string());
+        }
+    }
+
+    pub(super) fn note_damage(&mut self, now: Now, name: &str, fault: &str, notices: &mut Notices) {
+        self.totals.damaged_reads += 1;
+        self.named.retain(|_, until| now.monotonic < *until);
+        if self.named.len() < NAMED_MAX && !self.named.contains_key(name) {
+            self.named.insert(name.to_string(), now.monotonic.plus_ms(PATIENCE_MS));
+            notices.warn(format!("the remote object {name} is {fault}: consumers can't read its records until you put it back"));
+        }
+    }
+}
+
+impl Broker {
+    /// The metrics of tiered storage. Visits all partitions of the broker.
+    #[must_use]
+    pub fn remote_metrics(&self, now: Now) -> RemoteMetrics {
+        let (tiering, cache) = (&self.tiering, self.local.partitions.remote().cache());
+        // A deletion may have millions of objects.
+        let is_late = |(purpose, since): &(Purpose, Instant)| {
+            !matches!(purpose, Purpose::Delete) && since.plus_ms(PATIENCE_MS) < now.monotonic
+        };
+        let mut metrics = RemoteMetrics {
+            is_failing: tiering.health.has_failed || tiering.copies.is_failing() || tiering.open.values().any(is_late),
+            cache_bytes: cache.bytes(),
+            loads_queued: cache.queued() as u64,
+            ..tiering.health.totals
+        };
+        let tiered = self.local.partitions.iter().filter(|partition| self.uses_store(now, partition));
+        for (partition, raft) in tiered.filter_map(|partition| self.served(partition.log_id)) {
+            let (log, remote) = (raft.log(), partition.remote().log);
+            metrics.remote_bytes = metrics.remote_bytes.saturating_add(remote.bytes());
+            metrics.remote_segments += remote.segments.len() as u64;
+            metrics.partitions_full += u64::from(remote.is_full());
+            if self.tier_settings(partition).is_some_and(|settings| settings.is_copied()) {
+                metrics.copy_lag_segments += log.ends_after(remote.end().max(log.log_start())).count() as u64;
+                metrics.is_failing |= !self.has_store();
+            }
+        }
+        metrics
+    }
+}
