@@ -23,6 +23,7 @@ mod links;
 mod looking;
 mod pipes;
 mod rebuild;
+mod remote;
 mod repairs;
 mod room;
 mod round;
@@ -43,6 +44,7 @@ use crate::look::Recorder;
 use crate::network::{End, Network};
 use crate::report::{Counters, Failure, FailureKind};
 use crate::shape::Shape;
+use crate::store::SimStore;
 use crate::trace::Trace;
 use crate::views::Views;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -135,6 +137,7 @@ pub(crate) struct Cluster {
     agenda: Agenda,
     nodes: Vec<Node>,
     net: Network,
+    pub(crate) store: SimStore,
     /// Only under madsim.
     shells: Option<Box<shells::Shells>>,
     links: SortedMap<ConnectionId, Link>,
@@ -195,6 +198,7 @@ impl Cluster {
             agenda: Agenda::default(),
             nodes,
             net: Network::new(seed, shape.net),
+            store: SimStore::default(),
             shells: None,
             links: SortedMap::new(),
             next_connection: 0,
@@ -343,6 +347,14 @@ impl Cluster {
                     self.trace_input(to, 2 + n64(from), &frame);
                     self.take_in(to, Input::Peer { from: broker_id(from), frame });
                 }
+                None
+            }
+            Event::StoreEffect { node, life, work } => {
+                self.store_effect(node, life, *work);
+                None
+            }
+            Event::StoreAnswer { node, life, done } => {
+                self.store_answer(node, life, done);
                 None
             }
             Event::Retransmit { pipe } => {

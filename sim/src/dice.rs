@@ -35,6 +35,8 @@ pub(crate) enum Stream {
     Operation = 12,
     /// The draws of client libraries.
     Clients = 13,
+    /// Tiered storage: its plans, and the delays and faults of its store.
+    Store = 26,
 }
 
 impl Stream {
@@ -53,6 +55,7 @@ impl Stream {
             Stream::Workload => 11,
             Stream::Operation => 12,
             Stream::Clients => 13,
+            Stream::Store => 26,
         }
     }
 }

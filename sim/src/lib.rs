@@ -48,6 +48,7 @@ mod run;
 pub mod shape;
 mod share_consumer;
 pub mod shrink;
+mod store;
 pub mod story;
 mod tally;
 mod timeline;

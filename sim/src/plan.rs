@@ -12,10 +12,12 @@ mod links;
 mod operations;
 mod small_disks;
 mod survivable;
+mod tiered;
 mod topics;
 
 pub use draw::{draw_around, draw_plan};
 pub(crate) use ottla_plan::{Fault, FaultKind};
+pub(crate) use tiered::is_tiered;
 
 use crate::cast::{Cast, INSPECTOR};
 use crate::dice::Draw;
@@ -54,7 +56,7 @@ impl Prepared {
     /// Checks and prepares a plan. The brokers have the deliberate bug `mutant`, whatever the plan's `bug` line says.
     pub(crate) fn new(plan: &ottla_plan::Plan, mutant: Mutant) -> Result<Prepared, Error> {
         plan.check()?;
-        survivable::check(plan).map_err(Error::of_plan)?;
+        survivable::check(plan).and_then(|()| tiered::check(plan)).map_err(Error::of_plan)?;
         let mut shape = Shape { clients: INSPECTOR + 1, mutant, ..Shape::of(plan) };
         let mut topics = topic_plans(plan);
         let cast = Cast::of(plan, &mut topics, &mut shape.settings)?;

@@ -214,6 +214,18 @@ counters! {
     heard_from_followers,
     /// Searches for a record by timestamp.
     searches,
+    /// Remote segments that leaders committed.
+    remote_segments,
+    /// Objects that brokers read from the remote store.
+    remote_reads,
+    /// The ones among them that were damaged or missing.
+    remote_damage,
+    /// Folders that brokers deleted in the store.
+    remote_deletions,
+    /// Operations of the store that failed, or lost their answer.
+    store_failures,
+    /// Objects that arrived in the store when another broker led their partition.
+    deposed_uploads,
     /// Steps of wall clocks.
     clock_steps,
     /// Topics created during the faults.

@@ -204,6 +204,7 @@ impl World {
 impl Run {
     fn new(world: World, plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let repairs = crate::cluster::Repairs::of(plan);
+        let store = crate::store::SimStore::of(plan);
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
@@ -217,6 +218,9 @@ impl Run {
             cluster.use_madsim(plan.cast.replaces_brokers());
         }
         cluster.repairs = repairs;
+        cluster.store = store;
+        cluster.watch.tiers.topics =
+            plan.topics.iter().filter(|topic| topic.is_tiered() && !topic.is_frail).map(|topic| topic.name.clone()).collect();
         cluster.watch.fronts.guard(&plan.topics);
         cluster.watch.compactions.is_calm = plan.faults.is_empty();
         Ok(Run {
@@ -318,6 +322,7 @@ impl Run {
                         && is_told
                         && !self.cluster.is_stopping()
                         && self.is_whole()
+                        && self.cluster.store_work_left().is_none()
                         && !(is_late && is_patient)
                     {
                         self.begin_hearing();

@@ -109,7 +109,9 @@ pub(crate) fn producers(broker: &Broker, log_id: LogId) -> u64 {
 
 fn digest(producers: &ProducerTable) -> u64 {
     let bits = |number: i64| u64::from_ne_bytes(number.to_ne_bytes());
-    producers.iter().fold(0, |digest, (producer, window)| {
+    let remote = producers.remote();
+    let begin = remote.first_offset().map_or(0, |first| keyed(remote.bytes(), &[bits(first.0), bits(remote.end().0)]));
+    producers.iter().fold(begin, |digest, (producer, window)| {
         let status = window.status();
         let digest = keyed(digest, &[bits(producer), bits(i64::from(status.epoch)), bits(window.heard_ms())]);
         let open_from = status.open_from.unwrap_or(Offset::NONE);

@@ -49,6 +49,11 @@ impl TopicPlan {
         self.configs.iter().any(|(name, value)| name == "cleanup.policy" && value == "compact")
     }
 
+    /// Whether brokers move its older records to the remote store.
+    pub(crate) fn is_tiered(&self) -> bool {
+        crate::plan::is_tiered(&self.configs)
+    }
+
     /// Whether retention may delete its records.
     pub(crate) fn has_retention(&self) -> bool {
         self.configs.iter().any(|(name, _)| name == "retention.bytes")

@@ -195,6 +195,16 @@ settings! {
         "The dice of each `join` choose between the classic and the consumer protocol, so groups change their protocol.";
     MembersUseRegex "members.regex" Flag 0, 0, 1, CALM,
         "Members with the consumer protocol subscribe by a regular expression.";
+    StoreDelayMax "store.delay_max" Time 1_000, 1, SECOND, CALM,
+        "Longest usual delay of an operation of the remote store, and of its answer.";
+    StoreLatePpm "store.late_ppm" Number 0, 0, MILLION, FAULT,
+        "Operations and answers of the store, out of a million, that take up to 3 s.";
+    StoreFailurePpm "store.failure_ppm" Number 0, 0, MILLION, FAULT,
+        "Operations of the store, out of a million, that fail. Half of them take effect all the same.";
+    StoreAwayPpm "store.away_ppm" Number 0, 0, MILLION, FAULT,
+        "Seconds out of a million in which the store is away.";
+    StoreDamagePpm "store.damage_ppm" Number 0, 0, MILLION, FAULT,
+        "Remote objects out of a million that are damaged or missing until the healing.";
 }
 
 impl Setting {

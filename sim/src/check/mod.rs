@@ -55,6 +55,7 @@ pub(crate) mod schemas;
 pub(crate) mod sequences;
 pub(crate) mod shares;
 pub(crate) mod starts;
+pub(crate) mod tiers;
 pub(crate) mod told;
 pub(crate) mod transactions;
 pub(crate) mod watch;

@@ -46,6 +46,7 @@ impl Watch {
         let Some(truth) = self.truth.get(&log_id).filter(|_| !self.removed.contains(&log_id)) else { return Ok(()) };
         let term = LeaderEpoch(epoch).term();
         let start = self.nodes[node].meta.log(log_id).map_or(Offset(0), |promised| promised.start_offset);
+        let start = self.tiers.first_offset(log_id).map_or(start, |remote| remote.min(start));
         let records = truth.committed.iter().filter(|(entry, _)| entry.offset_end > entry.base_offset);
         let readable = records.clone().filter(|(entry, in_term)| *in_term < term && entry.base_offset >= start);
         let newest = readable.max_by_key(|(entry, _)| entry.timestamp).map(|(entry, _)| *entry);

@@ -121,6 +121,7 @@ pub(crate) struct Watch {
     pub(super) labels: SortedMap<LogId, String>,
     pub(crate) compactions: super::compactions::Compactions,
     pub(crate) fronts: super::fronts::Fronts,
+    pub(crate) tiers: super::tiers::Tiers,
     /// New leaders since the last call that took this list.
     pub(crate) fresh: Vec<(usize, LogId)>,
     /// Logs whose leader moved its commit index in the last round, with its term.
@@ -144,6 +145,7 @@ impl Watch {
             labels: SortedMap::new(),
             compactions: Default::default(),
             fronts: Default::default(),
+            tiers: Default::default(),
             fresh: Vec::new(),
             advanced: Vec::new(),
             counters: Counters::default(),

@@ -110,6 +110,8 @@ impl Client {
             return Ok(());
         };
         match which {
+            // These offsets say nothing about the records that consumers can read.
+            Which::EarliestLocal | Which::LatestTiered | Which::EarliestPendingUpload if shared.plan(key).is_tiered() => Ok(()),
             // A compaction may have removed the first record.
             Which::FirstOfTimes if offset < 0 || shared.plan(key).is_compacted() => Ok(()),
             Which::FirstOfTimes | Which::Earliest | Which::EarliestLocal => self.started(shared, key, told, epoch, offset),
@@ -125,7 +127,7 @@ impl Client {
             }
             Which::Latest | Which::Newest => Ok(()),
             Which::LatestTiered | Which::EarliestPendingUpload if offset != -1 => {
-                breach("list-offsets", format!("There is no tiered storage, but {key:?} answered {found:?} for {which:?}."))
+                breach("list-offsets", format!("The topic has no tiered storage, but {key:?} answered {found:?} for {which:?}."))
             }
             Which::LatestTiered | Which::EarliestPendingUpload => Ok(()),
         }

@@ -95,6 +95,7 @@ impl Cluster {
             }
             Output::Folders(FolderOrder::Abandon(log_id)) => self.abandon_backlog(node, log_id),
             Output::Folders(FolderOrder::Level(level)) => self.nodes[node].disk.set_level(level),
+            Output::Store(operation) => self.submit_to_store(node, *operation),
             Output::Security(_) => {}
             Output::Intakes(news) => self.nodes[node].intakes.learn(news),
             Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}

@@ -1,10 +1,12 @@
 //! The simulator's queue of future events. Events run in the order of their time, and then of their creation.
 
 use crate::madsim_host::PipeId;
+use crate::store::Fate;
 use bytes::Bytes;
 use ottla_core::ids::{ConnectionId, DiskId};
 use ottla_core::log::{Compaction, TimeSearch};
 use ottla_core::output::Output;
+use ottla_core::remote::{StoreDone, StoreOp};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -17,6 +19,8 @@ pub(super) enum Event {
     Searched { node: usize, life: u64, token: u64, search: TimeSearch },
     Computed { node: usize, life: u64, compaction: Box<Compaction> },
     Peer { from: usize, to: usize, life: u64, frame: Bytes },
+    StoreEffect { node: usize, life: u64, work: Box<(StoreOp, Fate)> },
+    StoreAnswer { node: usize, life: u64, done: Box<StoreDone> },
     Retransmit { pipe: PipeId },
     ShellEnded { node: usize, life: u64, last: Box<Output> },
     Desync { from: usize, to: usize },

@@ -344,6 +344,7 @@ impl Cluster {
     pub(crate) fn heal(&mut self) {
         self.is_buggy = false;
         self.net.calm();
+        self.store.calm();
         self.tell(Recorder::healed);
         self.shape.round_us_max = self.shape.round_us_max.min(HEALED_ROUND_US_MAX);
         for node in 0..self.shape.brokers {

@@ -107,6 +107,7 @@ impl Cluster {
         let verdict = verdict.and_then(|()| self.watch.in_sync(self.now, node, broker, views, &self.shape));
         let verdict = verdict.and_then(|()| self.counts(node));
         self.judge(verdict);
+        self.look_at_tiers(node);
         self.perform(node);
         self.hand_out(node);
         if self.nodes[node].broker.is_some() {

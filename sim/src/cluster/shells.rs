@@ -255,7 +255,7 @@ impl Cluster {
             self.perform_one(node, output);
         } else {
             // The shell passes these on, and the cluster records and performs them then.
-            if !matches!(output, Output::Disk(_) | Output::Folders(_) | Output::Halt(_) | Output::Stopped) {
+            if !matches!(output, Output::Disk(_) | Output::Store(_) | Output::Folders(_) | Output::Halt(_) | Output::Stopped) {
                 self.tell(|recorder| recorder.output(node, &output));
             }
             self.keep_for_shell(node, output);

@@ -37,6 +37,7 @@ fn sequence_of(output: &Output) -> Option<Sequence> {
         | Output::ClusterBegun(_)
         | Output::Peers(_)
         | Output::Folders(_)
+        | Output::Store(_)
         | Output::Halt(_)
         | Output::Stopped => None,
     }

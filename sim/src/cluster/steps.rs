@@ -23,6 +23,7 @@ pub(super) fn step_of(output: &Output) -> Option<Step> {
         | Output::ClusterBegun(_)
         | Output::Peers(_)
         | Output::Folders(_)
+        | Output::Store(_)
         | Output::Halt(_)
         | Output::Stopped => None,
     }

@@ -18,6 +18,7 @@ use ottla_core::Broker;
 use ottla_core::disk::{DiskOp, FolderOrder};
 use ottla_core::input::Input;
 use ottla_core::output::{Output, Outputs};
+use ottla_core::remote::StoreOp;
 use ottla_core::time::{Instant, Now};
 use ottla_net::{ClientLimits, Inbox, Machine, Node, NodeSettings, PeerBook, Topology};
 use std::ops::{Deref, DerefMut};
@@ -43,7 +44,7 @@ struct Loan {
     back: UnboundedSender<Handed<Input>>,
 }
 
-/// The main loop's end of the simulated disk.
+/// The main loop's end of the simulated disk, or of the remote store.
 pub(super) struct MadDisk(UnboundedSender<Output>);
 
 impl Process {
@@ -54,9 +55,10 @@ impl Process {
             let host = host();
             let loan = Loan { host: host.clone(), broker: None, inputs: Vec::new(), lent, back };
             let (topology, settings) = ((Topology::with_secret(&book.secret), None), settings(host.node, book));
+            let store = MadDisk(submit.clone());
             let node = Node::start_with(topology, host.clone(), (loan, Outputs::default()), MadDisk(submit), inbox, settings);
             drop(madsim::task::spawn_local(async move {
-                let ended = node.run().await;
+                let ended = node.with_remote_store(store).run().await;
                 host.tell(Notice::Ended { node: host.node, ended });
             }));
         }));
@@ -137,5 +139,11 @@ impl ottla_net::Disk for MadDisk {
 
     fn order(&mut self, order: FolderOrder) {
         drop(self.0.unbounded_send(Output::Folders(order)));
+    }
+}
+
+impl ottla_net::RemoteStore for MadDisk {
+    fn submit(&mut self, operation: StoreOp) {
+        drop(self.0.unbounded_send(Output::Store(Box::new(operation))));
     }
 }

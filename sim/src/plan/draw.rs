@@ -64,6 +64,12 @@ fn drill_or_ordinary(seed: u64) -> Plan {
         }
         return around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
     }
+    if super::tiered::is_drill(seed) {
+        let mut plan =
+            around(&super::drills::of_tiered_storage(seed), seed, Theme { is_duel: false, is_stale: false, is_brief: true });
+        super::tiered::add(&mut plan);
+        return plan;
+    }
     let theme = Theme::of(seed);
     let mut dice = draw(seed, Stream::Swarm, &[0]);
     let brokers: &[u64] = match theme {
@@ -88,6 +94,7 @@ fn drill_or_ordinary(seed: u64) -> Plan {
     operations::add_registries(&mut plan);
     operations::add_workers(&mut plan);
     shorten_lag_time(&mut plan);
+    super::tiered::add_sometimes(&mut plan);
     plan
 }
 

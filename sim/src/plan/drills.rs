@@ -9,6 +9,7 @@ mod compacted;
 mod damage;
 mod logs;
 mod members;
+mod tiered;
 mod transactions;
 
 use crate::dice::{Draw, Stream, draw};
@@ -67,6 +68,15 @@ struct Drill {
 pub(super) fn of(seed: u64) -> Option<Plan> {
     let mut dice = draw(seed, Stream::Swarm, &[200]);
     let write = DRILLS.get(dice.index(PLACES))?;
+    Some(written(seed, dice, *write))
+}
+
+/// The drill of tiered storage, for a seed that has no other one.
+pub(super) fn of_tiered_storage(seed: u64) -> Plan {
+    written(seed, draw(seed, Stream::Store, &[13]), tiered::deposed_leaders)
+}
+
+fn written(seed: u64, mut dice: Draw, write: fn(&mut Drill)) -> Plan {
     let text = format!("ottla-plan 1\nseed {seed}\nset brokers 3\nset first_broker_id 0\n");
     let settings = vec![(Setting::Founders, u64::MAX), (Setting::Outdated, 0)];
     let mut drill = Drill { heal_ms: dice.between(4_000, 6_000), dice, text, settings, operations: 0 };
@@ -75,7 +85,7 @@ pub(super) fn of(seed: u64) -> Option<Plan> {
     drill.line(format_args!("heal {heal_ms}ms"));
     let mut plan = Plan::parse(&drill.text).expect("a drill writes a valid plan");
     plan.settings.extend(drill.settings);
-    Some(plan)
+    plan
 }
 
 impl Drill {

@@ -20,7 +20,7 @@ const TIMEOUTS_MS: std::ops::RangeInclusive<u64> = 40..=4_000;
 const BYTES_MAX: u64 = 100_000_000;
 
 /// The settings of brokers that the simulator's clients and checks allow for.
-const BROKER_CONFIGS: [&str; 16] = [
+const BROKER_CONFIGS: [&str; 18] = [
     "group.consumer.assignment.interval.ms",
     "group.consumer.session.timeout.ms",
     "group.initial.rebalance.delay.ms",
@@ -37,9 +37,11 @@ const BROKER_CONFIGS: [&str; 16] = [
     "offsets.topic.num.partitions",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms",
     "transaction.state.log.num.partitions",
+    "remote.log.manager.task.interval.ms",
+    "remote.log.storage.system.enable",
 ];
 /// The same for topics.
-const TOPIC_CONFIGS: [&str; 9] = [
+const TOPIC_CONFIGS: [&str; 11] = [
     "cleanup.policy",
     "compression.type",
     "delete.retention.ms",
@@ -49,6 +51,8 @@ const TOPIC_CONFIGS: [&str; 9] = [
     "retention.bytes",
     "segment.bytes",
     "segment.ms",
+    "local.retention.bytes",
+    "remote.storage.enable",
 ];
 
 /// An operation of a slow disk may begin just before the healing, and must end soon after it.

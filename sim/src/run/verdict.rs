@@ -60,6 +60,11 @@ impl Run {
         } else if let Some(tallies) = tallies {
             let what = format!("Coordinators answer {seconds} s after the last fault, but {}.", tallies.trouble());
             self.cluster.fail(FailureKind::Liveness, "progress", what);
+        } else if let Some(work) = self.cluster.store_work_left() {
+            let what = format!(
+                "The remote store has all complete segments and nothing else {seconds} s after the last fault, but {work}."
+            );
+            self.cluster.fail(FailureKind::Liveness, "remote-progress", what);
         } else if let Some(damage) = self.cluster.damage_left() {
             self.cluster.fail(FailureKind::Liveness, "repair", format!("Brokers find and repair all damage, but {damage}."));
         } else {

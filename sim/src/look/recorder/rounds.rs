@@ -13,6 +13,7 @@ use ottla_core::disk::{DiskAction, DiskStage, FileName, FolderNews};
 use ottla_core::ids::LogId;
 use ottla_core::input::Input;
 use ottla_core::output::Output;
+use ottla_core::remote::{StoreAction, StoreDone, StoreOp, StoreResult};
 use ottla_core::time::Instant;
 
 /// An event names at most so many causes. A broker that was paused gets thousands of inputs in one round.
@@ -71,6 +72,7 @@ impl Recorder {
                 }
                 (Kind::Disk, text)
             }
+            Input::Store(done) => (Kind::Disk, describe_store_answer(done)),
             Input::Searched { .. } => (Kind::Disk, "has searched records by their time".into()),
             Input::Computed(compaction) => {
                 logs.push(compaction.log_id());
@@ -200,6 +202,7 @@ impl Recorder {
                 }
                 (Kind::Disk, text)
             }
+            Output::Store(operation) => (Kind::Disk, describe_store_operation(operation)),
             Output::Search { .. } => (Kind::Disk, "starts to search records by their time".into()),
             Output::Compact(compaction) => {
                 logs.push(compaction.log_id());
@@ -275,4 +278,19 @@ impl Recorder {
         }
         causes
     }
+}
+
+fn describe_store_operation(StoreOp { id, name, action }: &StoreOp) -> String {
+    let verb = match action {
+        StoreAction::Put(_) => "write",
+        StoreAction::Get(_) => "read",
+        StoreAction::List => "list",
+        StoreAction::Delete => "delete",
+    };
+    format!("asks the store to {verb} {name} (operation {id})")
+}
+
+fn describe_store_answer(StoreDone { id, result }: &StoreDone) -> String {
+    let has_failed = matches!(result, StoreResult::Failed(_) | StoreResult::Missing);
+    format!("hears that operation {id} of the store {}", if has_failed { "has failed" } else { "is complete" })
 }

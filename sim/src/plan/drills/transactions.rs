@@ -50,7 +50,7 @@ pub(super) fn long_transactions(drill: &mut Drill) {
 }
 
 /// Transactions on the three partitions of `t0`, every `gap` on average, each with one of `ends`.
-fn transactions(drill: &mut Drill, client: u64, gap: u64, ends: &[&str]) {
+pub(super) fn transactions(drill: &mut Drill, client: u64, gap: u64, ends: &[&str]) {
     for at in drill.times(READY_MS, gap) {
         let (partition, others, bytes) = (drill.dice.below(3), drill.dice.below(3), drill.dice.between(8, 400));
         let end = *drill.dice.pick(ends);
