@@ -8,7 +8,7 @@ use crate::audit_file::{AuditFile, FILE_BYTES_MAX};
 use crate::configuration::AUDIT_FILE;
 use crate::configuration::{
     CONSOLE_LISTENER, Finding, LOG_FORMAT, LOG_LEVEL, Layers, LogFormat, LogSettings, METRICS_LISTENER, NodeConfiguration,
-    REGISTRY_LISTENER, SECRET_FILE, Sources, Thoroughness,
+    REGISTRY_LISTENER, SECRET_FILE, Sources, StoreSettings, Thoroughness, read_remote_store,
 };
 use crate::data_folder::{cluster_id_of, mark_for_journals};
 use crate::data_folders::DataFolders;
@@ -34,6 +34,7 @@ use ottla_core::input::Input;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
 use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, Topology, Unproven, identity_at};
+use ottla_shell::remote_store::StoreThreads;
 use slog::{Logger, error, info, o, warn};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -158,7 +159,9 @@ impl Serve {
         let is_quiet = LogSettings::read(&layers.counting()).0.format == LogFormat::Json;
         let (audit, audit_lines) = node.audit_file.as_deref().map(|path| start_audit(path, logs.dropped())).transpose()?.unzip();
         let audit = audit.unwrap_or_else(|| Logger::root(slog::Discard, o!())).new(o!("broker" => node.broker.0));
-        let shell = Shell { log, audit, lines_dropped: logs.dropped(), is_quiet, stop_with_parent: self.stop_with_parent };
+        let remote = read_remote_store(&layers.counting(), &node)?;
+        let shell =
+            Shell { log, remote, audit, lines_dropped: logs.dropped(), is_quiet, stop_with_parent: self.stop_with_parent };
         let ended = LocalSet::new().block_on(&runtime, run(node, shell));
         audit_lines.into_iter().for_each(Logs::finish);
         ended
@@ -185,6 +188,7 @@ impl From<String> for Failure {
 /// The broker's surroundings besides its configuration.
 struct Shell {
     log: Logger,
+    remote: Option<StoreSettings>,
     audit: Logger,
     lines_dropped: Dropped,
     /// Standard output stays empty.
@@ -300,8 +304,11 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         audit: shell.audit.clone(),
     };
     let history = History { journal: journal.clone(), series: Series::default() };
+    let remote = StoreThreads::start(shell.remote, inbox.clone());
+    let remote = remote.map_err(|error| format!("The threads of the remote store can't start: {error}."))?;
     let running = Node::start_in((topology, inter_broker), host.clone(), broker, disk, (inbox, receiver), settings)
         .with_stores(crate::tls::DynamicStores::new(&node, &credentials, log))
+        .with_remote_store(remote)
         .with_timeline(journal.keeper());
     let urls = [("metrics", http.metrics_url()), ("console", http.console_url()), ("registry", http.registry_url())];
     // Also without a console of its own: the console of another broker asks this one.

@@ -23,6 +23,7 @@ pub mod logs;
 mod oauth;
 pub mod ports;
 pub mod private_file;
+pub mod remote_store;
 mod slices;
 pub mod sockets;
 pub mod start_check;

@@ -14,7 +14,7 @@ const DECIDING: [(&str, &[&str], &str); 7] = [
     ("replica.selector.class", &["RackAwareReplicaSelector"], "consumers read from leaders"),
     ("ssl.engine.factory.class", &[".DefaultSslEngineFactory"], "the broker uses its own TLS"),
     ("security.providers", &[], "the broker uses its own TLS and SASL"),
-    (REMOTE_STORAGE, &[], "all records stay on the brokers' disks"),
+    (REMOTE_STORAGE, &[], "the broker uses the bucket of ottla.remote.storage"),
 ];
 const REMOTE_STORAGE: &str = "remote.log.storage.manager.class.name";
 

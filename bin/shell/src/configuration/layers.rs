@@ -160,7 +160,8 @@ impl Layers {
             }
         }
         // A setting that seems to be missing may be in the unreadable part of the file.
-        let node = if is_file_broken { None } else { NodeConfiguration::read(&counting, &mut faults) };
+        let mut node = if is_file_broken { None } else { NodeConfiguration::read(&counting, &mut faults) };
+        node.iter_mut().for_each(|node| super::remote::judge(&counting, node, &mut faults, &mut remarks));
         if let Some((node, entry)) = node.as_ref().zip(counting.get(super::CLIENT_AUTH)) {
             remarks.extend(super::protection::ignored_client_auth(node).map(|sentence| Finding::at(&entry.origin, sentence)));
         }

@@ -24,6 +24,7 @@ mod node;
 mod own;
 mod protection;
 mod protocol_map;
+mod remote;
 mod sasl;
 mod sources;
 mod toml_file;
@@ -36,6 +37,7 @@ pub use http::{HTTP_LISTENER, HttpPlace, HttpSettings};
 pub use layers::{Judgement, Layers, Thoroughness};
 pub use log_settings::{LogFormat, LogSettings, level_word};
 pub use node::NodeConfiguration;
+pub use ottla_store::StoreSettings;
 pub use ottla_system::configuration::{
     Address, CLIENT_AUTH, ClientEntries, Entry, Finding, LOGIN_CLASSES, ListenerSettings, LoginModule, Origin, Protocol,
     client_module, is_class_of_kafka, is_provider_setting, parse_pairs, property, read_properties, read_text,
@@ -45,6 +47,7 @@ pub use own::{
     AUDIT_FILE, CONSOLE_ANONYMOUS, CONSOLE_HOSTS, CONSOLE_LISTENER, CONSOLE_SQL_URL, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT,
     LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, REGISTRY_LISTENER, SECRET_FILE, own_setting,
 };
+pub use remote::read_remote_store;
 pub use sasl::{key_file_faults, plain_passwords, reception};
 pub use sources::Sources;
 

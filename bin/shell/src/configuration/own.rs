@@ -75,11 +75,13 @@ pub const SUPER_USERS: &str = "super.users";
 pub const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 /// The SCRAM users with which a cluster begins.
 pub const FIRST_USERS: &str = "ottla.scram.first.users";
+/// The place of tiered storage.
+pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 /// The file of the audit log.
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 27] = [
+pub const OWN_SETTINGS: [OwnSetting; 34] = [
     setting(
         CLUSTER_ID,
         None,
@@ -189,9 +191,20 @@ pub const OWN_SETTINGS: [OwnSetting; 27] = [
         "Claim of an OAuth token that lists the user's groups; ACLs and roles name them as Group:NAME. Dots lead into nested \
          claims. Empty: users have no groups.",
     ),
+    setting(REMOTE_STORAGE, None, "Place of tiered storage: s3://bucket/prefix, or a folder that all brokers share."),
+    setting("ottla.remote.s3.endpoint", None, "URL of the S3 server. The default is AWS_ENDPOINT_URL, or else Amazon's."),
+    setting("ottla.remote.s3.region", None, "Region of the bucket. The default is AWS_REGION, or else us-east-1."),
+    secret("ottla.remote.s3.access.key.id", "Access key for the bucket. The default is AWS_ACCESS_KEY_ID."),
+    secret("ottla.remote.s3.secret.access.key", "Secret of that key. The default is AWS_SECRET_ACCESS_KEY."),
+    secret("ottla.remote.s3.session.token", "Token of a temporary key. The default is AWS_SESSION_TOKEN."),
+    setting("ottla.remote.s3.instance.role", Some("false"), "Gets the keys from the role of this machine or container."),
     setting(LOG_FORMAT, Some("human"), "Format of the broker's log: human or json."),
     setting(LOG_LEVEL, Some("info"), "Lowest level that the broker logs: error, warn, info or debug."),
 ];
+
+const fn secret(name: &'static str, doc: &'static str) -> OwnSetting {
+    OwnSetting { is_sensitive: true, ..setting(name, None, doc) }
+}
 
 const fn setting(name: &'static str, default: Option<&'static str>, doc: &'static str) -> OwnSetting {
     OwnSetting { name, default, doc, is_sensitive: false }

@@ -13,6 +13,7 @@ mod guard;
 pub mod health;
 mod page;
 pub mod process;
+mod remote;
 mod shares;
 mod volumes;
 

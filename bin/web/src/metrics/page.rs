@@ -47,6 +47,7 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     journals(&mut page);
     ours(node, &mut page);
     damage(&node.broker.damage, &mut page);
+    super::remote::write(&ottla_shell::remote_store::metrics(), &mut page);
     let help = "Lines that the broker's log dropped because stderr was read too slowly.";
     page.single("ottla_log_lines_dropped_total", Kind::Counter, help, lines_dropped);
     super::process::ProcessMetrics::look().write(started, &mut page);
