@@ -61,6 +61,7 @@ mod sql;
 mod stop;
 #[cfg(target_os = "linux")]
 mod systemd;
+mod tiered;
 mod tls;
 mod tls_client;
 mod tool_input;
