@@ -312,6 +312,44 @@ tests:
       - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="ottla", instance="a"}', values: '0 1 1 0x6'}
     alert_rule_test: [{alertname: OttlaTransactionHangs, eval_time: 2m, exp_alerts: []}]
 
+  - name: "OttlaRemoteStoreFails fires: the bucket stays away"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_remote_store_failing{job="ottla", instance="a"}', values: '0 1x7'}
+      - {series: 'ottla_remote_partitions_full{job="ottla", instance="a"}', values: '0x8'}
+    alert_rule_test:
+      - alertname: OttlaRemoteStoreFails
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: warning}
+            exp_annotations:
+              summary: a can't use its remote store, so tiered topics grow on disk.
+              runbook_url: http://localhost:8080/docs/alerts.html#the-remote-store-fails
+  - name: "OttlaRemoteStoreFails is quiet: two short outages"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_remote_store_failing{job="ottla", instance="a"}', values: '0 1 1 1 0 1 1 1'}
+      - {series: 'ottla_remote_partitions_full{job="ottla", instance="a"}', values: '0x8'}
+    alert_rule_test: [{alertname: OttlaRemoteStoreFails, eval_time: 7m, exp_alerts: []}]
+
+  - name: "OttlaRemoteObjectDamaged fires: a read meets damage"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_remote_damaged_reads_total{job="ottla", instance="a"}', values: '0 0 1 1'}
+    alert_rule_test:
+      - alertname: OttlaRemoteObjectDamaged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ottla, instance: a, severity: critical}
+            exp_annotations:
+              summary: a has found a remote object damaged or missing.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-remote-object-is-damaged
+  - name: "OttlaRemoteObjectDamaged is quiet: the object is back"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_remote_damaged_reads_total{job="ottla", instance="a"}', values: '0 3x20'}
+    alert_rule_test: [{alertname: OttlaRemoteObjectDamaged, eval_time: 20m, exp_alerts: []}]
+
   - name: "OttlaCertificateExpires fires: 13 days are left"
     interval: 1m
     input_series:

@@ -142,6 +142,21 @@ groups:
           summary: "Consumers with read_committed wait in {{ $value }} partition(s) of {{ $labels.job }}."
           runbook_url: http://localhost:8080/docs/alerts.html#a-transaction-hangs
 
+      - alert: OttlaRemoteStoreFails
+        expr: ottla_remote_store_failing + ottla_remote_partitions_full > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't use its remote store, so tiered topics grow on disk."
+          runbook_url: http://localhost:8080/docs/alerts.html#the-remote-store-fails
+
+      - alert: OttlaRemoteObjectDamaged
+        expr: increase(ottla_remote_damaged_reads_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found a remote object damaged or missing."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-remote-object-is-damaged
+
       - alert: OttlaCertificateExpires
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
