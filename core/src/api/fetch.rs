@@ -191,9 +191,15 @@ impl FetchJob {
             left -= i64::try_from(bytes).unwrap_or(i64::MAX);
             answers.push(answer);
         }
-        if found == 0 && !is_urgent && answers.iter().any(|answer| answer.is_remote) && (is_new || patience == Patience::Left) {
-            self.awaits_object = true;
-            return None;
+        if found == 0 && answers.iter().any(|answer| answer.is_remote) {
+            if !is_urgent && (is_new || patience == Patience::Left) {
+                self.awaits_object = true;
+                return None;
+            }
+            // A tool would take an answer without any record for a gap that a compaction has left.
+            for answer in answers.iter_mut().filter(|answer| answer.is_remote && answer.error.is_none()) {
+                *answer = Answer::failed(being_repaired(self.version), None);
+            }
         }
         if patience == Patience::Left && found < self.bytes_min && !is_urgent {
             return None;
@@ -225,9 +231,8 @@ impl FetchJob {
             // The broker has forgotten the aborted transactions before the new start.
             Some((partition, raft)) if self.isolation == READ_COMMITTED && read.from < raft.log().log_start() => {
                 // The consumer's next request may find the records in tiered storage.
-                if !view.is_tiered(partition) {
-                    answers[part] = Answer::failed(ErrorCode::OffsetOutOfRange, None);
-                }
+                let error = if view.is_tiered(partition) { being_repaired(self.version) } else { ErrorCode::OffsetOutOfRange };
+                answers[part] = Answer::failed(error, None);
             }
             Some((partition, raft)) => {
                 let run = raft.log().finish_read(read.from, read.end, read.bytes_max, read.stretch, data, view.mutant);

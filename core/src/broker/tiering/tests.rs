@@ -211,7 +211,8 @@ fn a_silent_store_holds_up_neither_other_partitions_nor_deadlines() {
     assert_eq!(both.iter().map(|part| (part.error_code, first_offset(part))).collect::<Vec<_>>(), [(0, None), (0, Some(0))]);
     let (cold, search) = (world.rig.send(&from("t", &[(0, 0)]), 12), world.rig.send(&listing(0), 11));
     world.rig.advance(1_500);
-    assert!(world.rig.answer::<fetch::FetchRequest>(cold, 12).is_some());
+    let answer = world.rig.answer::<fetch::FetchRequest>(cold, 12).unwrap();
+    assert_eq!(answer.responses[0].partitions[0].error_code, ErrorCode::KafkaStorageError.code());
     let answer = world.rig.answer::<list_offsets::ListOffsetsRequest>(search, 11).unwrap();
     assert_eq!(answer.topics[0].partitions[0].error_code, ErrorCode::RequestTimedOut.code());
 }
