@@ -27,8 +27,6 @@ pub struct ShareConsumer {
     assignment: BTreeMap<Uuid, Vec<i32>>,
     /// The first one fetches next, and the last one has fetched last.
     sessions: VecDeque<ShareSession>,
-    /// Fetches in a row without records. The consumer waits at a leader only if all others had nothing.
-    empty_fetches: usize,
 }
 
 impl ShareConsumer {
@@ -42,16 +40,14 @@ impl ShareConsumer {
             heartbeat_due: Instant::now(),
             assignment: BTreeMap::new(),
             sessions: VecDeque::new(),
-            empty_fetches: 0,
         })
     }
 
     /// Acquires up to `records_max` records from one leader, and gives each to `take` with its delivery count. Waits briefly if
-    /// there are none. Commits the last poll first, unless the caller has done so.
+    /// no leader has any. Commits the last poll first, unless the caller has done so.
     pub fn poll(&mut self, client: &mut Client, records_max: u16, take: &mut Take<'_>) -> Result<(), Failure> {
         self.commit(client)?;
         let acquired = client.persist(|client| self.fetch(client, records_max))?;
-        self.empty_fetches = if acquired.is_empty() { self.empty_fetches.saturating_add(1) } else { 0 };
         self.sessions.back_mut().map_or(Ok(()), |session| session.deliver(acquired, take))
     }
 
@@ -62,8 +58,8 @@ impl ShareConsumer {
         if failure.may_pass() || failure.is(ErrorCode::InvalidRecordState) { Ok(false) } else { Err(failure) }
     }
 
-    /// Commits, ends the sessions and leaves the group.
-    pub fn close(mut self, client: &mut Client) -> Result<(), Failure> {
+    /// Commits, ends the sessions and leaves the group. Returns the result of [`ShareConsumer::commit`].
+    pub fn close(mut self, client: &mut Client) -> Result<bool, Failure> {
         let committed = self.commit(client);
         // A leader also ends a session when its connection closes.
         self.sessions.drain(..).for_each(|session| drop(session.close(client)));
@@ -71,7 +67,7 @@ impl ShareConsumer {
             self.epoch = LEAVE;
             client.persist(|client| self.heartbeat(client))?;
         }
-        committed.map(drop)
+        committed
     }
 
     fn fetch(&mut self, client: &mut Client, records_max: u16) -> Result<Acquired, Failure> {
@@ -79,14 +75,19 @@ impl ShareConsumer {
             self.heartbeat(client)?;
             self.find_leaders(client)?;
         }
-        let Some(mut session) = self.sessions.pop_front() else {
+        if self.sessions.is_empty() {
             std::thread::sleep(Duration::from_millis(WAIT_MS.into()));
-            return Ok(Acquired::new());
-        };
-        let wait_ms = if self.empty_fetches >= self.sessions.len() { WAIT_MS } else { 0 };
-        let acquired = session.fetch(client, records_max.into(), wait_ms.into());
-        self.sessions.push_back(session);
-        acquired.inspect_err(|_| self.drop_last_session())
+        }
+        for others in (0..self.sessions.len()).rev() {
+            let wait_ms = if others == 0 { WAIT_MS } else { 0 };
+            let fetched = self.sessions[0].fetch(client, records_max.into(), wait_ms.into());
+            self.sessions.rotate_left(1);
+            let acquired = fetched.inspect_err(|_| self.drop_last_session())?;
+            if !acquired.is_empty() {
+                return Ok(acquired);
+            }
+        }
+        Ok(Acquired::new())
     }
 
     fn drop_last_session(&mut self) {
@@ -118,7 +119,8 @@ impl ShareConsumer {
         Ok(())
     }
 
-    /// Replaces the sessions whose partitions have changed.
+    /// Replaces the sessions whose partitions have changed. They hold no records, and their former leader may be down. So the
+    /// consumer does not close them: the next session with that broker, or the end of the connection, does.
     fn find_leaders(&mut self, client: &mut Client) -> Result<(), Failure> {
         let names: Vec<&str> = self.topics.iter().map(Text::as_str).collect();
         let mut led: BTreeMap<i32, Topics> = BTreeMap::new();

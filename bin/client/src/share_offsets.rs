@@ -1,13 +1,12 @@
 //! [`ShareOffset`]: describes, alters and deletes the offsets of share groups.
 
 use super::{Client, Failure, Target, TopicPartition};
+use ottla_core::api::SHARE_COUNTS;
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::alter_share_group_offsets::{self as alter, AlterShareGroupOffsetsRequest};
 use ottla_core::protocol::messages::delete_share_group_offsets::{self as delete, DeleteShareGroupOffsetsRequest};
 use ottla_core::protocol::messages::describe_share_group_offsets::{self as describe, DescribeShareGroupOffsetsRequest};
 use std::collections::{BTreeMap, BTreeSet};
-
-const SHARE_COUNTS: &str = "__ottla_counts";
 
 /// A share group's progress in one partition. `None`: the broker does not know the figure.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -44,7 +43,7 @@ impl ShareOffset {
         }
     }
 
-    /// The records that wait for a member.
+    /// The records that wait for a member, or for their dead letter.
     pub fn waiting(self) -> Option<i64> {
         Some(self.lag?.saturating_sub(self.locked?).max(0))
     }

@@ -102,28 +102,27 @@ impl ShareSession {
 
     /// Gives the acquired records to `take`, and keeps its answers for [`ShareSession::acknowledge`].
     pub fn deliver(&mut self, acquired: Acquired, take: &mut Take<'_>) -> Result<(), Failure> {
+        let mut outcome = Ok(());
         for (topic_id, at, partition) in acquired {
-            let (mut ranges, mut answers) = (partition.acquired_records, BTreeMap::new());
+            let (mut ranges, mut answers, partition_index) = (partition.acquired_records, BTreeMap::new(), at.partition);
             ranges.sort_by_key(|range| range.first_offset);
-            let mut fetched = Fetched::of_batches(at.clone(), ranges[0].first_offset, partition.records.into_bytes());
-            let mut next = fetched.offset;
-            while let Some(batch) = fetched.next_batch()? {
-                batch.walk(&at, DECOMPRESSED_BYTES_MAX, &mut next, &mut |found| {
-                    // A batch may also have records of other members.
-                    let range = ranges.get(ranges.partition_point(|range| range.last_offset < found.offset));
-                    if let Some(range) = range.filter(|range| range.first_offset <= found.offset) {
-                        answers.insert(found.offset, take(found, range.delivery_count));
-                    }
-                    Flow::More
-                })?;
-            }
-            let acknowledgement_batches = batches(&ranges, &answers);
+            let mut read_end = ranges[0].first_offset;
+            let walked = walk(Fetched::of_batches(at, read_end, partition.records.into_bytes()), &mut read_end, &mut |found| {
+                // A batch may also have records of other members.
+                let range = ranges.get(ranges.partition_point(|range| range.last_offset < found.offset));
+                if let Some(range) = range.filter(|range| range.first_offset <= found.offset) {
+                    answers.insert(found.offset, take(found, range.delivery_count));
+                }
+                Flow::More
+            });
+            outcome = outcome.and(walked);
+            let acknowledgement_batches = batches(&ranges, &answers, read_end);
             self.unsent
                 .entry(topic_id)
                 .or_default()
-                .push(share_acknowledge::request::Partitions { partition_index: at.partition, acknowledgement_batches });
+                .push(share_acknowledge::request::Partitions { partition_index, acknowledgement_batches });
         }
-        Ok(())
+        outcome
     }
 
     /// Sends the collected acknowledgements, if there are any.
@@ -165,8 +164,16 @@ impl ShareSession {
     }
 }
 
+fn walk(mut fetched: Fetched, next: &mut i64, take: &mut dyn FnMut(&Found<'_>) -> Flow) -> Result<(), Failure> {
+    while let Some(batch) = fetched.next_batch()? {
+        batch.walk(&fetched.at, DECOMPRESSED_BYTES_MAX, next, take)?;
+    }
+    Ok(())
+}
+
 /// Runs of equal acknowledgements that cover all acquired offsets. Compaction and transaction markers leave offsets without a record.
-fn batches(ranges: &[AcquiredRecords], answers: &BTreeMap<i64, Acknowledgement>) -> Vec<AcknowledgementBatches> {
+/// The offsets from `read_end` on are released, because they may have records in a damaged or truncated batch.
+fn batches(ranges: &[AcquiredRecords], answers: &BTreeMap<i64, Acknowledgement>, read_end: i64) -> Vec<AcknowledgementBatches> {
     let mut runs: Vec<AcknowledgementBatches> = Vec::new();
     let mut add = |first_offset: i64, last_offset: i64, kind: i8| match runs.last_mut() {
         _ if first_offset > last_offset => {}
@@ -182,7 +189,8 @@ fn batches(ranges: &[AcquiredRecords], answers: &BTreeMap<i64, Acknowledgement>)
             add(offset, offset, answer as i8);
             next = offset.saturating_add(1);
         }
-        add(next, range.last_offset, GAP);
+        add(next, range.last_offset.min(read_end.saturating_sub(1)), GAP);
+        add(next.max(read_end), range.last_offset, Acknowledgement::Release as i8);
     }
     runs
 }
@@ -196,8 +204,8 @@ mod tests {
     fn acknowledgements_cover_the_acquired_offsets_and_no_others() {
         let ranges =
             [(0, 3), (5, 9)].map(|(first_offset, last_offset)| AcquiredRecords { first_offset, last_offset, delivery_count: 1 });
-        let runs = batches(&ranges, &[(2, Accept), (3, Accept), (5, Accept), (6, Reject)].into());
+        let runs = batches(&ranges, &[(2, Accept), (3, Accept), (5, Accept), (6, Reject)].into(), 8);
         let runs: Vec<_> = runs.iter().map(|run| (run.first_offset, run.last_offset, run.acknowledge_types[0])).collect();
-        assert_eq!(runs, [(0, 1, GAP), (2, 3, 1), (5, 5, 1), (6, 6, 3), (7, 9, GAP)]);
+        assert_eq!(runs, [(0, 1, GAP), (2, 3, 1), (5, 5, 1), (6, 6, 3), (7, 7, GAP), (8, 9, 2)]);
     }
 }

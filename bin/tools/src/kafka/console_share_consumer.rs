@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 const EXAMPLES: &str = "\
 Examples:
   ottla kafka-console-share-consumer --topic user-events --group workers --timeout-ms 1000 --bootstrap-server 127.0.0.1:9092
-  ottla kafka-console-share-consumer --topic user-events --release --formatter-property print.delivery=true --timeout-ms 1000 --bootstrap-server 127.0.0.1:9092";
+  ottla kafka-console-share-consumer --topic user-events --release --max-messages 1 --formatter-property print.delivery=true --timeout-ms 1000 --bootstrap-server 127.0.0.1:9092";
 
 /// The default of the group and of the client id.
 const NAME: &str = "console-share-consumer";
@@ -48,7 +48,7 @@ pub struct ConsoleShareConsumer {
     /// Reject each printed record instead of accepting it.
     #[arg(long, conflicts_with = "release")]
     reject: bool,
-    /// Release each printed record, so that the group gets it again.
+    /// Release each printed record, so that the group gets it again. Each release uses up one of the record's deliveries.
     #[arg(long)]
     release: bool,
     /// Reject a record that can't be printed, and continue.
@@ -100,7 +100,7 @@ impl KafkaTool for ConsoleShareConsumer {
         if matches!(end, Ok(End::Stopped(_)) | Err(_)) {
             client.finish();
         }
-        let closed = consumer.close(&mut client).map_err(Failed::from);
+        let closed = consumer.close(&mut client).map(warn_unless_confirmed).map_err(Failed::from);
         let code = report_end(end.and_then(|end| closed.map(|()| end)), printer.count);
         if self.enable_systest_events {
             print("shutdown_complete\n")?;
@@ -126,6 +126,12 @@ impl ConsoleShareConsumer {
             client.persist(|client| client.create_if_missing(&self.topic))?;
         }
         Ok(client)
+    }
+}
+
+fn warn_unless_confirmed(is_confirmed: bool) {
+    if !is_confirmed {
+        eprintln!("WARN The broker has not confirmed the last acknowledgements. The group may get these records again.");
     }
 }
 
@@ -155,9 +161,7 @@ impl Printer<'_> {
             if let Some(signal) = stop.signal() {
                 return Ok(End::Stopped(signal));
             }
-            if !consumer.commit(client)? {
-                eprintln!("WARN The broker has not confirmed the last acknowledgements. The group may get these records again.");
-            }
+            warn_unless_confirmed(consumer.commit(client)?);
             if let Some(end) = self.end.take() {
                 return end;
             }

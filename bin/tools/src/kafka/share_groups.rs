@@ -177,7 +177,9 @@ impl ShareGroups {
                 &["GROUP", "TOPIC"],
             );
         }
-        if self.execute && !plan.is_empty() {
+        if plan.is_empty() {
+            eprintln!("WARN Share group '{}' has no offsets, so nothing changes.", printable(group));
+        } else if self.execute {
             client
                 .alter_share_offsets(group, &plan.into_iter().map(|(at, change)| (at, change.then)).collect())
                 .map_err(refused)?;
