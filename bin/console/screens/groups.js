@@ -90,7 +90,7 @@ function Details({ group }) {
   return html`<${Facts} items=${[
       ...(isShare(group) ? SHARE_COLUMNS.map(({ label, cell }) => [label, cell(group)]) : [['Lag in records', lag(group)]]),
       ['Lag in time', seconds(group.lag_seconds)], ['Members', group.members.length],
-      ['Protocol', group.protocol], group.assignor && ['Assignor', group.assignor],
+      ['Protocol', group.protocol], !isShare(group) && group.assignor && ['Assignor', group.assignor],
       ['Coordinator', html`<a href=${link(['brokers', group.coordinator])}>Broker ${group.coordinator}</a>`],
     ]} />
     <${Section} title="Partitions"><${Table} label="Partitions" rows=${rows} rowKey=${keyOf} empty=${html`<${Empty} title="The group has not committed an offset yet" />`} columns=${[

@@ -5,6 +5,7 @@ const { openShop } = require('./shop');
 const { topics, groups, brokers, overview } = require('./keyboard');
 const { records, million } = require('./records');
 const { schemas } = require('./schemas');
+const { share } = require('./share');
 const { sql } = require('./sql');
 const { timeline, replay } = require('./timeline');
 const { page } = require('./page');
@@ -13,7 +14,7 @@ const { start, secure } = require('./dev');
 const { weight, kill } = require('./frame');
 
 // The pictures come before the hostile names. The part `kill` leaves two brokers, and `timeline` shows what happened to the third.
-const PARTS = { page, start, weight, records, topics, groups, brokers, secure, replay, overview, schemas, sql, million, hostile, kill, timeline };
+const PARTS = { page, start, weight, records, topics, groups, brokers, secure, replay, overview, schemas, share, sql, million, hostile, kill, timeline };
 
 async function attempt(name, part) {
   const began = Date.now(), known = failures.length;

@@ -235,13 +235,18 @@ impl Standing {
             "topics": topics,
             "lag": self.lag(),
             "lag_seconds": self.lag_seconds(),
-            "is_partial": self.described.is_none() || self.partitions.values().any(|position| position.lag.log.is_none()),
+            "is_partial": self.described.is_none() || self.partitions.values().any(Position::is_unknown),
         });
         self.with_counts(shown, self.partitions.values())
     }
 }
 
 impl Position {
+    /// Whether the leader has not answered the console, or the coordinator of a share group.
+    fn is_unknown(&self) -> bool {
+        self.lag.log.is_none() || (self.lag.committed.is_some() && self.records().is_none())
+    }
+
     /// The records that the group has not read. A client may commit an offset beyond the end.
     pub fn records(&self) -> Option<i64> {
         self.share.map_or(self.lag.records(), |offset| offset.lag).map(|records| records.max(0))
