@@ -57,6 +57,7 @@ mod schema_tool;
 mod secure_client;
 mod secured;
 mod security_init;
+mod share_tools;
 mod sql;
 mod stop;
 #[cfg(target_os = "linux")]

@@ -18,6 +18,8 @@ CLASSES = {
     "ConsoleConsumer": PACKAGE + "consumer.ConsoleConsumer",
     "ConsumerGroupCommand": PACKAGE + "consumer.group.ConsumerGroupCommand",
     "ReassignPartitionsCommand": PACKAGE + "reassign.ReassignPartitionsCommand",
+    "ConsoleShareConsumer": PACKAGE + "consumer.ConsoleShareConsumer",
+    "ShareGroupCommand": PACKAGE + "consumer.group.ShareGroupCommand",
 }
 __all__ = ["Missing", "Tools"]
 
