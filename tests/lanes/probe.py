@@ -7,7 +7,7 @@
     probe.py --record       write the golden answers of the section `security` from a real Kafka; needs Java and Maven
 
 Kafka's answers: tests/golden/probe/semantics.tsv of one broker, semantics-3-brokers.tsv of three. Reasons:
-tests/golden/differences.md, with a section for APIs that Ottla does not serve at all. The number of other differences has a
+tests/golden/differences.md. The number of differences has a
 limit. The section `security` has its own answers (security.tsv, security-off.tsv), its own reasons and its own limit.
 """
 import os
@@ -21,8 +21,6 @@ from brokers import ROOT, Cluster, LaneFailed, main, say, testing_properties
 from kafka import Kafka
 
 GOLDEN = os.path.join(ROOT, "tests", "golden", "probe")
-# `bin/book/src/apis.md` lists the APIs that are served.
-NOT_SERVED = "Share groups and streams groups are not served yet"
 COUNTED = "Other answers"
 # A client that asks a moment later is answered as by Kafka: these may differ or not, and count whether they do or not.
 MOMENTARY = "Answers that depend on the moment"
@@ -159,12 +157,10 @@ def semantics():
     for answers, more in zip((ours, kafka), ask(3, "semantics-3-brokers.tsv", "^replicas$")):
         answers.update(more)
     differing = compare(ours, kafka)
-    apart = sum(case in differing for case in differences.read([NOT_SERVED]))
-    say("%d cases: %d answers equal Kafka's in outcome, codes and fields; %d differ, and %d more are of APIs that Ottla does not serve" %
-        (len(kafka), len(kafka) - len(differing), len(differing) - apart, apart))
-    differences.judge([NOT_SERVED, COUNTED], differing, "--update" in sys.argv[1:], [MOMENTARY])
+    say("%d cases: %d answers equal Kafka's in outcome, codes and fields; %d differ" % (len(kafka), len(kafka) - len(differing), len(differing)))
+    differences.judge([COUNTED], differing, "--update" in sys.argv[1:], [MOMENTARY])
     counted = len(differences.read([COUNTED, MOMENTARY]))
-    say("%d differences have a reason, those of unserved APIs not counted; the limit is %d" % (counted, COUNTED_MAX))
+    say("%d differences have a reason; the limit is %d" % (counted, COUNTED_MAX))
     if counted > COUNTED_MAX:
         raise LaneFailed("%d differences from Kafka are more than the limit of %d" % (counted, COUNTED_MAX))
 
