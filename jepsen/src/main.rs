@@ -25,6 +25,7 @@ mod network;
 mod round;
 mod run;
 mod sandbox;
+mod share;
 mod sql;
 mod strike;
 mod tool;
@@ -72,6 +73,9 @@ enum Command {
     /// Kill brokers and SQL servers, and check that queries count each input once. Needs root.
     #[command(after_help = "Example:\n  cargo jepsen sql --minutes 10")]
     Sql(sql::Sql),
+    /// Run share consumers under faults, and check each delivery of each record. Needs root.
+    #[command(after_help = "Example:\n  cargo jepsen share --minutes 10")]
+    Share(share::Share),
     /// Print the plan of one round. `cargo jepsen run --plan` and `cargo sim replay` both run it.
     #[command(after_help = "Example:\n  cargo jepsen plan --seed 7 --round 2")]
     Plan {
@@ -159,6 +163,7 @@ fn main() -> ExitCode {
     let outcome = match Jepsen::parse().command {
         Command::Run(run) => run.run(),
         Command::Sql(sql) => sql.run(),
+        Command::Share(share) => share.run(),
         Command::Plan { drawing, round } => print_plan(&drawing, round),
         Command::Check { file } => check(&file),
         Command::Generate { operations, seed } => Ok(print(&ottla_history::generate(seed, operations).to_string())),
