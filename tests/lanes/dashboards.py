@@ -271,6 +271,7 @@ def lane():
             must(binary(), "topic", "create", topic, "--partitions", str(partitions), "--replication-factor", "3", "--bootstrap", cluster.bootstrap)
         with Load(cluster.bootstrap) as load:
             prometheus.expect("sum(up) == 3 and count(count by (consumergroup) (kafka_consumergroup_lag)) == %d" % len(GROUPS))
+            prometheus.expect("ottla_share_group_dead_records_total > 0")
             begin = int(time.time()) + WARM_SECONDS
             end = begin + (60 if args.draw else 18)
             time.sleep(max(0, end + 1 - time.time()))

@@ -7,7 +7,7 @@ import os
 import threading
 import time
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, AcknowledgeType, Consumer, Producer, ShareConsumer, TopicPartition
 
 # Partitions, records per second, and settings of the producer. A batch of `audit` spans four seconds, so commits fall within batches.
 TOPICS = {"orders": (3, 300, {}), "clicks": (2, 600, {}), "audit": (1, 20, {"linger.ms": 4000, "compression.type": "zstd"})}
@@ -29,7 +29,7 @@ class Load:
         self.records = {}  # (topic, partition, offset): (timestamp, when the acknowledgement came), in seconds
         self.commits = {}  # (group, topic, partition): [(offset, when the request left, when its answer came)]
         self.is_over, self.errors = False, []
-        work = [(self.produce, topic) for topic in TOPICS] + [(self.consume, group) for group in GROUPS]
+        work = [(self.produce, topic) for topic in TOPICS] + [(self.consume, group) for group in GROUPS] + [(self.share, "invoices")]
         self.threads = [threading.Thread(target=self.guard, args=pair, daemon=True) for pair in work]
 
     def __enter__(self):
@@ -85,6 +85,15 @@ class Load:
                 if not record.error():
                     offsets[record.partition()] = record.offset() + 1
         consumer.close()
+
+    def share(self, group: str) -> None:
+        """A share consumer that holds its records for a moment, and rejects a few."""
+        with ShareConsumer({**self.settings, "group.id": group, "share.acknowledgement.mode": "explicit", "max.poll.records": 100}) as consumer:
+            consumer.subscribe(["orders"])
+            while not self.is_over:
+                for record in consumer.poll(0.2):
+                    consumer.acknowledge(record, AcknowledgeType.ACCEPT if record.offset() % 50 else AcknowledgeType.REJECT)
+                time.sleep(0.35)
 
     def true_lags(self, group, topic, partition, begin, end):
         """The lags in seconds that the group had between two moments: one for each offset that may have been the committed one."""

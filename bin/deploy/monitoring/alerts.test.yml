@@ -294,6 +294,44 @@ tests:
       - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="billing", topic="orders", partition="0"}', values: '0+10x20'}
     alert_rule_test: [{alertname: OttlaLagRising, eval_time: 20m, exp_alerts: []}]
 
+  - name: "OttlaQueueFallsBehind fires: the oldest record stays"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_share_group_lag_seconds{job="ottla", instance="a", group="workers", topic="jobs", partition="0"}', values: '0+60x15'}
+    alert_rule_test:
+      - alertname: OttlaQueueFallsBehind
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: ottla, group: workers, topic: jobs, severity: warning}
+            exp_annotations:
+              summary: Share group workers has a record in jobs that is unfinished after five minutes.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-queue-falls-behind
+  - name: "OttlaQueueFallsBehind is quiet: the workers catch up"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_share_group_lag_seconds{job="ottla", instance="a", group="workers", topic="jobs", partition="0"}', values: '0+60x7 0x7'}
+    alert_rule_test: [{alertname: OttlaQueueFallsBehind, eval_time: 7m, exp_alerts: []}]
+
+  - name: "OttlaDeadLettersStuck fires: the letters stay"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_share_group_pending_dead_letters{job="ottla", instance="a", group="workers", topic="jobs", partition="0"}', values: '0 3x14'}
+      - {series: 'ottla_share_group_start_offset{job="ottla", instance="a", group="workers", topic="jobs", partition="0"}', values: '7x15'}
+    alert_rule_test:
+      - alertname: OttlaDeadLettersStuck
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: ottla, group: workers, topic: jobs, partition: "0", severity: warning}
+            exp_annotations:
+              summary: The brokers can't write the dead letters of share group workers from jobs.
+              runbook_url: http://localhost:8080/docs/alerts.html#dead-letters-are-stuck
+  - name: "OttlaDeadLettersStuck is quiet: a busy group always has some letters on their way"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_share_group_pending_dead_letters{job="ottla", instance="a", group="workers", topic="jobs", partition="0"}', values: '3x15'}
+      - {series: 'ottla_share_group_start_offset{job="ottla", instance="a", group="workers", topic="jobs", partition="0"}', values: '7+100x15'}
+    alert_rule_test: [{alertname: OttlaDeadLettersStuck, eval_time: 12m, exp_alerts: []}]
+
   - name: "OttlaTransactionHangs fires: a transaction stays open"
     interval: 1m
     input_series:

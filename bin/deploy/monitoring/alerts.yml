@@ -134,6 +134,24 @@ groups:
           summary: "Group {{ $labels.consumergroup }} is more than five minutes behind in {{ $labels.topic }}, and its lag rises."
           runbook_url: http://localhost:8080/docs/alerts.html#a-group-falls-behind
 
+      - alert: OttlaQueueFallsBehind
+        expr: max by (job, group, topic) (ottla_share_group_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} has a record in {{ $labels.topic }} that is unfinished after five minutes."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-queue-falls-behind
+
+      - alert: OttlaDeadLettersStuck
+        expr: |
+          max by (job, group, topic, partition) (ottla_share_group_pending_dead_letters) > 0
+          and max by (job, group, topic, partition) (changes(ottla_share_group_start_offset[5m])) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The brokers can't write the dead letters of share group {{ $labels.group }} from {{ $labels.topic }}."
+          runbook_url: http://localhost:8080/docs/alerts.html#dead-letters-are-stuck
+
       - alert: OttlaTransactionHangs
         expr: sum by (job) (kafka_server_replicamanager_partitionswithlatetransactionscount) > 0
         for: 5m
