@@ -4,7 +4,7 @@
 
 use ottla_core::broker::RemoteMetrics;
 use ottla_core::input::Input;
-use ottla_core::limits::{REMOTE_LOADS_MAX, REMOTE_SWEEPS_MAX, REMOTE_WRITES_MAX};
+use ottla_core::limits::{REMOTE_LOADS_MAX, REMOTE_SWEEPS_MAX, REMOTE_UPLOADS_MAX, REMOTE_WRITES_MAX};
 use ottla_core::remote::{StoreAction, StoreDone, StoreOp, StoreResult};
 use ottla_net::{Inbox, RemoteStore};
 use ottla_store::{Store, StoreError, StoreSettings};
@@ -41,7 +41,7 @@ impl StoreThreads {
         let pool = |name, count| start_pool(name, count, &store, &inbox);
         let queues = [
             pool("remote-write", REMOTE_WRITES_MAX)?,
-            pool("remote-read", REMOTE_LOADS_MAX)?,
+            pool("remote-read", REMOTE_LOADS_MAX + REMOTE_UPLOADS_MAX)?,
             pool("remote-sweep", REMOTE_SWEEPS_MAX)?,
         ];
         Ok(StoreThreads { inbox, queues: Some(queues) })

@@ -35,7 +35,7 @@ impl Place {
         match text.split_once(':').map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest.strip_prefix("//"))) {
             Some((scheme, Some(rest))) if scheme == "s3" => Place::bucket(rest),
             Some((scheme, Some(path))) if scheme == "file" && path.starts_with('/') => Ok(Place::Folder(path.into())),
-            Some((scheme, rest)) if scheme == "s3" || rest.is_some() => {
+            Some((scheme, rest)) if scheme == "s3" || rest.is_some() || !scheme.contains('/') && text.contains('@') => {
                 Err(format!("the place is an unknown kind of URL: {FORMS}, and name your own S3 server in AWS_ENDPOINT_URL"))
             }
             Some(_) | None => Ok(Place::Folder(text.into())),

@@ -67,14 +67,14 @@ impl StoreSettings {
     /// Makes one line of an error of the library, without credentials. S3 repeats keys, tokens and signatures in the XML of a
     /// refusal, also those of a role, so only the code of that XML stays.
     pub(crate) fn redact(&self, error: &str) -> String {
+        let mut secrets: Vec<&str> = self.credentials.iter().map(|(_, value)| value.as_str()).collect();
+        // One secret may be a part of another.
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+        let error = secrets.into_iter().fold(error.to_string(), |line, secret| line.replace(secret, "[hidden]"));
         let mut line = error.split(['<', '{']).next().unwrap_or_default().to_string();
         if let Some((code, _)) = error.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')) {
             line.push_str(code);
         }
-        let mut secrets: Vec<&str> = self.credentials.iter().map(|(_, value)| value.as_str()).collect();
-        // One secret may be a part of another.
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        let line = secrets.into_iter().fold(line, |line, secret| line.replace(secret, "[hidden]"));
         // The query of a request for a role has a token.
         let words: Vec<&str> = line.split_whitespace().filter_map(|word| word.split('?').next()).collect();
         words.join(" ").chars().filter(|letter| !letter.is_control()).take(600).collect()

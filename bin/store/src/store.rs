@@ -212,7 +212,7 @@ fn failure(settings: &StoreSettings, error: &(dyn std::error::Error + 'static)) 
     StoreError::Failed(format!("{}: {}", settings.place, settings.redact(&text)))
 }
 
-/// A folder that has vanished, as with an unmounted volume, is a store that is away. It is not an empty store.
+/// A folder that has vanished, as one below an unmounted volume does, is a store that is away. It is not an empty store.
 fn check_folder(place: &Place) -> Result<(), StoreError> {
     let Place::Folder(path) = place else { return Ok(()) };
     match fs::metadata(path) {

@@ -17,8 +17,18 @@ fn a_place_is_a_folder_or_a_bucket() {
     {
         assert_eq!(Place::parse(text).unwrap().to_string(), shown);
     }
-    for text in ["", "s3://", "s3:/b", "s3://b/../c", "s3://b//c", "gs://b", "s3://me:sesame@b", "“/a”", "https://me:sesame@b"]
-    {
+    for text in [
+        "",
+        "s3://",
+        "s3:/b",
+        "s3://b/../c",
+        "s3://b//c",
+        "gs://b",
+        "me:sesame@host/b",
+        "s3://me:sesame@b",
+        "“/a”",
+        "https://me:sesame@b",
+    ] {
         assert!(!Place::parse(text).unwrap_err().contains("sesame"), "{text}");
     }
 }

@@ -166,6 +166,8 @@ impl Broker {
     /// The compacted partitions that this broker leads.
     fn compacted_partitions(&self) -> impl Iterator<Item = (&Partition, &RaftGroup)> {
         let compacted = self.local.partitions.iter().filter(|partition| partition.settings().cleanup_policy.compact);
+        // Without a tombstone or a marker of the local log, the remote records would have another meaning.
+        let compacted = compacted.filter(|partition| partition.remote().log.segments.is_empty());
         compacted.filter_map(|partition| {
             Some((partition, self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving())?))
         })

@@ -51,10 +51,13 @@ pub(super) struct Tiering {
 enum Purpose {
     /// The operation stays, because a failed one is repeated.
     Copy(LogId, SegmentId, String, StoreAction),
+    /// Reads an earlier index before this upload.
+    Probe(SegmentId, ObjectKey),
     Load(ObjectKey),
     /// The folder of a partition, or that of the cluster for the controller's log.
     List(LogId),
-    Delete,
+    /// A folder within that one.
+    Delete(LogId),
 }
 
 impl Tiering {
@@ -82,7 +85,9 @@ impl Broker {
             return;
         }
         if now.monotonic >= self.tiering.look_at {
-            self.tiering.look_at = now.monotonic.plus_ms(self.setting_ms("remote.log.manager.task.interval.ms"));
+            let interval_ms = self.setting_ms("remote.log.manager.task.interval.ms");
+            self.tiering.look_at = now.monotonic.plus_ms(interval_ms);
+            self.tiering.health.expire(now, interval_ms);
             self.tiering.looks += 1;
             let tiered = self.local.partitions.iter().filter(|partition| self.local.view(now).is_tiered(partition));
             let led: Vec<LogId> =
@@ -111,7 +116,8 @@ impl Broker {
             Purpose::Copy(log_id, segment, name, action) => self.object_written(now, (log_id, segment), (name, action), &result),
             Purpose::Load(key) => self.object_loaded(now, key, result, out),
             Purpose::List(log_id) => self.folders_listed(now, log_id, result, out),
-            Purpose::Delete => self.folder_deleted(now, &result, out),
+            Purpose::Probe(segment, key) => self.place_probed(now, segment, key, &result),
+            Purpose::Delete(log_id) => self.folder_deleted(now, log_id, &result, out),
         }
     }
 

@@ -103,6 +103,10 @@ impl RemoteLog {
         self.after(id.base).first().is_some_and(|segment| segment.id == id)
     }
 
+    pub(crate) fn covers(&self, offset: Offset) -> bool {
+        self.after(offset).first().is_some_and(|segment| segment.id.base <= offset)
+    }
+
     /// The segments that end after `offset`.
     pub(crate) fn after(&self, offset: Offset) -> &[RemoteSegment] {
         &self.segments[self.segments.partition_point(|segment| segment.end <= offset)..]
@@ -135,9 +139,10 @@ impl RemoteLog {
             let is_old = ms >= 0 && segment.max_timestamp >= 0 && now_ms.saturating_sub(segment.max_timestamp) > ms;
             let is_excess = excess_bytes > 0 && segment.bytes <= excess_bytes;
             excess_bytes = excess_bytes.saturating_sub(segment.bytes);
-            is_old || is_excess
+            // A compaction may have left no record in a segment, and so no time.
+            is_old || is_excess || segment.bytes == 0
         });
-        gone.last().map_or(self.start, |segment| segment.end)
+        gone.filter(|segment| segment.bytes > 0).last().map_or(self.start, |segment| segment.end)
     }
 
     pub(crate) fn encode(&self) -> Bytes {

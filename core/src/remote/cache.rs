@@ -82,7 +82,7 @@ impl Cache {
     /// The object, if it is in memory. Otherwise the cache queues its load.
     pub(super) fn get(&mut self, now: Instant, key: ObjectKey) -> Result<Arc<Content>, Unread> {
         let Some(entry) = self.entries.get_mut(&key) else {
-            if self.entries.len() < REMOTE_OBJECTS_CACHED_MAX || self.evict(now).is_some() {
+            if self.make_entry(now, key) {
                 self.entries.insert(key, Entry { state: State::Queued, used: now, is_consumed: false });
                 self.queue.push_back(key);
                 self.has_news = true;
@@ -185,6 +185,13 @@ impl Cache {
         self.entries.iter().filter(|(_, entry)| is_counted(entry)).map(|(key, _)| u64::from(key.length)).sum()
     }
 
+    /// Whether one more entry fits. Indexes leave half of the entries to the batches, which their readers need next.
+    fn make_entry(&mut self, now: Instant, key: ObjectKey) -> bool {
+        let limit = if key.offsets.is_some() { REMOTE_OBJECTS_CACHED_MAX } else { REMOTE_OBJECTS_CACHED_MAX / 2 };
+        while self.entries.len() >= limit && self.evict(now).is_some() {}
+        self.entries.len() < limit
+    }
+
     /// Drops the least recently used object that is not held, and returns its size.
     fn evict(&mut self, now: Instant) -> Option<u64> {
         let free = self.entries.iter().filter(|(_, entry)| entry.takes_memory() && !entry.is_held(now));
@@ -208,7 +215,7 @@ impl Entry {
 }
 
 impl ObjectKey {
-    pub(super) fn of_index(log_id: LogId, segment: &RemoteSegment) -> ObjectKey {
+    pub(crate) fn of_index(log_id: LogId, segment: &RemoteSegment) -> ObjectKey {
         ObjectKey { log_id, segment: segment.id, offsets: None, length: segment.index_length, checksum: segment.index_checksum }
     }
 

@@ -118,3 +118,18 @@ fn an_object_makes_room_only_after_its_reader_is_done_or_gone() {
     cache.expire(NOW.plus_ms(60_000));
     assert_eq!(cache.bytes(), 0);
 }
+
+#[test]
+fn a_segment_without_records_does_not_stop_retention() {
+    let mut log = RemoteLog::EMPTY.clone();
+    log.segments = vec![RemoteSegment { bytes: 0, max_timestamp: -1, ..segment(0, 3) }, segment(3, 5)];
+    assert_eq!([log.expired(100, 1_000, 0), log.expired(100, 1, 0)], [Offset(0), Offset(5)]);
+}
+
+#[test]
+fn the_indexes_of_many_partitions_leave_entries_for_batches() {
+    let mut cache = Cache::default();
+    (0..REMOTE_OBJECTS_CACHED_MAX).for_each(|log| drop(cache.get(NOW, ObjectKey::of_index(LogId(log as u64), &segment(0, 1)))));
+    drop(cache.get(NOW, key(0, 1, 0)));
+    assert_eq!(cache.queued(), REMOTE_OBJECTS_CACHED_MAX / 2 + 1);
+}

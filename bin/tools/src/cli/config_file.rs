@@ -148,7 +148,9 @@ fn report(layers: &Layers, with_origin: bool, with_defaults: bool) -> Report {
         .iter()
         .filter(|(name, _)| is_known(name))
         .map(|(name, entry)| {
-            let is_hidden = own_setting(name).is_some_and(|own| own.is_sensitive);
+            // The broker refuses a key in the URL of a bucket, but this table comes first.
+            let has_key = name.starts_with("ottla.remote.") && entry.value.contains(['@', '?']);
+            let is_hidden = has_key || own_setting(name).is_some_and(|own| own.is_sensitive);
             let value = if is_hidden { "(hidden)".into() } else { shown(of_kafka(name), Some(&entry.value)) };
             (*name, value, entry.origin.to_string())
         })

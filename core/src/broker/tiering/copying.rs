@@ -12,7 +12,7 @@ use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::Proposal;
 use crate::random::keyed;
-use crate::remote::{StoreAction, StoreResult, Upload, UploadStep};
+use crate::remote::{ObjectKey, StoreAction, StoreResult, Upload, UploadStep};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use std::collections::VecDeque;
@@ -43,6 +43,8 @@ struct Attempt {
     upload: Upload,
     folder: String,
     is_archived: bool,
+    /// Whether it waits for the store to show that it has the earlier segments.
+    is_probing: bool,
     /// The token of its read of the disk.
     read: Option<u64>,
     /// Objects that the store has not confirmed, the failed ones included.
@@ -68,6 +70,10 @@ impl Copies {
         running.or_else(|| self.proposed.get(&log_id).map(|(id, _)| *id))
     }
 
+    fn attempt(&mut self, log_id: LogId, id: SegmentId) -> Option<&mut Attempt> {
+        self.running.get_mut(&log_id).filter(|attempt| attempt.upload.segment.id == id)
+    }
+
     pub(super) fn is_failing(&self) -> bool {
         self.running.values().any(|attempt| attempt.retry_at.is_some())
     }
@@ -77,10 +83,13 @@ impl Broker {
     pub(super) fn copy_segments(&mut self, now: Now, out: &mut Outputs) {
         self.end_proposed(now);
         while self.tiering.copies.running.len() < REMOTE_UPLOADS_MAX
+            && self.tiering.count_open(|purpose| matches!(purpose, Purpose::Probe(..))) < REMOTE_UPLOADS_MAX
             && let Some((log_id, reach)) = self.tiering.copies.waiting.pop_front()
         {
             self.tiering.number += 1;
-            if let Some(attempt) = self.begin_upload(now, log_id, reach) {
+            if let Some(mut attempt) = self.begin_upload(now, log_id, reach)
+                && self.prepare_upload(now, log_id, &mut attempt, out).is_some()
+            {
                 self.tiering.copies.running.insert(log_id, attempt);
             }
         }
@@ -129,7 +138,53 @@ impl Broker {
         let id = SegmentId { base, term: raft.term(), nonce: keyed(self.config.seed, &[log_id.0, self.tiering.number]) };
         let upload = Upload::new(id, end, aborted.copied().collect(), self.object_bytes());
         let folder = self.remote_folder(log_id)?;
-        Some(Attempt { upload, folder, is_archived, read: None, unconfirmed: 0, failed: Vec::new(), retry_at: None })
+        Some(Attempt {
+            upload,
+            folder,
+            is_archived,
+            is_probing: false,
+            read: None,
+            unconfirmed: 0,
+            failed: Vec::new(),
+            retry_at: None,
+        })
+    }
+
+    /// Checks that the upload can end, and asks the store for an earlier segment. A broker with another place, or without its
+    /// volume, would otherwise commit objects that no other broker finds.
+    fn prepare_upload(&mut self, now: Now, log_id: LogId, attempt: &mut Attempt, out: &mut Outputs) -> Option<()> {
+        let ((partition, raft), segment) = (self.served(log_id)?, attempt.upload.segment);
+        if raft.log().holes().iter().any(|hole| hole.first.offset < segment.end && hole.end.offset > segment.id.base) {
+            let line = format!("the upload of {} waits for damaged records: see `ottla damage list`", partition.label);
+            self.tiering.health.note_stall(now, line, &mut self.notices);
+            return None;
+        }
+        // The segments take turns, so that one lost index stops no partition.
+        let earlier = &partition.remote().log.segments;
+        if let Some(turn) = usize::from(segment.id.nonce.to_le_bytes()[0]).checked_rem(earlier.len()) {
+            let key = ObjectKey::of_index(log_id, &earlier[earlier.len() - 1 - turn]);
+            let name = format!("{}/{}", attempt.folder, key.name());
+            self.tiering.issue(now, Purpose::Probe(segment.id, key), name, StoreAction::Get(key.length), out);
+            attempt.is_probing = true;
+        }
+        Some(())
+    }
+
+    pub(super) fn place_probed(&mut self, now: Now, id: SegmentId, key: ObjectKey, result: &StoreResult) {
+        let is_listed = self.served(key.log_id).is_some_and(|(partition, _)| partition.remote().log.has(key.segment));
+        let Some(attempt) = self.tiering.copies.attempt(key.log_id, id) else { return };
+        attempt.is_probing = false;
+        if *result == StoreResult::Missing && is_listed {
+            let line = format!(
+                "the remote store lacks {}/{}, so the broker uploads nothing beside it: all brokers need the same ottla.remote.storage",
+                attempt.folder,
+                key.name()
+            );
+            self.tiering.health.note_stall(now, line, &mut self.notices);
+        }
+        if !matches!(result, StoreResult::Object(_)) {
+            self.tiering.copies.running.remove(&key.log_id);
+        }
     }
 
     /// Whether this broker still leads, and has neither deleted nor compacted records of the segment.
@@ -144,7 +199,7 @@ impl Broker {
     fn continue_upload(&mut self, now: Now, log_id: LogId, attempt: &mut Attempt, out: &mut Outputs) -> Option<()> {
         self.may_continue(log_id, attempt).then_some(())?;
         let id = attempt.upload.segment.id;
-        while self.tiering.count_open(|purpose| matches!(purpose, Purpose::Copy(..))) < REMOTE_WRITES_MAX {
+        while !attempt.is_probing && self.tiering.count_open(|purpose| matches!(purpose, Purpose::Copy(..))) < REMOTE_WRITES_MAX {
             let (name, action) = if let Some(retry_at) = attempt.retry_at {
                 let Some(failed) = attempt.failed.pop_if(|_| retry_at <= now.monotonic) else { break };
                 self.is_copied(log_id).then_some(failed)?
@@ -205,7 +260,7 @@ impl Broker {
         write: (String, StoreAction),
         result: &StoreResult,
     ) {
-        let Some(attempt) = self.tiering.copies.running.get_mut(&log_id).filter(|attempt| attempt.upload.segment.id == id) else {
+        let Some(attempt) = self.tiering.copies.attempt(log_id, id) else {
             return;
         };
         if *result == StoreResult::Done || self.config.mutant.is(Mutant::FailedWriteCounts) {

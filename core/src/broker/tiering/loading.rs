@@ -34,7 +34,10 @@ impl Broker {
         // Retention may have deleted the segment during the read.
         let is_listed = self.served(key.log_id).is_some_and(|(partition, _)| partition.remote().log.has(key.segment));
         if let (Err(fault), Some(folder), true) = (verdict, self.remote_folder(key.log_id), is_listed) {
-            self.tiering.health.note_damage(now, &format!("{folder}/{}", key.name()), fault, &mut self.notices);
+            let name = key.name();
+            let line =
+                format!("the remote object {folder}/{name} is {fault}: consumers can't read its records until you put it back");
+            self.tiering.health.note_damage(now, line, &mut self.notices);
         }
         self.wake(key.log_id);
         self.resume_lookups(now, out);

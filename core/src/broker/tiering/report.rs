@@ -46,24 +46,36 @@ pub struct RemoteMetrics {
 #[derive(Debug, Default)]
 pub(super) struct Health {
     totals: RemoteMetrics,
-    /// Whether the last answer of the store was a failure.
-    pub has_failed: bool,
+    /// The last failure of each kind of work, until that kind succeeds. A key may be allowed to list, and not to delete.
+    failures: SortedMap<Kind, Instant>,
     warn_at: Instant,
     is_warned: bool,
-    /// Damaged objects, with the time at which the log may name each again.
+    /// Lines of the log, with the time at which each may come again.
     named: SortedMap<String, Instant>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Kind {
+    Write,
+    Read,
+    List,
+    Delete,
+    /// An upload can't begin.
+    Stall,
 }
 
 impl Health {
     pub(super) fn note(&mut self, now: Now, purpose: &Purpose, result: &StoreResult, notices: &mut Notices) {
-        self.has_failed = matches!(result, StoreResult::Failed(_));
-        let errors = match purpose {
-            Purpose::Copy(..) => &mut self.totals.copy_errors,
-            Purpose::Load(_) => &mut self.totals.fetch_errors,
-            Purpose::List(_) | Purpose::Delete => &mut self.totals.delete_errors,
+        let (kind, errors) = match purpose {
+            Purpose::Copy(..) => (Kind::Write, &mut self.totals.copy_errors),
+            Purpose::Probe(..) => (Kind::Read, &mut self.totals.copy_errors),
+            Purpose::Load(_) => (Kind::Read, &mut self.totals.fetch_errors),
+            Purpose::List(_) => (Kind::List, &mut self.totals.delete_errors),
+            Purpose::Delete(_) => (Kind::Delete, &mut self.totals.delete_errors),
         };
-        *errors += u64::from(self.has_failed);
         if let StoreResult::Failed(reason) = result {
+            *errors += 1;
+            self.failures.insert(kind, now.monotonic);
             if now.monotonic >= self.warn_at {
                 (self.warn_at, self.is_warned) = (now.monotonic.plus_ms(PATIENCE_MS), true);
                 notices.warn(format!("the remote store fails, so the broker keeps its new segments and tries again: {reason}"));
@@ -75,17 +87,32 @@ impl Health {
         } else if let Purpose::Copy(.., StoreAction::Put(parts)) = purpose {
             self.totals.copy_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();
         }
-        if core::mem::take(&mut self.is_warned) {
+        self.failures.remove(&kind);
+        if self.failures.is_empty() && core::mem::take(&mut self.is_warned) {
             notices.tell("the remote store answers again".to_string());
         }
     }
 
-    pub(super) fn note_damage(&mut self, now: Now, name: &str, fault: &str, notices: &mut Notices) {
+    /// Forgets the failures of work that the broker has not repeated since the look before.
+    pub(super) fn expire(&mut self, now: Now, interval_ms: u64) {
+        self.failures.retain(|_, at| now.monotonic < at.plus_ms(interval_ms + PATIENCE_MS));
+    }
+
+    pub(super) fn note_damage(&mut self, now: Now, line: String, notices: &mut Notices) {
         self.totals.damaged_reads += 1;
+        self.warn_once(now, line, notices);
+    }
+
+    pub(super) fn note_stall(&mut self, now: Now, line: String, notices: &mut Notices) {
+        self.failures.insert(Kind::Stall, now.monotonic);
+        self.warn_once(now, line, notices);
+    }
+
+    fn warn_once(&mut self, now: Now, line: String, notices: &mut Notices) {
         self.named.retain(|_, until| now.monotonic < *until);
-        if self.named.len() < NAMED_MAX && !self.named.contains_key(name) {
-            self.named.insert(name.to_string(), now.monotonic.plus_ms(PATIENCE_MS));
-            notices.warn(format!("the remote object {name} is {fault}: consumers can't read its records until you put it back"));
+        if self.named.len() < NAMED_MAX && !self.named.contains_key(&line) {
+            self.named.insert(line.clone(), now.monotonic.plus_ms(PATIENCE_MS));
+            notices.warn(line);
         }
     }
 }
@@ -97,10 +124,10 @@ impl Broker {
         let (tiering, cache) = (&self.tiering, self.local.partitions.remote().cache());
         // A deletion may have millions of objects.
         let is_late = |(purpose, since): &(Purpose, Instant)| {
-            !matches!(purpose, Purpose::Delete) && since.plus_ms(PATIENCE_MS) < now.monotonic
+            !matches!(purpose, Purpose::Delete(_)) && since.plus_ms(PATIENCE_MS) < now.monotonic
         };
         let mut metrics = RemoteMetrics {
-            is_failing: tiering.health.has_failed || tiering.copies.is_failing() || tiering.open.values().any(is_late),
+            is_failing: !tiering.health.failures.is_empty() || tiering.copies.is_failing() || tiering.open.values().any(is_late),
             cache_bytes: cache.bytes(),
             loads_queued: cache.queued() as u64,
             ..tiering.health.totals

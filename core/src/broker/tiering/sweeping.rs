@@ -24,7 +24,7 @@ pub(super) struct Sweeps {
     /// Folders to list now.
     due: SortedSet<LogId>,
     /// Folders to delete. The broker lists no others meanwhile.
-    garbage: Vec<String>,
+    garbage: Vec<(LogId, String)>,
     /// The revision of the topics at the last look.
     topics: Option<(LogId, usize)>,
 }
@@ -41,8 +41,8 @@ impl Broker {
         let has_turn = |log_id: &LogId| log_id.0 % LOOKS_PER_SWEEP == looks % LOOKS_PER_SWEEP;
         let sweeps = &mut self.tiering.sweeps;
         sweeps.wanted.extend(led.iter().copied().chain([LogId::CONTROLLER]).filter(has_turn));
-        // This listing also shows a wrong key at the start, and the end of an outage.
-        if sweeps.topics.replace(topics) != Some(topics) || self.tiering.health.has_failed {
+        // This listing also shows a wrong key at the start.
+        if sweeps.topics.replace(topics) != Some(topics) {
             sweeps.want(LogId::CONTROLLER);
         }
         if sweeps.due.is_empty() {
@@ -51,9 +51,9 @@ impl Broker {
     }
 
     pub(super) fn sweep(&mut self, now: Now, out: &mut Outputs) {
-        while self.tiering.count_open(|purpose| matches!(purpose, Purpose::List(_) | Purpose::Delete)) < REMOTE_SWEEPS_MAX {
-            if let Some(folder) = self.tiering.sweeps.garbage.pop() {
-                self.tiering.issue(now, Purpose::Delete, folder, StoreAction::Delete, out);
+        while self.tiering.count_open(|purpose| matches!(purpose, Purpose::List(_) | Purpose::Delete(_))) < REMOTE_SWEEPS_MAX {
+            if let Some((log_id, folder)) = self.tiering.sweeps.garbage.pop() {
+                self.tiering.issue(now, Purpose::Delete(log_id), folder, StoreAction::Delete, out);
                 continue;
             }
             let Some(log_id) = self.tiering.sweeps.due.pop_first() else { return };
@@ -72,18 +72,26 @@ impl Broker {
         if log_id == LogId::CONTROLLER {
             names.retain(|name| log_of_folder(name).is_some_and(|other| self.is_deleted_log(other)));
         } else {
+            if let Some(name) = names.iter().find(|name| segment_of_folder(name).is_some_and(|id| self.is_forgotten(log_id, id)))
+            {
+                let name = format!("{}/{name}", self.swept_folder(log_id).unwrap_or_default());
+                let line = format!("its partition has lost track of the remote segment {name}, so consumers skip its records");
+                self.tiering.health.note_damage(now, line, &mut self.notices);
+            }
             names.retain(|name| segment_of_folder(name).is_some_and(|id| self.is_garbage(log_id, id)));
         }
         if let Some(folder) = self.swept_folder(log_id) {
-            self.tiering.sweeps.garbage.extend(names.iter().rev().map(|name| format!("{folder}/{name}")));
+            self.tiering.sweeps.garbage.extend(names.iter().rev().map(|name| (log_id, format!("{folder}/{name}"))));
         }
         self.sweep(now, out);
     }
 
     /// After a failure, the next deletion waits for the upkeep. A later sweep finds the folder again.
-    pub(super) fn folder_deleted(&mut self, now: Now, result: &StoreResult, out: &mut Outputs) {
+    pub(super) fn folder_deleted(&mut self, now: Now, log_id: LogId, result: &StoreResult, out: &mut Outputs) {
         if *result == StoreResult::Done {
             self.sweep(now, out);
+        } else {
+            self.tiering.sweeps.want(log_id);
         }
     }
 
@@ -91,6 +99,14 @@ impl Broker {
     fn is_deleted_log(&self, log_id: LogId) -> bool {
         let is_known = log_id < self.cluster().next_log() || self.config.mutant.is(Mutant::UnknownLogSwept);
         is_known && self.cluster().partition_of(log_id).is_none() && !self.config.mutant.is(Mutant::DeletedTopicNotSwept)
+    }
+
+    /// Whether the segment begins with a record that is not deleted, not local, and in no listed segment.
+    fn is_forgotten(&self, log_id: LogId, id: SegmentId) -> bool {
+        self.served(log_id).is_some_and(|(partition, raft)| {
+            let remote = partition.remote().log;
+            (remote.start..raft.log().log_start()).contains(&id.base) && !remote.covers(id.base)
+        })
     }
 
     fn is_garbage(&self, log_id: LogId, id: SegmentId) -> bool {
@@ -102,7 +118,7 @@ impl Broker {
             return false;
         }
         // If damage has cost the list an entry, the objects may be the last copy of their records.
-        let is_remote = remote.after(id.base).first().is_some_and(|other| other.id.base <= id.base);
+        let is_remote = remote.covers(id.base);
         let is_local = (raft.log().log_start()..=raft.high_watermark()).contains(&id.base);
         id.base < remote.start || (is_remote || is_local) && !mutant.is(Mutant::OrphansKept)
     }

@@ -13,7 +13,8 @@ use crate::remote::{StoreAction, StoreDone, StoreOp, StoreResult};
 use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 
-const BROKER: [(&str, &str); 4] = [
+const BROKER: [(&str, &str); 5] = [
+    ("log.cleaner.backoff.ms", "100"),
     ("remote.log.storage.system.enable", "true"),
     ("remote.log.manager.task.interval.ms", "100"),
     ("remote.list.offsets.request.timeout.ms", "1000"),
@@ -25,6 +26,7 @@ struct World {
     rig: Rig,
     objects: SortedMap<String, Bytes>,
     is_away: bool,
+    refuses_deletions: bool,
 }
 
 impl World {
@@ -32,7 +34,7 @@ impl World {
     fn new(partitions: i32) -> World {
         let mut rig = Rig::with_raft(&BROKER, RaftSettings { segment_bytes_cap: 9_800, ..RaftSettings::default() });
         rig.topic("t", partitions, &TIERED);
-        World { rig, objects: SortedMap::new(), is_away: false }
+        World { rig, objects: SortedMap::new(), is_away: false, refuses_deletions: false }
     }
 
     /// Offsets 0 to 11 are remote, and 12 is local.
@@ -44,7 +46,7 @@ impl World {
     }
 
     fn put(&mut self, partition: i32, time: i64, mut batch: BatchBuilder) {
-        batch.push(START_MS + time, None, Some(&[7; 2_000]));
+        batch.push(START_MS + time, Some(b"k"), Some(&[7; 2_000]));
         let mut request = to("t", -1, &[(partition, Some(batch.build().freeze()))]);
         request.transactional_id = Some("tx".into());
         assert_eq!(self.rig.ask(&request, 9).responses[0].partition_responses[0].error_code, 0);
@@ -59,6 +61,7 @@ impl World {
                 StoreAction::Get(_) => {
                     result = self.objects.get(&name).cloned().map_or(StoreResult::Missing, StoreResult::Object)
                 }
+                StoreAction::Delete if self.refuses_deletions => result = StoreResult::Failed("denied".into()),
                 StoreAction::Delete => self.objects.retain(|other, _| !other.starts_with(&folder)),
                 StoreAction::List => {
                     let names: SortedSet<_> =
@@ -279,4 +282,44 @@ fn the_work_for_a_silent_store_is_bounded() {
     world.run(500);
     assert_eq!((world.segments(), world.objects.len()), (8, 24));
     assert_eq!(Rig::new().broker.object_bytes(), REMOTE_OBJECT_BYTES_TARGET);
+}
+
+#[test]
+fn a_place_without_the_earlier_segments_gets_no_upload() {
+    let mut world = World::filled();
+    let objects = core::mem::take(&mut world.objects);
+    (0..4).for_each(|_| world.put(0, 0, BatchBuilder::new()));
+    world.run(500);
+    assert!(world.objects.is_empty() && world.rig.broker.remote_metrics(world.rig.now).is_failing);
+    world.objects = objects;
+    world.run(500);
+    assert_eq!(world.offsets([-4]), [16]);
+}
+
+#[test]
+fn a_store_that_only_refuses_deletions_counts_as_failing_all_the_time() {
+    let mut world = World::filled();
+    world.refuses_deletions = true;
+    world.delete(8);
+    for _ in 0..10 {
+        world.run(300);
+        assert!(world.rig.broker.remote_metrics(world.rig.now).is_failing);
+    }
+    world.refuses_deletions = false;
+    world.run(500);
+    assert_eq!((world.segments(), world.rig.broker.remote_metrics(world.rig.now).is_failing), (1, false));
+}
+
+#[test]
+fn a_topic_that_was_compacted_is_uploaded_with_its_gaps() {
+    let mut world = World::new(1);
+    assert_eq!(set(&mut world.rig, "remote.storage.enable=false remote.log.delete.on.disable=true cleanup.policy=compact"), None);
+    (0..9).for_each(|_| world.put(0, 0, BatchBuilder::new()));
+    world.run(20_000);
+    let kept = first_offset(&world.fetch(0));
+    assert!(kept > Some(0));
+    assert_eq!(set(&mut world.rig, "remote.storage.enable=true cleanup.policy=delete"), None);
+    (0..5).for_each(|_| world.put(0, 0, BatchBuilder::new()));
+    world.run(800);
+    assert_eq!((world.rig.archived_files(), world.offsets([-2]), first_offset(&world.fetch(0))), (0, [0], kept));
 }
