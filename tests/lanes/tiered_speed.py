@@ -4,7 +4,7 @@
     tiered_speed.py [--megabytes 1000 10000] [--repeats 3]
 
 The plain copy downloads eight objects at a time, as the broker reads ahead, and drops their bytes. The cold read is one consumer
-of one partition, on a broker that has just started. Both times include the start of their client. The script judges no figure.
+of one partition, on a broker that has just started. Its time begins when it has joined its group. The script judges no figure.
 """
 import argparse
 import re
@@ -55,9 +55,10 @@ def measure(megabytes: int, repeats: int, figures: Figures) -> None:
             broker.stop()
             broker.start()
             broker.wait_ready()
-            records, began = offset(cluster, "latest"), time.monotonic()
+            records = offset(cluster, "latest")
             result = ottla(cluster, f"kafka-consumer-perf-test --topic orders --num-records {records} --timeout 60000")
-            figures.note(load, "cold read, MB/s", "Ottla", size / 1e6 / (time.monotonic() - began), higher=True)
+            columns = dict(zip(*(line.split(", ") for line in result.splitlines()[-2:]), strict=True))
+            figures.note(load, "cold read, MB/s", "Ottla", size / 1e3 / float(columns["fetch.time.ms"]), higher=True)
             expect(f", {records}, " in result, f"the consumer has not read {records} records: {result}")
             figures.note(load, "peak memory while it reads, MB", "Ottla", peak_megabytes(cluster))
 

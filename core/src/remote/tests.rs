@@ -102,7 +102,9 @@ fn loads_are_bounded_in_number_and_in_bytes() {
 
 #[test]
 fn an_object_makes_room_only_after_its_reader_is_done_or_gone() {
-    let batch = test_batch(1, 39, -1, 0).freeze();
+    let mut batch = test_batch(1, 39, -1, 0);
+    crate::record::patch_offset_and_epoch(&mut batch, Offset(0), LeaderEpoch(0));
+    let batch = batch.freeze();
     let keys = [0, 1, 2].map(|log| key(log, 100, checksum(core::slice::from_ref(&batch))));
     let mut cache = Cache::default();
     cache.bytes_max = 150;

@@ -4,8 +4,10 @@ use crate::api::fetch::tests::from;
 use crate::api::produce::tests::to;
 use crate::broker::RaftSettings;
 use crate::broker::rig::{Rig, START_MS};
+use crate::ids::{Index, Offset};
 use crate::input::Input;
 use crate::limits::{REMOTE_OBJECT_BYTES_TARGET, REMOTE_SWEEPS_MAX, REMOTE_UPLOADS_MAX, REMOTE_WRITES_MAX};
+use crate::log::{RemoteCommand, RemoteSegment, SegmentId};
 use crate::protocol::messages::{delete_records, fetch, incremental_alter_configs as alter, list_offsets};
 use crate::protocol::{ErrorCode, Request};
 use crate::record::{BatchBuilder, BatchHeader, EndMarker};
@@ -322,4 +324,16 @@ fn a_topic_that_was_compacted_is_uploaded_with_its_gaps() {
     (0..5).for_each(|_| world.put(0, 0, BatchBuilder::new()));
     world.run(800);
     assert_eq!((world.rig.archived_files(), world.offsets([-2]), first_offset(&world.fetch(0))), (0, [0], kept));
+}
+
+#[test]
+fn a_leader_with_older_settings_than_the_last_upload_keeps_the_remote_records() {
+    let mut world = World::filled();
+    let tier = world.rig.broker.local.partitions.iter().next().unwrap().remote();
+    let (log_id, last, index) = (tier.log_id, tier.log.segments[2], Index(tier.log.applied.0 + 1));
+    let segment = RemoteSegment { id: SegmentId { base: last.end, ..last.id }, end: Offset(13), ..last };
+    world.rig.broker.local.partitions.apply_remote(log_id, index, RemoteCommand::Add(segment, Index(1_000)));
+    assert_eq!(set(&mut world.rig, "remote.storage.enable=false remote.log.delete.on.disable=true"), None);
+    world.run(800);
+    assert_eq!((world.offsets([-2]), world.segments()), ([0], 3));
 }
