@@ -15,6 +15,7 @@ from probe import GOLDEN, compare, read_answers, run
 # Suite -> its heading in differences.md.
 SUITES = {
     "share": "Share groups",
+    "streams": "Streams groups",
 }
 
 

@@ -7,20 +7,23 @@ It needs one broker with the settings of security.properties and groups.properti
 """
 import re
 import sys
+from collections.abc import Callable
+from typing import Any
 
 import share_admin
 import share_records
 from share_client import ShareProbe
 
 
-def main(address: str, sasl_port: str, parts: str = "") -> None:
+def run_parts(suite: str, kind: type, known: list[Callable[[Any], None]], address: str, sasl_port: str, parts: str = "") -> None:
+    """Prints the answers to the parts of a suite. `kind` is its class of probe."""
     host, port = address.rsplit(":", 1)
-    p = ShareProbe(host, int(port))
+    p = kind(host, int(port))
     p.sasl_port = int(sasl_port)
-    print("# Answers collected by share.py. share.tsv is Apache Kafka 4.3.1, one KRaft node with groups.properties")
+    print(f"# Answers collected by {suite}.py. {suite}.tsv is Apache Kafka 4.3.1, one KRaft node with groups.properties")
     print("case\tapi\tversion\tsent\toutcome\tcodes\tanswer\tmessages")
     p.meet()
-    for part in share_records.PARTS + share_admin.PARTS:
+    for part in known:
         if re.search(parts, part.__name__):
             try:
                 part(p)
@@ -29,4 +32,4 @@ def main(address: str, sasl_port: str, parts: str = "") -> None:
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    run_parts("share", ShareProbe, share_records.PARTS + share_admin.PARTS, *sys.argv[1:])
