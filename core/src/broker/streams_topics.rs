@@ -13,7 +13,7 @@ use crate::time::Now;
 impl Broker {
     /// As in Kafka, the broker creates no topic unless the client may create all.
     pub(super) fn create_streams_topics(&mut self, now: Now, reply: ReplyTo, answer: &mut StreamsAnswer) {
-        let topics = core::mem::take(&mut answer.missing_topics);
+        let mut topics = core::mem::take(&mut answer.missing_topics);
         if topics.is_empty() {
             return;
         }
@@ -22,10 +22,16 @@ impl Broker {
         if let Some(topic) = topics.iter().find(|topic| is_denied(&topic.name)) {
             return answer.explain(&topic.name, "The client lacks the ACL CREATE on it.");
         }
-        let mut refusals =
-            topics.iter().filter_map(|topic| Some((topic, check_new_topic(view.cluster, topic, view.settings).err()?)));
-        if let Some((topic, refusal)) = refusals.next() {
-            answer.explain(&topic.name, &refusal.message);
+        let mut first_refusal = None;
+        topics.retain(|topic| match check_new_topic(view.cluster, topic, view.settings) {
+            Ok(()) => view.cluster.topic(&topic.name).is_none(),
+            Err(refusal) => {
+                first_refusal.get_or_insert((topic.name.clone(), refusal.message));
+                false
+            }
+        });
+        if let Some((topic, why)) = first_refusal {
+            answer.explain(&topic, &why);
         }
         let partitions = topics.iter().map(|topic| u64::from(topic.partitions.unsigned_abs())).sum();
         if self.charge_new_partitions(now, reply.connection, partitions) {

@@ -57,7 +57,7 @@ pub fn check_bytes(bytes: usize) -> Result<(), Refusal> {
 /// The member has sent an epoch that it can't have.
 pub fn fenced(sent: i32, known: i32) -> Refusal {
     let message = format!(
-        "The member has epoch {sent}, but the coordinator knows epoch {known}. It must give up all partitions and join again."
+        "The member has epoch {sent}, but the coordinator knows epoch {known}. It must give up its assignment and join again."
     );
     Refusal::new(ErrorCode::FencedMemberEpoch, message)
 }

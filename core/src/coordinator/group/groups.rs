@@ -248,7 +248,8 @@ impl Groups {
                 let response = classic::join_error(ErrorCode::InconsistentGroupProtocol, Text::default());
                 return turn.answer(caller, Answer::JoinGroup(response));
             }
-            if let Some(group) = self.streams(id).filter(|_| request.member_id.is_empty() && turn.context.room.is_ok()) {
+            let can_be_first = request.member_id.is_empty() && !request.protocol_type.is_empty() && !request.protocols.is_empty();
+            if let Some(group) = self.streams(id).filter(|_| can_be_first && turn.context.room.is_ok()) {
                 group.delete(turn, id);
             }
         }

@@ -26,6 +26,12 @@ impl Rig {
         self.written_bytes().iter().map(|record| Record::decode(record).expect("a record of its own")).collect()
     }
 
+    /// The type and the value of each record since the last call, the value in hexadecimal digits.
+    pub fn written_hex(&mut self) -> Vec<(u8, String)> {
+        let hex = |value: Vec<u8>| value.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+        self.written_bytes().into_iter().map(|record| (record.key[1], hex(record.value.unwrap_or_default()))).collect()
+    }
+
     /// The state that the records add up to.
     pub fn groups(&self) -> &Groups {
         self.state()

@@ -15,6 +15,7 @@ use super::target::Application;
 use super::task::{Role, TaskId, Tasks, read_tasks};
 use super::topology::Topology;
 use super::update::Update;
+use crate::controller::TOPIC_NAME_BYTES_MAX;
 use crate::coordinator::group::admission::{self, require};
 use crate::coordinator::group::classic::ClassicGroups;
 use crate::coordinator::group::consumer::identity::unknown;
@@ -80,6 +81,10 @@ fn check(request: &Request) -> Result<Option<Topology>, Refusal> {
     let (active, standby, warmup) = (&request.active_tasks, &request.standby_tasks, &request.warmup_tasks);
     let lists = [active.as_ref().map(Vec::len), standby.as_ref().map(Vec::len), warmup.as_ref().map(Vec::len)];
     require(lists == [None; 3] || !lists.contains(&None), "A heartbeat must have all three lists of tasks, or none.")?;
+    let ids =
+        active.iter().flatten().map(|one| &one.subtopology_id).chain(standby.iter().flatten().map(|one| &one.subtopology_id));
+    let are_short = ids.chain(&request.process_id).all(|id| id.len() <= TOPIC_NAME_BYTES_MAX);
+    require(are_short, "The id of a process or subtopology can't be longer than the name of a topic.")?;
     let joins = request.member_epoch == 0;
     require(!joins || request.rebalance_timeout_ms != -1, "RebalanceTimeoutMs must be set when a member joins.")?;
     require(!joins || lists == [Some(0); 3], "The lists of tasks must be empty, not null, when a member joins.")?;
@@ -106,8 +111,8 @@ fn stay(
     let (id, owned) = (&request.group_id, owned(request)?);
     let known = find(group, turn.context, request, owned.as_ref())?;
     let topology = group.topology.as_ref().or(sent).ok_or_else(|| unknown(&request.member_id))?;
-    let message =
-        "The topology differs from that of the group, which can't change. Use another application.id, or delete the group.";
+    let message = "The topology differs from that of the group, which can't change. To keep the offsets, stop all instances, \
+        and run the new version once with group.protocol=classic.";
     require(sent.is_none_or(|sent| sent.epoch() < topology.epoch() || sent == topology), message)?;
     if group.topology.is_none() {
         records.push(Records(id).topology(Some(topology.value.clone())));

@@ -5,6 +5,7 @@ use super::topology::Topology;
 use crate::controller::ClusterState;
 use crate::protocol::Text;
 use crate::sorted::SortedMap;
+use crate::time::Instant;
 use std::sync::Arc;
 
 /// Groups by id.
@@ -22,6 +23,8 @@ pub(super) struct LiveGroup {
     pub stopped_by: Option<Text>,
     /// A member that sends another number gets the endpoints of all members.
     pub endpoint_epoch: i32,
+    /// Until then, the heartbeats of members don't ask for the missing topics again.
+    pub create_at: Instant,
 }
 
 impl Live {

@@ -19,6 +19,9 @@ use crate::protocol::messages::streams_group_heartbeat::response::{
     ActivePartitions, ActiveTasks, PartitionsByUserEndpoint, StandbyPartitions, StandbyTasks, Status, UserEndpoint,
 };
 
+/// Milliseconds between two requests of a group for its internal topics. One for each heartbeat would flood the controller.
+const CREATE_AGAIN_MS: u64 = 2_000;
+
 /// The coordinator's answer to StreamsGroupHeartbeat.
 #[derive(Clone, PartialEq, Debug)]
 pub struct StreamsAnswer {
@@ -53,7 +56,8 @@ impl Update<'_> {
         let has_news = request.member_epoch == 0 || self.next.is_some() && !tasks().eq(self.before().assigned.keys());
         let is_behind = self.owned.as_ref().is_some_and(|owned| !tasks().eq(owned));
         let shows_tasks = has_news || is_behind && !context.mutant.is(Mutant::LostTasksNotRepeated);
-        let moves_endpoint = self.metadata.user_endpoint.is_some() && (has_news || self.member_has_changed());
+        let moves_endpoint =
+            self.metadata.user_endpoint.is_some() && (has_news || self.member_has_changed() || self.topics_have_changed());
         if moves_endpoint && !self.application.group.is_empty() {
             live.endpoints_changed();
         }
@@ -70,7 +74,17 @@ impl Update<'_> {
             partitions_by_user_endpoint: shows_endpoints.then(|| self.endpoints(context.cluster)),
             ..Response::default()
         };
-        StreamsAnswer { response, missing_topics: self.application.sizing.missing.clone() }
+        StreamsAnswer { response, missing_topics: self.topics_to_create(context, live) }
+    }
+
+    /// A member that joins always asks for the missing topics: it may have rights that the others lack.
+    fn topics_to_create(&self, context: &Context<'_>, live: &mut LiveGroup) -> Vec<NewTopic> {
+        let (missing, now) = (&self.application.sizing.missing, context.now.monotonic);
+        if missing.is_empty() || now < live.create_at && self.request.member_epoch != 0 {
+            return Vec::new();
+        }
+        live.create_at = now.plus_ms(CREATE_AGAIN_MS);
+        missing.clone()
     }
 
     fn statuses(&self, live: &LiveGroup) -> Vec<Status> {

@@ -105,6 +105,12 @@ impl<'a> Update<'a> {
         self.known.is_none_or(|known| known.metadata != self.metadata)
     }
 
+    /// Whether the topics differ from those of the group's last epoch.
+    pub fn topics_have_changed(&self) -> bool {
+        let Application { group, sizing, .. } = self.application;
+        group.metadata.as_ref().is_some_and(|value| value.metadata_hash != sizing.metadata_hash)
+    }
+
     fn group_epoch(&mut self, context: &Context<'_>) -> i32 {
         let Application { id, group, topology, sizing } = self.application;
         let standbys = standby_replicas(context, id).to_string().into();
@@ -141,7 +147,7 @@ impl<'a> Update<'a> {
             let why = if self.known.is_none() { Why::Joined } else { Why::JoinedAgain };
             let member = member::name(&self.request.member_id, &self.metadata);
             turn.report(CoordinatorChange::Rebalances { group: id.clone(), member, why });
-        } else if group.metadata.as_ref().is_some_and(|value| value.metadata_hash != sizing.metadata_hash) {
+        } else if self.topics_have_changed() {
             turn.report(CoordinatorChange::TopicsChanged { group: id.clone() });
         }
         let others = group.members.len() - usize::from(self.known.is_some());
