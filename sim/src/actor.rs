@@ -59,6 +59,7 @@ impl Actor {
             ClientKind::Member { group, topics, sharing, is_static, session_us, rebalance_us } => {
                 let topics = (0..plan.topics.len()).filter(|topic| topics.contains(&plan.topics[*topic].name)).collect();
                 let options = member::Options {
+                    runs_streams: plan.cast.streams_groups.contains(&group),
                     group,
                     sharing,
                     is_static,

@@ -214,12 +214,13 @@ pub fn run_with_client(campaign: &Campaign, kind: &str) -> Result<Summary, Strin
 
 /// The kinds by which a campaign can choose its seeds.
 fn kinds() -> Vec<&'static str> {
-    ClientKind::blanks().iter().map(|kind| kind.row().name).chain(["tiered"]).collect()
+    ClientKind::blanks().iter().map(|kind| kind.row().name).chain(["tiered", "streams"]).collect()
 }
 
 fn has_kind(plan: &Plan, kind: &str) -> bool {
     plan.clients.iter().any(|client| client.kind.row().name == kind)
         || kind == "tiered" && plan.topics.iter().any(|topic| crate::plan::is_tiered(&topic.configs))
+        || kind == "streams" && plan.is(ottla_plan::Setting::MembersRunStreams)
 }
 
 /// Runs the plans with the numbers from 0 on.

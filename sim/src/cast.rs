@@ -50,6 +50,8 @@ pub(crate) struct Cast {
     /// The settings `members.migrate` and `members.regex`.
     pub(crate) migrates: bool,
     pub(crate) uses_regex: bool,
+    /// The groups that the setting `members.streams` applies to.
+    pub(crate) streams_groups: Vec<String>,
     /// The session timeout of the consumer protocol. The brokers have one for all members.
     pub(crate) consumer_session_us: u64,
 }
@@ -90,6 +92,9 @@ impl Cast {
         let schemas_topic = topics.iter().position(|topic| topic.name == SCHEMAS_TOPIC).map(|place| topics.remove(place));
         let (migrates, uses_regex) = (plan.is(Setting::MembersMigrate), plan.is(Setting::MembersUseRegex));
         let mut cast = Cast { schemas_topic, migrates, uses_regex, ..Cast::default() };
+        if plan.is(Setting::MembersRunStreams) {
+            cast.streams_groups = possible_streams_groups(plan);
+        }
         for client in &plan.clients {
             let operations = plan.operations.iter().filter(|operation| operation.client == client.id).cloned().collect();
             let role = Role { id: client.id, kind: client.kind.clone(), operations };
@@ -104,6 +109,7 @@ impl Cast {
             }
         }
         cast.add_settings(settings);
+        cast.add_streams_settings(settings);
         Ok(cast)
     }
 
@@ -170,6 +176,17 @@ impl Cast {
         }
     }
 
+    /// Streams groups get the timeouts and intervals of consumer groups.
+    fn add_streams_settings(&self, settings: &mut Vec<(String, String)>) {
+        if self.streams_groups.is_empty() {
+            return;
+        }
+        let same = settings.iter().filter_map(|(name, value)| Some((name.strip_prefix("group.consumer.")?, value.as_str())));
+        let all = same.chain([("num.standby.replicas", "1"), ("initial.rebalance.delay.ms", "100")]);
+        let all: Vec<_> = all.map(|(name, value)| (format!("group.streams.{name}"), value.to_owned())).collect();
+        settings.extend(all);
+    }
+
     /// Whether a client acts for its group or its transactional id after the faults end. The one with the smallest number does.
     /// A producer whose last transaction ends in a crash stays away, so the coordinator has to end that transaction.
     pub(crate) fn is_last(&self, role: &Role) -> bool {
@@ -230,6 +247,23 @@ impl Cast {
     pub(crate) fn tallies(&self, seed: u64) -> Vec<Agenda> {
         self.roles.iter().filter(|role| role.kind == ClientKind::Tally {}).map(|role| role.agenda(seed)).collect()
     }
+}
+
+/// The groups that can be streams groups. Their members need one topology, and the newest format level. Tasks name their topics, so
+/// the checks could not tell two lives of a topic apart.
+pub(crate) fn possible_streams_groups(plan: &ottla_plan::Plan) -> Vec<String> {
+    let members = plan.clients.iter().filter_map(|client| {
+        let ClientKind::Member { group, topics, sharing, .. } = &client.kind else { return None };
+        Some((group, topics, *sharing))
+    });
+    let is_mortal = |name: &String| {
+        plan.operations.iter().any(|it| matches!(&it.kind, OperationKind::RecreateTopic { topic } if topic == name))
+    };
+    let possible = members.clone().filter(|(group, topics, _)| {
+        let is_uniform = members.clone().all(|other| other.0 != *group || other == (*group, *topics, Sharing::Assigned));
+        is_uniform && !topics.iter().any(is_mortal) && !plan.is(Setting::Outdated)
+    });
+    possible.map(|(group, ..)| group.clone()).collect()
 }
 
 /// Whether frames may arrive late or twice while other faults restart brokers or clients. The first version of the protocol of

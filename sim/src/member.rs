@@ -14,6 +14,7 @@ mod migration;
 mod offsets;
 mod reading;
 mod session;
+mod streams;
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, LOOK_US, Purpose};
@@ -32,6 +33,7 @@ use ottla_core::protocol::Text;
 use ottla_core::sorted::SortedMap;
 use ottla_plan::{OperationKind, Sharing};
 use session::Heard;
+use streams::StreamThread;
 
 /// Timeout of a request that the broker answers at once.
 const PATIENCE_US: u64 = 1_000_000;
@@ -53,6 +55,7 @@ pub(crate) struct Options {
     /// As in [`crate::cast::Cast`].
     pub(crate) migrates: bool,
     pub(crate) uses_regex: bool,
+    pub(crate) runs_streams: bool,
     pub(crate) consumer_session_us: u64,
 }
 
@@ -130,6 +133,7 @@ pub(crate) struct Member {
     classic: Option<Classic>,
     consumer: Option<Consumer>,
     migration: Option<Migration>,
+    thread: Option<StreamThread>,
     heard: Option<Heard>,
     /// When it last got no answer, or one that it could not use.
     troubled_at: u64,
@@ -157,8 +161,8 @@ pub(crate) struct Member {
 impl Member {
     /// A member that has not joined yet.
     pub(crate) fn new(who: usize, brokers: usize, plan: Options, agenda: Agenda) -> Member {
-        let instance: Option<Text> = plan.is_static.then(|| format!("{}-{who}", plan.group).into());
-        let migration = Migration::away_from(plan.sharing, instance.clone()).filter(|_| plan.migrates);
+        let instance: Option<Text> = (plan.is_static && !plan.runs_streams).then(|| format!("{}-{who}", plan.group).into());
+        let migration = Migration::away_from(plan.sharing, instance.clone()).filter(|_| plan.migrates && !plan.runs_streams);
         let (classic, consumer) = match plan.sharing {
             Sharing::Alone => (None, None),
             Sharing::Eager | Sharing::Cooperative => (Some(Classic::new(plan.sharing, instance)), None),
@@ -166,6 +170,7 @@ impl Member {
         };
         Member {
             who,
+            thread: plan.runs_streams.then(StreamThread::default),
             plan,
             is_running: false,
             to_poll: Vec::new(),

@@ -128,6 +128,8 @@ counters! {
     rebalances_consumer,
     /// Of these, the assignments for a regular expression.
     regex_assignments,
+    /// Assignments with a standby task that members of streams groups got.
+    standby_assignments,
     /// Groups that changed to the consumer protocol while they had members.
     groups_upgraded,
     /// Groups that changed back.

@@ -205,6 +205,8 @@ settings! {
         "Seconds out of a million in which the store is away.";
     StoreDamagePpm "store.damage_ppm" Number 0, 0, MILLION, FAULT,
         "Remote objects out of a million that are damaged or missing until the healing.";
+    MembersRunStreams "members.streams" Flag 0, 0, 1, CALM,
+        "Members with the consumer protocol are the threads of a Streams application, in a streams group.";
 }
 
 impl Setting {

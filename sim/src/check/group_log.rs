@@ -10,6 +10,7 @@ use super::delivery::Delivery;
 use super::generations::{self, Generations};
 use super::holders::{Holders, Members};
 use super::pending::Pending;
+use super::tasks::{Threads, as_consumer_record};
 use super::watch::{Watch, same};
 use crate::batch::{crc_of, crc32c};
 use crate::disk::SimDisk;
@@ -17,7 +18,7 @@ use crate::lives::Lives;
 use crate::report::Counters;
 use crate::wire::groups::Committer;
 use crate::workload::TopicPlan;
-use ottla_core::coordinator::group::{Groups, Record};
+use ottla_core::coordinator::group::{Groups, Record, StreamsRecord};
 use ottla_core::coordinator::{CoordinatorRecord, replay_batch};
 use ottla_core::ids::{Index, LogId, Offset, TopicPartition};
 use ottla_core::protocol::Text;
@@ -38,6 +39,7 @@ pub(crate) struct GroupHistory {
 pub(super) struct Recorded {
     classic: generations::Recorded,
     consumer: Members,
+    threads: Threads,
     /// The members of both kinds of groups after the last batch.
     last: [SortedSet<(Text, Text)>; 2],
 }
@@ -93,7 +95,13 @@ impl GroupHistory {
         for log in logs {
             log.pending.verdict()?;
             let (mut recorded, mut logged) = (Recorded::default(), Logged::default());
-            for batch in &log.batches {
+            for (batch, of_streams) in &log.batches {
+                for record in of_streams {
+                    recorded.threads.record(record)?;
+                    if let Some(record) = as_consumer_record(record, lives, topics) {
+                        self.holders.record(&mut recorded.consumer, &record)?;
+                    }
+                }
                 for record in batch {
                     match record {
                         Record::OffsetCommit(place, value) => {
@@ -138,7 +146,7 @@ pub(crate) struct GroupLog {
     /// The groups that follow from the records so far.
     groups: Groups,
     /// The records, by batch.
-    batches: Vec<Vec<Record>>,
+    batches: Vec<(Vec<Record>, Vec<StreamsRecord>)>,
     pending: Pending,
 }
 
@@ -156,18 +164,20 @@ impl GroupLog {
             if header.is_control() {
                 self.pending.ended(header.producer_id);
             } else {
-                let mut records = Vec::new();
+                let (mut records, mut of_streams) = (Vec::new(), Vec::new());
                 for record in Records::new(&batch[BatchHeader::SIZE..], header.record_count) {
                     let record = record.expect("the CRC of its batch is good");
                     let (key, value) = (record.key.unwrap_or_default().to_vec(), record.value.map(<[u8]>::to_vec));
-                    records.extend(Record::decode(&CoordinatorRecord { key, value }));
+                    let record = CoordinatorRecord { key, value };
+                    records.extend(Record::decode(&record));
+                    of_streams.extend(StreamsRecord::decode(&record));
                 }
                 // Members commit outside transactions. Transactional producers check their offsets themselves: see `transactions`.
                 if header.is_transactional() {
                     self.pending.committed(header.producer_id, &records);
                 } else {
                     self.pending.plain(&records);
-                    self.batches.push(records);
+                    self.batches.push((records, of_streams));
                 }
             }
             self.next = Index(self.next.0 + 1);

@@ -56,6 +56,7 @@ pub(crate) mod sequences;
 pub(crate) mod shares;
 pub(crate) mod starts;
 pub(crate) mod tiers;
+pub(crate) mod tasks;
 pub(crate) mod told;
 pub(crate) mod transactions;
 pub(crate) mod watch;

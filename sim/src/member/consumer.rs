@@ -10,7 +10,7 @@ use crate::agenda::Purpose;
 use crate::check::breach::{Breach, breach};
 use crate::check::history::Key;
 use crate::client::Shared;
-use crate::wire::{decoded, error, frame};
+use crate::wire::{error, frame};
 use bytes::Bytes;
 use ottla_core::ids::{TopicId, TopicPartition};
 use ottla_core::protocol::messages::consumer_group_heartbeat::{
@@ -100,7 +100,10 @@ impl Member {
             ..Default::default()
         };
         consumer.has_news = false;
-        let frame = frame(&request, version, correlation);
+        let frame = match self.streams_request(shared, &request) {
+            Some(request) => frame(&request, 0, correlation),
+            None => frame(&request, version, correlation),
+        };
         Some(self.ask_coordinator(frame, Doing::Heartbeat { version, epoch, sent_at: shared.now }))
     }
 
@@ -112,7 +115,7 @@ impl Member {
         sent_at: u64,
         frame: Bytes,
     ) -> Result<(), Breach> {
-        let response = decoded::<ConsumerGroupHeartbeatRequest>(frame, version)?;
+        let response = self.heartbeat_response(shared, version, frame)?;
         if epoch < 0 {
             self.last_trouble = format!("the member left, and the coordinator answered error {}", response.error_code);
             return Ok(());
@@ -157,7 +160,7 @@ impl Member {
             return breach("group", format!("A member gets only topics of its subscription, but one got {key:?}."));
         }
         shared.counters.rebalances_consumer += 1;
-        shared.counters.regex_assignments += u64::from(self.plan.uses_regex);
+        shared.counters.regex_assignments += u64::from(self.plan.uses_regex && !self.plan.runs_streams);
         let partition_of = |key: &Key| TopicPartition { topic: shared.lives.get(key.life).id, partition: key.partition };
         for key in consumer.assigned.difference(&assigned) {
             shared.groups.holders.ends(&group, &consumer.member, partition_of(key));

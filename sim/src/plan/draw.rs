@@ -95,6 +95,7 @@ fn drill_or_ordinary(seed: u64) -> Plan {
     operations::add_workers(&mut plan);
     shorten_lag_time(&mut plan);
     super::tiered::add_sometimes(&mut plan);
+    operations::add_streams(&mut plan);
     plan
 }
 

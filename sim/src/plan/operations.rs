@@ -46,6 +46,12 @@ pub(super) fn add_workers(plan: &mut Plan) {
     plan.sort();
 }
 
+/// Adds a streams group to a complete plan, in some seeds.
+pub(super) fn add_streams(plan: &mut Plan) {
+    Author::of(plan).streams();
+    plan.sort();
+}
+
 /// Adds schema registries to a complete plan, in some seeds.
 pub(super) fn add_registries(plan: &mut Plan) {
     Author::of(plan).registries();

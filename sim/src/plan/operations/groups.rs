@@ -4,6 +4,7 @@
 //! In a simulation, `__consumer_offsets` has two partitions at most, because each partition adds replicas to simulate.
 
 use super::Author;
+use crate::cast::possible_streams_groups;
 use crate::dice::Draw;
 use crate::plan::topics::{COMPACTED, ONCE, TRANSACTIONAL};
 use ottla_plan::{ClientKind, OperationKind, Setting, Sharing};
@@ -30,6 +31,18 @@ impl Author<'_> {
                 self.plan.settings.entry(setting).or_insert(1);
             }
         }
+    }
+
+    /// Makes the group of the consumer protocol a streams group, in some seeds. With a third member, one process has two threads.
+    pub(super) fn streams(&mut self) {
+        let mut dice = self.dice(40);
+        let Some(name) = possible_streams_groups(self.plan).pop().filter(|_| dice.chance(1, 2)) else { return };
+        let mut kinds = self.plan.clients.iter().map(|client| client.kind.clone());
+        let found = kinds.find(|kind| matches!(kind, ClientKind::Member { group, .. } if *group == name));
+        let Some(kind @ ClientKind::Member { session_us, .. }) = found else { return };
+        self.plan.set(Setting::MembersRunStreams, 1);
+        let client = self.client(kind);
+        self.member(&mut dice, client, session_us, true);
     }
 
     fn group(&mut self, dice: &mut Draw, name: &str, sharing: Sharing, members: u64) {
