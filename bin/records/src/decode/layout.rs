@@ -34,7 +34,7 @@ pub struct Unpacked {
     pub value: Option<String>,
 }
 
-type Fields = (&'static str, Value, Option<Value>);
+pub(super) type Fields = (&'static str, Value, Option<Value>);
 
 impl Layout {
     /// The layout of a topic, if it has one.
@@ -49,7 +49,10 @@ impl Layout {
     /// `None` if the record has an unknown type or version.
     pub fn unpack(self, key: Option<&[u8]>, value: Option<&[u8]>) -> Option<Unpacked> {
         let (kind, mut key, value) = match self {
-            Layout::Groups => group(Record::decode(&CoordinatorRecord { key: key?.to_vec(), value: value.map(<[u8]>::to_vec) })?),
+            Layout::Groups => {
+                let record = CoordinatorRecord { key: key?.to_vec(), value: value.map(<[u8]>::to_vec) };
+                Record::decode(&record).map(group).or_else(|| super::group_layout::unpack(&record))?
+            }
             Layout::Transactions => transaction(key?, value)?,
         };
         key["type"] = kind.into();
@@ -148,11 +151,11 @@ fn transaction(key: &[u8], value: Option<&[u8]>) -> Option<Fields> {
     Some(("TransactionLog", key, Some(value)))
 }
 
-fn list<T>(items: &[T], one: impl Fn(&T) -> Value) -> Value {
+pub(super) fn list<T>(items: &[T], one: impl Fn(&T) -> Value) -> Value {
     items.iter().map(one).collect()
 }
 
-fn names(names: &[Text]) -> Value {
+pub(super) fn names(names: &[Text]) -> Value {
     list(names, |name| name.as_str().into())
 }
 

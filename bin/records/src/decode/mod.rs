@@ -6,6 +6,7 @@
 //! If a key or value begins with Confluent's prefix (the byte 0 and a big-endian schema id), [`Decoder::decode_with`] first tries
 //! the schema with that id. A [`SchemaHeader`] can name the schema instead. The caller sends the requests to the schema registry.
 
+mod group_layout;
 mod header;
 pub mod json;
 mod layout;
