@@ -14,6 +14,7 @@ from catalogue import BUILD, Missing, jars, need_command, run
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka-tools")
 PACKAGE = "org.apache.kafka.tools."
 CLASSES = {
+    "StreamsGroupCommand": PACKAGE + "streams.StreamsGroupCommand",
     "ConfigCommand": "kafka.admin.ConfigCommand",
     "ConsoleConsumer": PACKAGE + "consumer.ConsoleConsumer",
     "ConsumerGroupCommand": PACKAGE + "consumer.group.ConsumerGroupCommand",

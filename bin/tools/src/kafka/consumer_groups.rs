@@ -176,7 +176,7 @@ impl ConsumerGroups {
         }
         if self.delete_offsets {
             return match (&self.group[..], self.topic.is_empty()) {
-                ([group], false) => self.delete_offsets(client, group),
+                ([group], false) => delete_offsets(client, group, &self.topic),
                 _ => usage("Option [delete-offsets] takes the following options: [group], [topic]"),
             };
         }
@@ -248,44 +248,6 @@ impl ConsumerGroups {
         Ok(())
     }
 
-    fn delete_offsets(&self, client: &mut Client, group: &str) -> Result<(), Trouble> {
-        let (mut partitions, mut absent) = (BTreeSet::new(), Vec::new());
-        for scope in &self.topic {
-            match Scope::partitions(client, std::slice::from_ref(scope)) {
-                Ok(found) => partitions.extend(found),
-                Err(failure) if failure.is_unknown_topic() => absent.push((&scope.topic, Exception::from(failure))),
-                Err(failure) => return Err(failure.into()),
-            }
-        }
-        let (words, rows) = match client.delete_offsets(group, &partitions) {
-            Ok(answers) => {
-                let is_done = answers.values().all(Result::is_ok);
-                let words = if is_done {
-                    format!("Request succeeded for deleting offsets from group {}.", printable(group))
-                } else {
-                    "\nError: Encountered some partition-level error, see the follow-up details.".to_owned()
-                };
-                let status = |answer: Result<(), Failure>| {
-                    answer.map_or_else(|failure| format!("Error: {}", Exception::from(failure)), |()| "Successful".to_owned())
-                };
-                (words, answers.into_iter().map(|(at, answer)| (at, status(answer))).collect::<Vec<_>>())
-            }
-            Err(failure) => {
-                let exception = Exception::from(failure);
-                let status = format!("Error: {exception}");
-                (format!("\nError: {}", exception.sentence), partitions.into_iter().map(|at| (at, status.clone())).collect())
-            }
-        };
-        let mut table = Table::new(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 15)]);
-        for (topic, exception) in absent {
-            table.row(vec![topic.to_string(), "-".to_owned(), format!("Error: {exception}")], &["TOPIC"]);
-        }
-        for (at, status) in rows {
-            table.row(vec![at.topic.to_string(), at.partition.to_string(), status], &["TOPIC"]);
-        }
-        Ok(print(&format!("{words}\n\n{}\n", table.lines().join("\n")))?)
-    }
-
     fn reset(&self, client: &mut Client, groups: &[String]) -> Result<(), Trouble> {
         if !self.execute && !self.dry_run {
             eprintln!("{NO_EXECUTE}");
@@ -331,9 +293,7 @@ impl ConsumerGroups {
             rows.extend(plan.into_iter().map(|(at, change)| (group.clone(), at, change.then)));
         }
         if self.export {
-            let text = export(&rows, groups.len() > 1).map_err(|error| Failed(format!("the export failed: {error}")))?;
-            // A file must keep the names as they are, for --from-file.
-            return Ok(print(&if std::io::stdout().is_terminal() { printable_lines(&text) } else { text })?);
+            return print_export(&rows, groups.len() > 1);
         }
         let mut table = Table::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)]);
         for (group, at, then) in rows {
@@ -341,6 +301,52 @@ impl ConsumerGroups {
         }
         Ok(print(&format!("\n{}\n", table.lines().join("\n")))?)
     }
+}
+
+/// Deletes a group's offsets of these topics, and prints the result for each partition.
+pub(super) fn delete_offsets(client: &mut Client, group: &str, topics: &[Scope]) -> Result<(), Trouble> {
+    let (mut partitions, mut absent) = (BTreeSet::new(), Vec::new());
+    for scope in topics {
+        match Scope::partitions(client, std::slice::from_ref(scope)) {
+            Ok(found) => partitions.extend(found),
+            Err(failure) if failure.is_unknown_topic() => absent.push((&scope.topic, Exception::from(failure))),
+            Err(failure) => return Err(failure.into()),
+        }
+    }
+    let (words, rows) = match client.delete_offsets(group, &partitions) {
+        Ok(answers) => {
+            let is_done = answers.values().all(Result::is_ok);
+            let words = if is_done {
+                format!("Request succeeded for deleting offsets from group {}.", printable(group))
+            } else {
+                "\nError: Encountered some partition-level error, see the follow-up details.".to_owned()
+            };
+            let status = |answer: Result<(), Failure>| {
+                answer.map_or_else(|failure| format!("Error: {}", Exception::from(failure)), |()| "Successful".to_owned())
+            };
+            (words, answers.into_iter().map(|(at, answer)| (at, status(answer))).collect::<Vec<_>>())
+        }
+        Err(failure) => {
+            let exception = Exception::from(failure);
+            let status = format!("Error: {exception}");
+            (format!("\nError: {}", exception.sentence), partitions.into_iter().map(|at| (at, status.clone())).collect())
+        }
+    };
+    let mut table = Table::new(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS", 15)]);
+    for (topic, exception) in absent {
+        table.row(vec![topic.to_string(), "-".to_owned(), format!("Error: {exception}")], &["TOPIC"]);
+    }
+    for (at, status) in rows {
+        table.row(vec![at.topic.to_string(), at.partition.to_string(), status], &["TOPIC"]);
+    }
+    Ok(print(&format!("{words}\n\n{}\n", table.lines().join("\n")))?)
+}
+
+/// Prints new offsets for `--export`.
+pub(super) fn print_export(rows: &[(String, TopicPartition, i64)], has_groups: bool) -> Result<(), Trouble> {
+    let text = export(rows, has_groups).map_err(|error| Failed(format!("the export failed: {error}")))?;
+    // A file must keep the names as they are, for --from-file.
+    Ok(print(&if std::io::stdout().is_terminal() { printable_lines(&text) } else { text })?)
 }
 
 /// The CSV for `--from-file`, with an empty line after it.

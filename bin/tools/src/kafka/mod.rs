@@ -32,6 +32,7 @@ mod server_start;
 mod server_stop;
 mod share_groups;
 mod storage;
+mod streams_groups;
 mod topic_pattern;
 mod topics;
 mod transactions;
@@ -90,6 +91,7 @@ const TOOLS: &[Tool] = &[
     Tool::new::<server_stop::ServerStop>("kafka-server-stop"),
     Tool::new::<share_groups::ShareGroups>("kafka-share-groups"),
     Tool::new::<storage::Storage>("kafka-storage"),
+    Tool::new::<streams_groups::StreamsGroups>("kafka-streams-groups"),
     Tool::new::<topics::Topics>("kafka-topics"),
     Tool::new::<transactions::Transactions>("kafka-transactions"),
 ];
