@@ -232,9 +232,9 @@ def lane():
         trial(args, random.Random(args.seed), cluster, clients)
 
 
-def cluster_of(args):
+def cluster_of(args, more=()):
     # The coordinator aborts the transactions of dead programs after 10 to 11 seconds.
-    settings = SETTINGS + ["transaction.abort.timed.out.transaction.cleanup.interval.ms=1000"]
+    settings = SETTINGS + ["transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", *more]
     if not args.kafka:
         return Cluster(3, settings)
     from kafka import Kafka  # needs Java

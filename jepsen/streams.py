@@ -6,7 +6,7 @@ of the producers' messages in windows of time. They keep the counts in RocksDB a
 programs get SIGKILL and a restart, and some programs lose their state directory. At the end, the counts must be exactly those of the
 messages, and the programs must have written each lower count once, in order.
 
-    streams.py [--minutes 0.5] [--seed N] [--rate 200] [--partitions 4] [--kafka]
+    streams.py [--minutes 0.5] [--seed N] [--rate 200] [--partitions 4] [--protocol streams] [--kafka]
 
 The seed decides what is killed when. Needs confluent-kafka, Java and Maven.
 """
@@ -17,12 +17,13 @@ import random
 import re
 import shutil
 import signal
+import subprocess
 import time
 
 from fire import HERE, TOPIC, Producers, Program, all_in_sync, consume, create, reader, retry, verify
 from once import check_closed, cluster_of, kill
 from streams_history import WINDOW, check_counts, check_the_check, expected, last_counts
-from brokers import LaneFailed, LaneSkipped, main, say  # fire.py knows where it is
+from brokers import Cluster, LaneFailed, LaneSkipped, binary, main, say  # fire.py knows where it is
 from catalogue import Missing, java_program  # once.py knows where it is
 from coordinators import coordinator
 from confluent_kafka import TopicPartition
@@ -31,6 +32,9 @@ from confluent_kafka.admin import AdminClient
 COUNTS, GROUP = "counts", "streams"
 REPARTITIONED = "streams-words-repartition"  # Streams creates this topic, and deletes the records that it has counted
 PROGRAMS = 3
+# With group.protocol=streams, the brokers have the settings that WordCount.java has for the classic protocol.
+STREAMS_SETTINGS = ["group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000", "group.streams.num.standby.replicas=1",
+                    "group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500"]
 
 
 class JavaProgram(Program):
@@ -97,17 +101,12 @@ def await_running(programs):
         time.sleep(0.1)
 
 
-def check_refused(cluster, java, epoch):
-    """A program whose group needs the streams protocol (KIP-1071) must fail with a clear error, not wait for ever."""
-    program = WordCount(cluster, PROGRAMS, java, epoch, random.Random(0), "exactly_once_v2", "streams")
-
-    def refused():
-        if not any("does not support the STREAMS group protocol" in " ".join(words) for words in program.lines + [program.read()]):
-            raise LaneFailed("the program says %s" % program.lines[-3:])
-    try:
-        retry("a program with group.protocol=streams", refused, seconds=300)
-    finally:
-        program.kill()
+def check_protocol(cluster: Cluster, protocol: str) -> None:
+    """Raises LaneFailed unless the programs' group has this type."""
+    command = [binary(), "kafka-streams-groups", "--list", "--bootstrap-server", cluster.bootstrap]
+    listed = subprocess.run(command, capture_output=True, text=True, check=False)
+    if listed.returncode or (GROUP in listed.stdout.split()) != (protocol == "streams"):
+        raise LaneFailed(f"with group.protocol={protocol}, the streams groups are: {listed.stdout}{listed.stderr}")
 
 
 def read_counts(cluster, partitions):
@@ -137,14 +136,13 @@ def trial(args, dice, cluster, java):
     retry("all replicas in sync", lambda: all_in_sync(admin, [b.node for b in cluster.brokers]))
     # The time of the messages runs faster than the clock, and brokers refuse timestamps that are an hour ahead.
     epoch = int(time.time() - 20 * 3600) // WINDOW * WINDOW * 1000
-    if not args.kafka:
-        check_refused(cluster, java, epoch)
-    programs = [WordCount(cluster, n, java, epoch, dice, args.guarantee) for n in range(PROGRAMS)]
+    programs = [WordCount(cluster, n, java, epoch, dice, args.guarantee, args.protocol) for n in range(PROGRAMS)]
     producers = Producers(cluster, args.partitions, args.rate)
     findings = []
     try:
         burn(args, dice, cluster, admin, programs, producers)
         producers.finish()
+        retry("the type of the group", lambda: check_protocol(cluster, args.protocol))
         source = consume(cluster.bootstrap, args.partitions)
         messages = [message for partition in source for _, message in partition]
         try:
@@ -206,11 +204,12 @@ def lane():
     parser.add_argument("--kafka", action="store_true", help="test Apache Kafka instead; shows that the lane itself is right")
     parser.add_argument("--guarantee", choices=("exactly_once_v2", "at_least_once"), default="exactly_once_v2",
                         help="of the programs; with at_least_once, the lane must fail")
+    parser.add_argument("--protocol", choices=("classic", "streams"), default="classic", help="group.protocol of the programs")
     args = parser.parse_args()
     check_the_check()
     java = install("WordCount", "WordCount.java")
     say("seed %d (repeat with --seed %d)" % (args.seed, args.seed))
-    with cluster_of(args) as cluster:
+    with cluster_of(args, STREAMS_SETTINGS) as cluster:
         trial(args, random.Random(args.seed), cluster, java)
 
 
