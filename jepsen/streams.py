@@ -150,6 +150,8 @@ def trial(args, dice, cluster, java):
         except LaneFailed as e:
             findings.append(str(e))
         for program in programs:
+            await_running([program])  # a JVM that is still starting dies of the signal
+        for program in programs:
             program.send(signal.SIGTERM)
         for program in programs:
             program.ended()
