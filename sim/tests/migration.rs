@@ -1,6 +1,7 @@
-//! Tests in both worlds that a group changes its protocol and back, while its members subscribe by a regular expression.
+//! Tests in both worlds that a group changes its protocol and back, while its members subscribe by a regular expression. Also runs
+//! the same members as a streams group.
 
-use ottla_plan::Plan;
+use ottla_plan::{ClientKind, Plan, Setting, Sharing};
 use ottla_sim::{Counters, Options, World};
 
 /// Three members restart in turn, and a broker crashes. The seed chooses their protocols.
@@ -35,5 +36,21 @@ fn a_group_changes_its_protocol_in_both_directions_and_loses_no_offset() {
         }
         let counts = [all.groups_upgraded, all.groups_downgraded, all.regex_assignments, all.commits_acked];
         assert!(!counts.contains(&0), "{world:?}: {counts:?}");
+    }
+}
+
+#[test]
+fn the_threads_of_a_streams_group_restart_in_turn_and_lose_no_offset() {
+    for (seed, world) in (0..8).zip([World::Heap, World::Madsim].into_iter().cycle()) {
+        let mut plan = rolling_restarts(seed);
+        plan.set(Setting::MembersRunStreams, 1);
+        for client in &mut plan.clients {
+            if let ClientKind::Member { sharing, .. } = &mut client.kind {
+                *sharing = Sharing::Assigned;
+            }
+        }
+        let report = world.run_plan(&plan, &Options::default()).unwrap();
+        assert_eq!(report.failure, None, "{world:?}, seed {seed}");
+        assert!(report.counters.standby_assignments > 0, "{world:?}, seed {seed}");
     }
 }

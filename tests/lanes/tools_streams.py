@@ -10,7 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from brokers import Cluster, LaneFailed, LaneSkipped, binary, main, say, testing_properties
+from brokers import Cluster, LaneFailed, LaneSkipped, binary, main, say
 from kafka import Kafka
 from kafkatools import Missing, Tools
 from tools import Section, described, read, sides, write
@@ -20,6 +20,8 @@ from streams_client import Application, Member, StreamsProbe
 
 GROUPS = "StreamsGroupCommand"
 SCRIPTS = {GROUPS: "kafka-streams-groups", "TopicCommand": "kafka-topics", "ConsoleProducer": "kafka-console-producer"}
+# The probe changes an ACL to see when the broker has caught up.
+SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 RESET = "--reset-offsets --group words "
 WITH_MEMBERS = [
     *described("words"), ("-list", "--list"), ("-list-state", "--list --state"), ("-list-empty", "--list --state empty"),
@@ -82,7 +84,7 @@ def lane() -> None:
             tools = BuiltIn() if options.built_in else stack.enter_context(Tools())
         except Missing as reason:
             raise LaneSkipped(reason) from reason
-        cluster = stack.enter_context((Kafka if options.record else Cluster)(1, testing_properties("golden/probe/groups.properties")))
+        cluster = stack.enter_context((Kafka if options.record else Cluster)(1, SETTINGS))
         section = Section(tools, cluster.bootstrap, stack.enter_context(tempfile.TemporaryDirectory(prefix="ottla-tools-")))
         commands(section)
     if options.record:

@@ -6,9 +6,15 @@ use crate::coordinator::group::{Question, refuse_share_heartbeat};
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::share_group_heartbeat::{Request, Response};
 
+/// Kafka takes no member id that is longer than the text of a UUID.
+const MEMBER_ID_BYTES: usize = 36;
+
 /// Asks the coordinator of the group.
 pub(crate) fn questions(view: &View<'_>, request: &Request) -> Questions {
     let (log_id, question) = to_group(view, &request.group_id, Question::ShareGroupHeartbeat(request.clone()));
+    let has_id = (1..=MEMBER_ID_BYTES).contains(&request.member_id.len());
+    let log_id =
+        if has_id || log_id == Err(ErrorCode::GroupAuthorizationFailed) { log_id } else { Err(ErrorCode::InvalidRequest) };
     vec![(require_topics(view, log_id, request.subscribed_topic_names.iter().flatten()), question)]
 }
 

@@ -75,6 +75,8 @@ pub struct BrokerMetrics {
     pub groups: Vec<GroupMetrics>,
     /// Committed offsets that are not listed.
     pub groups_left_out: usize,
+    /// The groups that this broker coordinates, by Kafka's names of type and state. Classic groups have no state here.
+    pub group_counts: crate::sorted::SortedMap<(&'static str, Option<&'static str>), usize>,
     /// Leaderships won, over all logs.
     pub elections_won: u64,
     /// How often a replica has gone to sleep.
@@ -174,6 +176,10 @@ impl Broker {
             self.look_at(now, topic, listed_max, &mut metrics);
         }
         (metrics.groups, metrics.groups_left_out) = self.group_metrics(now, listed_max);
+        let runtime = &self.coordinators.groups.runtime;
+        for kind in runtime.logs().filter_map(|log_id| runtime.state(log_id)).flat_map(|groups| groups.types_and_states()) {
+            *metrics.group_counts.entry(kind).or_default() += 1;
+        }
         metrics
     }
 

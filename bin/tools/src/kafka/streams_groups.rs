@@ -59,7 +59,7 @@ pub struct StreamsGroups {
     /// An input topic, or some of its partitions, such as orders:0,1. Repeat the option for more topics.
     #[arg(long, group = "topics", value_name = "TOPIC")]
     input_topic: Vec<Scope>,
-    /// All source topics in which the group has offsets.
+    /// All partitions of source topics in which the group has offsets.
     #[arg(long, group = "topics")]
     all_input_topics: bool,
     /// With --reset-offsets --execute: also delete this changelog or repartition topic. Repeat the option for more topics.
@@ -157,11 +157,12 @@ impl StreamsGroups {
             return Ok(self.input_topic.clone());
         }
         let committed = client.committed(&application.group.group_id, None)?;
-        Ok(application
-            .sources()
-            .filter(|topic| committed.keys().any(|at| at.topic == **topic))
-            .map(|topic| Scope::whole(topic))
-            .collect())
+        let scopes = application.sources().filter_map(|topic| {
+            let partitions: Vec<_> =
+                committed.keys().filter(|at| at.topic == *topic).map(|at| at.partition.to_string()).collect();
+            (!partitions.is_empty()).then(|| format!("{topic}:{}", partitions.join(",")))
+        });
+        scopes.map(|scope| scope.parse().map_err(Failure::Nonsense)).collect()
     }
 
     /// The internal topics that the options name.

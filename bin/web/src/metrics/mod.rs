@@ -9,6 +9,7 @@
 //! pages never need a login.
 
 pub mod exposition;
+mod group_counts;
 mod guard;
 pub mod health;
 mod page;

@@ -34,6 +34,7 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     sessions(&node.broker, &mut page);
     partitions(&node.broker.partitions, &mut page);
     groups(&node.broker.groups, &mut page);
+    super::group_counts::write(&node.broker, &mut page);
     super::shares::write(&node.broker.shares, &mut page);
     summary(
         &mut page,

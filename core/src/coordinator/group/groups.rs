@@ -294,6 +294,11 @@ impl Groups {
         self.groups.values().map(|group| group.offsets.len()).sum()
     }
 
+    /// The type of each group, and the state of each but the classic ones.
+    pub(crate) fn types_and_states(&self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
+        self.groups.values().map(|group| (group.members.group_type(), group.members.state()))
+    }
+
     /// The group, if it has the consumer protocol.
     pub(super) fn consumer(&self, id: &str) -> Option<&ConsumerGroup> {
         match &self.groups.get(id)?.members {

@@ -185,8 +185,7 @@ fn advance(group: &ShareGroup, context: &Context<'_>, member: &mut Member, epoch
 
 /// A client sends its subscription again after a failed heartbeat, and then gets its assignment again.
 fn answer(context: &Context<'_>, request: &Request, before: &Member, member: &Member) -> Response {
-    let may_have_missed = request.subscribed_topic_names.is_some() || request.member_epoch != before.epoch;
-    let assignment = (may_have_missed || member.assigned != before.assigned).then(|| {
+    let assignment = (request.subscribed_topic_names.is_some() || member.assigned != before.assigned).then(|| {
         let topics = by_topic(member.assigned.iter()).into_iter();
         let topics = topics.map(|(id, partitions)| response::TopicPartitions { topic_id: id.into(), partitions });
         response::Assignment { topic_partitions: topics.collect() }

@@ -40,7 +40,7 @@ fn members_share_partitions_and_take_over_those_of_an_expired_one() {
     assert_eq!(told(rig, beat("a", 0)), (2, Some(vec![0, 1])));
     assert_eq!(told(rig, beat("b", 0)), (3, Some(vec![1])));
     assert_eq!(told(rig, beat("a", 2)), (3, Some(vec![0])));
-    assert_eq!(told(rig, beat("a", 2)), (3, Some(vec![0])), "the last answer got lost");
+    assert_eq!(told(rig, Request { member_epoch: 2, ..beat("a", 0) }), (3, Some(vec![0])), "the last answer got lost");
     assert_eq!(send(rig, beat("a", 4)).error_code, ErrorCode::FencedMemberEpoch.code());
     rig.change_coordinator();
     rig.pass(44_000);

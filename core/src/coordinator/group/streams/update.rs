@@ -53,7 +53,8 @@ impl<'a> Update<'a> {
         owned: Option<Tasks>,
         records: Vec<CoordinatorRecord>,
     ) -> Update<'a> {
-        let metadata = updated(known.map(|member| member.metadata.clone()).unwrap_or_default(), client, request);
+        let blank = || StreamsGroupMemberMetadataValue { rack_id: None, ..Default::default() };
+        let metadata = updated(known.map_or_else(blank, |member| member.metadata.clone()), client, request);
         Update { application, request, known, owned, metadata, next: None, delayed_by: None, records }
     }
 

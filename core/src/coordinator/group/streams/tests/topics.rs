@@ -96,6 +96,7 @@ fn the_broker_creates_an_internal_topic_or_says_why_not() {
         counter.state_changelog_topics[0].replication_factor = replication_factor;
         let answer = rig.ask(&join_with("a", vec![counter]), 0);
         rig.advance(1_000);
+        assert_eq!(rig.broker.metrics(rig.now).group_counts, [(("streams", Some("NotReady")), 1)].into());
         let is_explained = answer.status.iter().flatten().any(|status| status.status_detail.contains("can't create c: "));
         let partitions = rig.view().cluster.topic("c").map(|topic| topic.partitions.len());
         assert_eq!(
