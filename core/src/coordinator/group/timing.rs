@@ -21,31 +21,70 @@ struct Names {
     max: &'static str,
 }
 
-macro_rules! timing {
-    ($kind:literal) => {
-        Timing {
-            session_timeout: timing!($kind, "session.timeout.ms"),
-            heartbeat_interval: timing!($kind, "heartbeat.interval.ms"),
-            assignment_interval: timing!($kind, "assignment.interval.ms"),
-        }
-    };
-    ($kind:literal, $name:literal) => {
-        Names {
-            group: concat!($kind, ".", $name),
-            broker: concat!("group.", $kind, ".", $name),
-            min: concat!("group.", $kind, ".min.", $name),
-            max: concat!("group.", $kind, ".max.", $name),
-        }
-    };
-}
-
 impl Timing {
     /// For groups of the consumer protocol.
-    pub const CONSUMER: Timing = timing!("consumer");
+    pub const CONSUMER: Timing = Timing {
+        session_timeout: Names {
+            group: "consumer.session.timeout.ms",
+            broker: "group.consumer.session.timeout.ms",
+            min: "group.consumer.min.session.timeout.ms",
+            max: "group.consumer.max.session.timeout.ms",
+        },
+        heartbeat_interval: Names {
+            group: "consumer.heartbeat.interval.ms",
+            broker: "group.consumer.heartbeat.interval.ms",
+            min: "group.consumer.min.heartbeat.interval.ms",
+            max: "group.consumer.max.heartbeat.interval.ms",
+        },
+        assignment_interval: Names {
+            group: "consumer.assignment.interval.ms",
+            broker: "group.consumer.assignment.interval.ms",
+            min: "group.consumer.min.assignment.interval.ms",
+            max: "group.consumer.max.assignment.interval.ms",
+        },
+    };
     /// For share groups.
-    pub const SHARE: Timing = timing!("share");
+    pub const SHARE: Timing = Timing {
+        session_timeout: Names {
+            group: "share.session.timeout.ms",
+            broker: "group.share.session.timeout.ms",
+            min: "group.share.min.session.timeout.ms",
+            max: "group.share.max.session.timeout.ms",
+        },
+        heartbeat_interval: Names {
+            group: "share.heartbeat.interval.ms",
+            broker: "group.share.heartbeat.interval.ms",
+            min: "group.share.min.heartbeat.interval.ms",
+            max: "group.share.max.heartbeat.interval.ms",
+        },
+        assignment_interval: Names {
+            group: "share.assignment.interval.ms",
+            broker: "group.share.assignment.interval.ms",
+            min: "group.share.min.assignment.interval.ms",
+            max: "group.share.max.assignment.interval.ms",
+        },
+    };
     /// For streams groups.
-    pub const STREAMS: Timing = timing!("streams");
+    pub const STREAMS: Timing = Timing {
+        session_timeout: Names {
+            group: "streams.session.timeout.ms",
+            broker: "group.streams.session.timeout.ms",
+            min: "group.streams.min.session.timeout.ms",
+            max: "group.streams.max.session.timeout.ms",
+        },
+        heartbeat_interval: Names {
+            group: "streams.heartbeat.interval.ms",
+            broker: "group.streams.heartbeat.interval.ms",
+            min: "group.streams.min.heartbeat.interval.ms",
+            max: "group.streams.max.heartbeat.interval.ms",
+        },
+        assignment_interval: Names {
+            group: "streams.assignment.interval.ms",
+            broker: "group.streams.assignment.interval.ms",
+            min: "group.streams.min.assignment.interval.ms",
+            max: "group.streams.max.assignment.interval.ms",
+        },
+    };
 
     /// Milliseconds without a heartbeat after which the coordinator removes a member.
     pub fn session_timeout_ms(&self, context: &Context<'_>, group: &str) -> u64 {
