@@ -9,6 +9,7 @@ mod compacted;
 mod damage;
 mod logs;
 mod members;
+mod streams;
 mod tiered;
 mod transactions;
 
@@ -18,7 +19,7 @@ use std::fmt::{Arguments, Write};
 
 /// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs. Two
 /// drills share a place if each reaches it in most runs.
-const DRILLS: [fn(&mut Drill); 24] = [
+const DRILLS: [fn(&mut Drill); 25] = [
     logs::compactions,
     |drill| match drill.heal_ms % 5 {
         0 => compacted::busy_move(drill),
@@ -48,6 +49,7 @@ const DRILLS: [fn(&mut Drill); 24] = [
     transactions::late_topic,
     transactions::changing_topics,
     logs::journals,
+    streams::moving_tasks,
 ];
 /// A seed draws one of so many places, about three for each drill. Another number would give most seeds another plan.
 const PLACES: usize = 69;
