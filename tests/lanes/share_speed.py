@@ -20,7 +20,7 @@ import threading
 import time
 from typing import Any
 
-from brokers import Cluster, main, wait_registered, with_parent
+from brokers import Cluster, main, say, wait_registered, with_parent
 from figures import Figures
 from group_speed import cpu_seconds, live_bytes
 from kafka import Kafka
@@ -31,6 +31,7 @@ SYSTEMS = {"ottla": Cluster, "kafka": Kafka}
 SETTINGS = ["group.share.max.size=1000", "max.connections.per.ip=20000", "offsets.topic.num.partitions=3",
             "share.coordinator.state.topic.num.partitions=3", "group.share.min.heartbeat.interval.ms=1000"]
 WARM_UP, MEASURED_END = 0.4, 0.9
+FAILOVER_SECONDS_MAX = 40
 
 
 class Consumers:
@@ -116,7 +117,11 @@ class Bench:
             consumers.reach(50)
             before = len(consumers.times) - 1
             leader.kill()
-            consumers.reach(consumers.confirmed + 50)
+            wanted, deadline = consumers.confirmed + 50, time.monotonic() + FAILOVER_SECONDS_MAX
+            until("deliveries resume", lambda: consumers.confirmed >= wanted or time.monotonic() > deadline)
+            if consumers.confirmed < wanted:
+                say(f"{self.system}: deliveries have not resumed after {FAILOVER_SECONDS_MAX} s; repeat with --rows failover")
+                return
             pause = max(later - earlier for earlier, later in itertools.pairwise(consumers.times[before:]))
         self.figures.note("kill of the leader", "s without deliveries", self.system, pause)
 
