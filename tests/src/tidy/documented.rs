@@ -9,7 +9,10 @@ use super::markdown::{fenced, quoted, without_code};
 use super::readme::manual;
 use super::tree::File;
 use super::{Findings, Tree};
-use ottla_core::config::{BROKER_SETTINGS, SCHEMA_SETTINGS, THROTTLE_SETTINGS, TOPIC_SETTINGS};
+use ottla_core::config::{
+    BROKER_SETTINGS, DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS, GROUP_SETTINGS, SCHEMA_SETTINGS, THROTTLE_SETTINGS,
+    TOPIC_SETTINGS,
+};
 use ottla_core::protocol::{ApiKey, ErrorCode};
 use ottla_core::security::Operation;
 
@@ -47,6 +50,9 @@ pub fn unknown_names(tree: &Tree) -> Findings {
             .chain(&TOPIC_SETTINGS)
             .chain(&SCHEMA_SETTINGS)
             .chain(&THROTTLE_SETTINGS)
+            .chain(&GROUP_SETTINGS)
+            .chain(&DEAD_LETTER_GROUP_SETTINGS)
+            .chain(&DEAD_LETTER_TOPIC_SETTINGS)
             .any(|setting| setting.name == name)
             || CLIENT_SETTINGS.contains(&name)
             || own.iter().any(|text| text.contains(&format!("\"{name}\"")))
